@@ -7,6 +7,8 @@
 Differs: Kafka refuses the batch after a temporarily refused one with OUT_OF_ORDER_SEQUENCE_NUMBER.
 librdkafka then sends the unacknowledged batches of all partitions under a new epoch, so those that
 were already written are written twice. Here that batch gets the same error as the one before it.
+Differs: if the refused batch was a producer's first, Kafka accepts the next one, and the records
+change their order. Here the next one is refused, too.
 """
 
 from __future__ import annotations
@@ -19,8 +21,14 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.log.files import Bytes
+    from minikafka.replica.partition import Partition
 
-TEMPORARY = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_ENOUGH_REPLICAS)
+TEMPORARY = (
+    ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode.UNKNOWN_TOPIC_ID,
+)
 MAX_REFUSALS = 10_000
 
 
@@ -28,7 +36,18 @@ class Refusals:
     """The latest temporary errors, by partition, producer and next sequence number."""
 
     def __init__(self) -> None:
-        self._codes: dict[tuple[object, ...], ErrorCode] = {}
+        self.codes: dict[tuple[object, ...], ErrorCode] = {}
+
+    def check(self, topic: str | bytes, partition: Partition, records: Bytes) -> None:
+        """Raise KafkaError for a gap that the log cannot see, because the producer is new."""
+        try:
+            header = read_header(records)
+        except RecordError:
+            return
+        stream = topic, partition.index, header.producer_id, header.producer_epoch
+        is_known = header.producer_id in partition.log.producers.states
+        if not is_known and (stream, header.base_sequence) in self.codes:
+            raise KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
 
     def error_for(
         self, topic: str | bytes, index: int, records: Bytes | None, error: KafkaError
@@ -40,13 +59,15 @@ class Refusals:
             header = read_header(records or b"")
         except RecordError:
             return error
+        if header.producer_id < 0:
+            return error
         stream = topic, index, header.producer_id, header.producer_epoch
-        before = self._codes.pop((stream, header.base_sequence), None)
+        before = self.codes.pop((stream, header.base_sequence), None)
         if error.code not in TEMPORARY:
             if before is None:
                 return error
             error = KafkaError(before, "the batch before this one was refused")
-        self._codes[stream, header.last_sequence + 1] = error.code
-        if len(self._codes) > MAX_REFUSALS:
-            del self._codes[next(iter(self._codes))]
+        self.codes[stream, header.last_sequence + 1] = error.code
+        if len(self.codes) > MAX_REFUSALS:
+            del self.codes[next(iter(self.codes))]
         return error

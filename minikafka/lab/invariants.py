@@ -31,10 +31,10 @@ from minikafka.replica.partition import Partition
 from minikafka.runtime.machine import SimulatedBroker
 
 READ_BYTES = 1 << 20
-QUORUM = ("the quorum", 0)
+QUORUM = ("the quorum", 0, b"")
 
-Key = tuple[str, int]
-"""A partition: its topic and its number."""
+Key = tuple[str, int, bytes]
+"""A partition: topic, number and topic id. A new topic can reuse the name of a deleted one."""
 
 
 class Violation(AssertionError):
@@ -92,7 +92,7 @@ class Invariants:
             self._newest, self._read_to = member, member.metadata_offset
             for topic in member.image.topics.values():
                 for index, image in topic.partitions.items():
-                    self._check_isr((topic.name, index), image)
+                    self._check_isr((topic.name, index, topic.topic_id), image)
         if not is_in_service(member):
             return
         views, ends = self._views, self._ends
@@ -103,7 +103,7 @@ class Invariants:
             before = views.get(partition)
             if seen != before or end < ends[partition]:
                 views[partition] = view = View(*seen)
-                self._check_partition(host.name, partition, view, before)
+                self._check_partition(member, partition, view, before)
             ends[partition] = end
 
     def _check_quorum(self, name: str, quorum: Raft) -> None:
@@ -142,9 +142,10 @@ class Invariants:
             raise Violation(f"SingleLeader: {leader} and {name} lead {_text(key)} in epoch {epoch}")
 
     def _check_partition(
-        self, name: str, partition: Partition, view: View, before: View | None
+        self, member: Member, partition: Partition, view: View, before: View | None
     ) -> None:
-        key = partition.topic, partition.index
+        name, topic_id = member.name, member.replicas.topic_id(partition)
+        key = partition.topic, partition.index, topic_id
         if view.isr is not None:
             self._check_leader(key, view.epoch, name)
         if before is not None and view.epoch < before.epoch:
@@ -163,8 +164,9 @@ class Invariants:
             self._check_has("WeakIsr", key, view.isr, view.high_watermark)
         if view.high_watermark > self.committed.get(key, 0):
             self.committed[key] = view.high_watermark
-        if key[0] in self.image.topics and key[1] in self.image.topics[key[0]].partitions:
-            self._check_isr(key, self.image.topics[key[0]].partitions[key[1]])
+        topic = self.image.topics.get(partition.topic)
+        if topic and topic.topic_id == topic_id and partition.index in topic.partitions:
+            self._check_isr(key, topic.partitions[partition.index])
 
     def _check_batches(self, name: str, key: Key, log: Log, offset: int, end: int) -> None:
         """Compare the batches in [offset, end), which this broker now considers committed."""
@@ -193,7 +195,7 @@ class Invariants:
                 continue
             if node_id in self.unflushed and (name == "WeakIsr" or not is_in_service(member)):
                 continue  # the controller, or the leader, has not heard yet that records are lost
-            partition = member.replicas.find(*key)
+            partition = member.replicas.find(key[2], key[1])
             if partition is not None and partition.log.log_end_offset < offset:
                 raise Violation(
                     f"{name}: {member.name} is in the ISR {tuple(isr)} of {_text(key)}, and has "

@@ -47,6 +47,7 @@ from minikafka.log.names import (
 )
 from minikafka.log.producers import Producers, SentBatch
 from minikafka.log.recovery import load, rebuild_producers
+from minikafka.log.retries import restore_batches
 from minikafka.log.segment import FoundTime, RollLimits, Segment
 from minikafka.log.validate import (
     AppendRules,
@@ -292,6 +293,8 @@ class Log:
         batches = check_append(view, rules, now_ms, from_client)
         for _, header in batches:
             if header.producer_id >= 0:
+                if header.producer_id in self.producers.incomplete and from_client:
+                    restore_batches(self, header)
                 repeated = self.producers.check(header, from_client)
                 if repeated is not None:
                     return self._duplicate(repeated)

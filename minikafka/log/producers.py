@@ -27,10 +27,8 @@ the last snapshot need to be read:
                      last offset int64, offset delta int32, timestamp int64, coordinator
                      epoch int32, first offset of its open transaction int64 (-1: none)
 
-A snapshot has Kafka's format, and holds only the last batch of each producer. So after a restart,
-duplicates of older batches are refused as out of order. A producer that has lost the responses to
-several batches then gives them new numbers and writes them again (accumulator.py). Kafka does the
-same. See ProducerStateManager and ProducerStateEntry.
+A snapshot has Kafka's format, and holds only the last batch of each producer. retries.py finds the
+earlier ones. See ProducerStateManager and ProducerStateEntry.
 
 Not done: transactions are tracked (open, ended by a marker) but do not hold back
 readers, and no transaction index is written.
@@ -133,7 +131,7 @@ class ProducerState:
 class Producers:
     """The state of all producers at the end of the log, and the snapshots of earlier offsets."""
 
-    __slots__ = ("directory", "emit", "expiration_ms", "files", "snapshots", "states")
+    __slots__ = ("directory", "emit", "expiration_ms", "files", "incomplete", "snapshots", "states")
 
     def __init__(self, files: Files, directory: str, expiration_ms: int, emit: Emit) -> None:
         self.files = files
@@ -141,6 +139,7 @@ class Producers:
         self.directory = directory
         self.expiration_ms = expiration_ms
         self.states: dict[int, ProducerState] = {}
+        self.incomplete: set[int] = set()  # from a snapshot: the log may have earlier batches
         self.snapshots: list[int] = sorted(
             offset
             for name in files.list(directory)
@@ -260,6 +259,7 @@ class Producers:
                         for producer_id, state in states.items()
                         if not self._is_expired(state, now)
                     }
+                    self.incomplete = set(self.states)
                     return max(offset, log_start_offset)
             self._delete(offset)
         return log_start_offset

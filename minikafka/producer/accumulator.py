@@ -29,9 +29,9 @@ broker knows. So new batches wait (`unresolved`), while the pending ones are ret
 numbers. If the broker accepts them, there was no gap. If it rejects the first of them with
 OUT_OF_ORDER_SEQUENCE_NUMBER, there is one. Once all responses have arrived, the partition then
 moves to the next producer epoch and renumbers its remaining batches from 0 (`restart`). Only in
-this case can a record be written twice: a restarted broker knows only a producer's last batch, and
-mistakes the retry of an older one for a gap (as in Kafka, see `TransactionManager.canRetry`). Only
-transactions rule that out.
+this case can a record be written twice: a restarted Apache Kafka broker knows only a producer's
+last batch, and mistakes the retry of an older one for a gap (see `TransactionManager.canRetry`).
+Our broker finds the older batch in its log (log/retries.py).
 
 **Splitting.** A broker's limit (`max.message.bytes`) may be lower than batch.size. A batch that
 gets MESSAGE_TOO_LARGE is split in two, repeatedly if necessary. A single record that is too large

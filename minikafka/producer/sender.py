@@ -16,8 +16,6 @@ explains the id, and what happens after a sequence error.
 
 Sources: `Sender`, `KafkaProducer`, KIP-98, KIP-91 (delivery.timeout.ms), KIP-480, KIP-794, KIP-951.
 
-Not done: in rare fault schedules, a record is written twice in spite of idempotence. To see it, run
-`minikafka chaos --seeds 6286`, or seed 8395.
 Not done: transactions.
 """
 

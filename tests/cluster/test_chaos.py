@@ -29,7 +29,14 @@ from minikafka.wire.errors import ErrorCode
 SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "200")))
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+RARE = {
+    4556: "a delayed request creates a deleted topic again",
+    6286: "a restarted broker gets the retry of an earlier batch",
+    8395: "the same, after a partition has moved",
+}
+
+
+@pytest.mark.parametrize("seed", sorted({*SEEDS, *RARE}))
 def test_a_cluster_survives(seed: int) -> None:
     assert Chaos(seed).outcome() is None, f"minikafka chaos --seeds {seed}"
 

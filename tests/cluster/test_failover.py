@@ -157,7 +157,8 @@ def test_a_partition_without_a_leader_has_an_error_in_the_metadata():
     assert (partition.leader_id, partition.error_code.name) == (-1, "LEADER_NOT_AVAILABLE")
 
 
-def test_batches_behind_a_refused_one_get_its_error_once():
+@pytest.mark.parametrize("is_known", [True, False])
+def test_batches_behind_a_refused_one_get_its_error_once(is_known):
     sim, brokers, image = cluster(log_message_timestamp_after_max_ms=10**15)
     leader, *followers = image.topics["t"].partitions[0].replicas
     admin = sim.admin()
@@ -169,7 +170,8 @@ def test_batches_behind_a_refused_one_get_its_error_once():
         response = admin._call(leader, body, lambda response: response)
         return ErrorCode(response.responses[0].partition_responses[0].error_code).name
 
-    assert produce(0) == "NONE"
+    if is_known:
+        assert produce(0) == "NONE"
     for each in followers:
         brokers[each - 1].kill()
     sim.run(500)
@@ -177,5 +179,6 @@ def test_batches_behind_a_refused_one_get_its_error_once():
     brokers[followers[0] - 1].restart()
     sim.run(2_000)
     assert [produce(2), produce(3)] == ["NOT_ENOUGH_REPLICAS"] * 2
-    assert produce(2) == "OUT_OF_ORDER_SEQUENCE_NUMBER"
+    if is_known:
+        assert produce(2) == "OUT_OF_ORDER_SEQUENCE_NUMBER"
     assert [produce(1), produce(2)] == ["NONE"] * 2

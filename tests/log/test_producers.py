@@ -157,6 +157,33 @@ def test_a_marker_fences_older_epochs_and_its_own_begins_at_0() -> None:
     assert place.append(1, producer=(7, 1, 0)).base_offset == 2
 
 
+@pytest.mark.parametrize("step", [1, 3, 4096])
+@pytest.mark.parametrize("order", [(1, 2, 3, 4, 5), (4, 1, 3, 5, 2)])
+@pytest.mark.parametrize("first", [0, LAST - 4])
+@pytest.mark.parametrize("clean", [True, False])
+def test_the_last_five_batches_are_recognised_after_a_restart(
+    clean, first, order, step, monkeypatch
+):
+    monkeypatch.setattr("minikafka.log.retries.STEP_OFFSETS", step)
+    place = Place()
+
+    def send(number):
+        return place.append(2, producer=(7, 0, (first + 2 * number) & LAST))
+
+    for number in range(6):
+        send(number)
+        place.append(3, producer=(8, 0, 3 * number))
+        if number % 2:
+            place.log.roll(NOW_MS)
+    place.log.close(NOW)
+    log = place.open(clean=clean)
+    assert [send(number).base_offset for number in order] == [5 * number for number in order]
+    with pytest.raises(KafkaError, match="OUT_OF_ORDER"):
+        send(0)
+    assert log.log_end_offset == 30
+    assert send(6).base_offset == 30
+
+
 def test_the_state_is_the_same_from_memory_from_a_snapshot_and_from_the_records() -> None:
     place = as_in_the_text()
     place.append(1, producer=(8, 0, 0), transactional=True)

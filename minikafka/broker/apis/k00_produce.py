@@ -76,6 +76,8 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
                 if partition.is_internal and request.client_id != ADMIN_CLIENT_ID:
                     raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition} is internal")
                 check_records(records, version, body.transactional_id)
+                if broker.refusals.codes:
+                    broker.refusals.check(key, partition, records)
                 appended = partition.append(records, now, acks)
             except KafkaError as error:
                 errors += 1
