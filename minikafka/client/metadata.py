@@ -157,8 +157,8 @@ class Metadata:
         """The leader's id. If it is unknown, returns NO_LEADER and requests an update."""
         info = self.topics.get(topic) or self.want(topic)
         found = info.partitions.get(partition) if info is not None else None
-        if found is not None and found.leader >= 0 and found.leader in self.brokers:
-            return found.leader
+        if found is not None and (leader := found.leader) >= 0 and leader in self.brokers:
+            return leader
         self._needed = True
         return NO_LEADER
 

@@ -285,10 +285,12 @@ class SenderNode(ClientNode):
         for queue in self.accumulator.busy.values():
             at = queue.due_at(linger_us)
             if at <= now:
-                leaders[self.metadata.leader_of(*queue.key)] = None
+                topic, index = queue.key
+                leaders[self.metadata.leader_of(topic, index)] = None
             elif at < NEVER:
                 self.wake_at(at)
-        stuck, self._stuck_since = self._stuck_since, {}
+        if stuck := self._stuck_since:
+            self._stuck_since = {}
         for leader in leaders:
             connection = self.ready(now, leader) if leader != NO_LEADER else None
             if connection is None or not self._send_to(now, connection, leader):
@@ -325,7 +327,8 @@ class SenderNode(ClientNode):
         size_bytes = 0
         for queue in list(accumulator.busy.values()):
             batch = accumulator.head(queue, now, producer)
-            if batch is None or self.metadata.leader_of(*queue.key) != leader:
+            topic, index = queue.key
+            if batch is None or self.metadata.leader_of(topic, index) != leader:
                 continue
             size_bytes += batch.estimated_size_bytes
             if batches and size_bytes > self.config.max_request_size:

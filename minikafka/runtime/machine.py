@@ -254,18 +254,17 @@ class SimulatedHost:
             self._compressed_bytes += size_bytes
             rate = hardware.compress_bytes_per_us.get(node.compression_type, inf)
             busy_us += size_bytes / rate
-        first = sim.pushed
-        if leaving:
+        if leaving and hardware.cpu_bytes_per_us < inf:
             size_bytes = 0
             for message, _ in leaving:
                 size_bytes += message_bytes(message)
             busy_us += size_bytes / hardware.cpu_bytes_per_us
-            self.busy_until = busy_until = begins + int(busy_us)
+        self.busy_until = busy_until = begins + int(busy_us) if busy_us else begins
+        first = sim.pushed
+        if leaving:
             for message, sent in leaving:
                 sim.send(self, message, sent)
             leaving.clear()
-        else:
-            self.busy_until = busy_until = begins + int(busy_us)
         if now < busy_until:
             self._departing = first, sim.pushed
         if wake < self._armed:
