@@ -42,7 +42,13 @@ from minikafka.broker.hindrances import Hindrances
 from minikafka.broker.identity import identify
 from minikafka.broker.internal_topics import automatic_topic
 from minikafka.broker.listeners import Endpoint
-from minikafka.broker.registration import STOPPED, Registration, epoch_before, remember
+from minikafka.broker.registration import (
+    STOPPED,
+    Registration,
+    choose_incarnation_id,
+    epoch_before,
+    remember,
+)
 from minikafka.client.peers import ConnectedPeers
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.peers import Answered, Peers
@@ -72,7 +78,6 @@ from minikafka.wire.messages.metadata_records import (
     NodeListener,
     RegisterBrokerRecord,
 )
-from minikafka.wire.types import random_uuid
 
 FORWARD_LANE = "forward"
 FORWARD_TIMEOUT_MS = 30_000
@@ -218,7 +223,7 @@ class Member(Broker):
         request = BrokerRegistrationRequest(
             broker_id=config.node_id,
             cluster_id=self.cluster_id,
-            incarnation_id=random_uuid(self.random),
+            incarnation_id=choose_incarnation_id(self.files, self._previous_epoch, self.random),
             listeners=[
                 each for at, each in self.listeners.items() if at not in self._controller_addresses
             ],
@@ -290,13 +295,15 @@ class Member(Broker):
     def kraft_version(self) -> int:
         return self.quorum.kraft_version
 
-    def endpoints(self, channel: Channel) -> dict[int, MetadataResponseBroker]:
+    def endpoints(
+        self, channel: Channel, include_fenced: bool = False
+    ) -> dict[int, MetadataResponseBroker]:
         """The brokers that can be reached through a listener of the same name."""
         listener = self.listeners.get(channel.server)
         name = listener.name if listener else self.membership.inter_broker_listener
         found = {}
         for broker_id, broker in self.image.brokers.items():
-            at = self.image.endpoint(broker_id, name)
+            at = self.image.endpoint(broker_id, name, include_fenced)
             if at is not None:
                 found[broker_id] = MetadataResponseBroker(broker_id, at.host, at.port, broker.rack)
         return found
@@ -329,6 +336,7 @@ class Member(Broker):
         elif type(message) is Closed:
             self.quorum_peers.receive(now, message)
             self.broker_peers.receive(now, message)
+            self._deferred = [each for each in self._deferred if each.channel != message.channel]
             if self.active is not None:
                 self.active.on_closed(message.channel, now)
             if self._is_open:
@@ -458,7 +466,10 @@ class Member(Broker):
 
     def create_topic(self, now: int, name: str) -> None:
         count = len(self.image.brokers)
-        new_topic = automatic_topic(name, self.config, is_alone=self.quorum.is_alone and count == 1)
+        # Other brokers may be about to register, so an explicit replication factor is respected.
+        is_explicit = "offsets.topic.replication.factor" in self.static.given
+        is_alone = self.quorum.is_alone and count == 1 and not is_explicit
+        new_topic = automatic_topic(name, self.config, is_alone=is_alone)
         if new_topic.replication_factor > count:
             if name not in self._refused_topics:  # clients retry repeatedly
                 self._refused_topics.add(name)

@@ -16,13 +16,14 @@ eligible as a leader (KIP-966; see quorum/elections.py).
 Differs: Kafka assumes that every unclean stop may have lost records. minikafka does not if only the
 process died, because the machine's page cache still holds everything that was written.
 
-Not done: checking every byte after a clean stop. A replica that is damaged in the middle of a
-flushed segment can lead again, and consumers then get CORRUPT_MESSAGE.
+Not done: checking flushed segments at startup, which Kafka does not do either. A replica with a
+damaged or missing older segment can lead again. Consumers then get CORRUPT_MESSAGE or miss records.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from random import Random
 from typing import Any, Protocol
 
 from minikafka.broker.config import BrokerConfig
@@ -34,6 +35,7 @@ from minikafka.timers import Timer, Timers
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 from minikafka.wire.messages.broker_registration import BrokerRegistrationRequest
+from minikafka.wire.types import random_uuid
 
 LANE = "registration"
 RETRY_MS = 50
@@ -46,6 +48,8 @@ BOOT_ID = "boot.id"
 """The file with the machine's boot id at the broker's last registration, and the broker's epoch."""
 STOPPED = "stopped"
 """Replaces the boot id after a clean stop, when even a reboot cannot lose records."""
+INCARNATION_ID = "incarnation.id"
+"""The file with the incarnation id of a registration that has no response yet."""
 
 
 class Metadata(Protocol):
@@ -75,6 +79,21 @@ def epoch_before(files: Files) -> int:
 def remember(files: Files, run: str, epoch: int) -> None:
     """Save the state that `epoch_before` reads."""
     files.replace(BOOT_ID, f"{run} {epoch}".encode())
+
+
+def choose_incarnation_id(files: Files, previous_epoch: int, random: Random) -> bytes:
+    """A new id, unless the previous process ended while it registered and no records were lost.
+
+    The controller may have given that process an epoch which it never learned. With a new id, this
+    broker would report an outdated epoch, and lose its eligibility. With the same id, the request
+    is a retry. That is safe, because the previous process never served clients or fetched records.
+    """
+    incarnation_id = random_uuid(random)
+    pending = files.read(INCARNATION_ID) if files.exists(INCARNATION_ID) else b""
+    if previous_epoch >= 0 and len(pending) == len(incarnation_id):
+        return pending
+    files.replace(INCARNATION_ID, incarnation_id, flush=False)
+    return incarnation_id
 
 
 class Registration:
@@ -192,6 +211,8 @@ class Registration:
         elif self.epoch < 0:
             self.epoch = self.previous_epoch = response.broker_epoch
             remember(self.files, self.files.boot_id, self.epoch)
+            if self.files.exists(INCARNATION_ID):
+                self.files.remove(INCARNATION_ID)
             self.advance(now)
         elif self.is_leaving:
             if response.should_shut_down:

@@ -196,7 +196,7 @@ class Plan:
     def forget(self, broker_id: int) -> None:
         """Remove a broker that may have lost records from all ISRs and eligible replicas."""
         for topic, index, partition in self.partitions_of(broker_id):
-            if broker_id in (*partition.isr, *partition.eligible_leader_replicas):
+            if broker_id in partition.complete_replicas:
                 isr = tuple(each for each in partition.isr if each != broker_id)
                 self.change(topic, index, partition._replace(isr=isr), unclean=broker_id)
 

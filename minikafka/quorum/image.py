@@ -102,6 +102,11 @@ class PartitionImage(NamedTuple):
     def is_reassigning(self) -> bool:
         return bool(self.removing_replicas or self.adding_replicas)
 
+    @property
+    def complete_replicas(self) -> tuple[int, ...]:
+        """The replicas that are known to have every committed record."""
+        return self.isr + self.eligible_leader_replicas
+
     def directory(self, broker_id: int) -> bytes:
         """The directory id of this broker's replica."""
         return dict(zip(self.replicas, self.directories, strict=False)).get(broker_id, MIGRATING)
@@ -402,10 +407,12 @@ class MetadataImage:
         """The unfenced brokers, which are the ones that clients see."""
         return [broker for broker in self.brokers.values() if not broker.fenced]
 
-    def endpoint(self, broker_id: int, listener: str) -> NodeListener | None:
+    def endpoint(
+        self, broker_id: int, listener: str, include_fenced: bool = False
+    ) -> NodeListener | None:
         """Where clients of this listener reach a broker; None if they cannot."""
         broker = self.brokers.get(broker_id)
-        if broker is None or broker.fenced:
+        if broker is None or (broker.fenced and not include_fenced):
             return None
         return next((each for each in broker.end_points if each.name == listener), None)
 

@@ -18,6 +18,7 @@ Not done: `metadata.max.retention.bytes` and `.ms`. Two snapshots are kept.
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from minikafka.log.checkpoint import Emit
@@ -64,6 +65,11 @@ READ_BYTES = 1 << 20
 SLICE_BYTES = 1 << 18
 """A snapshot is written in batches of about this size, one per turn."""
 
+REPAIR = (
+    "restore it from a backup or, if the other controllers have a leader, remove all files except "
+    f"quorum-state from {DIRECTORY}, so that this node fetches the metadata again"
+)
+
 
 class ReplicatedLog:
     """The log and its snapshots. Invariant: `log.recovery_point` is the end of the flushed log."""
@@ -71,13 +77,24 @@ class ReplicatedLog:
     def __init__(
         self, files: Files, first: Quorum, now: int, emit: Emit = None, clean: bool = False
     ) -> None:
-        """Open the log. `first` are the voters if the log names none. `now` is in µs."""
+        """Open the log. `first` are the voters if the log names none. `now` is in µs.
+
+        Raises OSError if the latest snapshot is damaged or missing. With incomplete metadata, this
+        node would set logs aside, and make wrong decisions as the controller.
+        """
         self.snapshots = Snapshots(files, DIRECTORY)
         oldest, latest = self.snapshots.oldest, self.snapshots.latest
+        if latest and not self.snapshots.is_intact(latest):
+            path = f"{files.root}/{self.snapshots.path(latest)}"
+            raise OSError(errno.EIO, f"the snapshot is damaged; {REPAIR}", path)
         start = oldest.end_offset if oldest else 0
         self.log = Log.open(files, DIRECTORY, CONFIG, now, emit, clean, log_start_offset=start)
         if latest and (latest.epoch > self.last_epoch or latest.end_offset > self.end_offset):
             self.log.start_anew_at(latest.end_offset, now)  # the node crashed before `install`
+        if self.start_offset > (latest.end_offset if latest else 0):
+            why = f"no snapshot covers the offsets below {self.start_offset}; {REPAIR}"
+            raise OSError(errno.EIO, why, f"{files.root}/{DIRECTORY}")
+        self.snapshots.forget_before(self.start_offset)
         self.log.flush(now)  # a process that was killed may have left records in the page cache
         self._first = first
         self.history = self._read_voters()

@@ -22,7 +22,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from minikafka.log.files import Files, FileSlice, flush_later
-from minikafka.record.batch import HEADER_BYTES, BatchHeader, batches, read_header
+from minikafka.record.batch import HEADER_BYTES, BatchHeader, batches, check_crc, read_header
+from minikafka.record.control import ControlType, decode_control_key
+from minikafka.record.errors import RecordError
+from minikafka.record.records import decode
 
 SUFFIX = ".checkpoint"
 PART_SUFFIX = ".checkpoint.part"
@@ -89,6 +92,23 @@ class Snapshots:
         found = list(batches(data))
         end = found[-1][0] + found[-1][1].size_bytes if found else 0
         return data, found, position + end
+
+    def is_intact(self, snapshot: SnapshotId) -> bool:
+        """Whether all batches have the right CRC, and the last one is the footer."""
+        position, has_footer = 0, False
+        try:
+            while True:
+                data, found, position = self.batches(snapshot, position)
+                if not found:
+                    return has_footer
+                for at, header in found:
+                    check_crc(data, at, header)
+                    has_footer = header.is_control and (
+                        decode_control_key(decode(data, at, header)[-1].key)
+                        is ControlType.SNAPSHOT_FOOTER
+                    )
+        except RecordError:
+            return False
 
     def create(self, snapshot: SnapshotId) -> SnapshotWriter:
         return SnapshotWriter(self, snapshot)

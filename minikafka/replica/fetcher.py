@@ -249,7 +249,10 @@ class Fetcher:
         if offset < (partition.log.cleaned_to or 0):
             # After an unclean election: the lost records have replaced others, which count again.
             offset = min(offset, partition.log.log_start_offset)
+        start_offset = partition.log.log_start_offset
         was_truncated = partition.log.truncate_to(offset, now)
+        if partition.log.log_start_offset < start_offset:  # the old one would hide new records
+            self.replicas.logs.checkpoint_log_start_offsets(now)
         partition.on_truncated()
         self._mark_changed(partition)
         self.replicas.changed(partition)

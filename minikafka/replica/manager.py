@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from minikafka.log.checkpoint import Emit, TopicPartition
+from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition
 from minikafka.log.directory import Intervals, LogDirectory
 from minikafka.log.log import Log
 from minikafka.log.names import STRAY_SUFFIX, aside
@@ -96,20 +96,31 @@ class ReplicaManager:
         self._restored = self.logs.high_watermarks()
         self.logs.high_watermark = self._replicated_to
         self.logs.cleaner.configure(config)
-        for log in list(self.logs.logs.values()):
+        checkpointed, found = dict(self._restored), dict(self.logs.logs)
+        for log in found.values():
             reason = self._why_stray(log)
             if reason is not None:
                 self._set_aside(log, now, reason)
-        checkpointed, found = dict(self._restored), set(self.logs.logs)
+        absent = {*checkpointed, *found} - self.logs.logs.keys()
         for topic in image.topics.values():
             self.update(topic, now)
         self.has_lost_records = any(
-            log.was_damaged or log.log_end_offset < checkpointed.get(key, 0)
-            if key in found
-            else key in checkpointed
-            for key, log in self.logs.logs.items()
+            self._lacks_records(self.partition(*key), found.get(key), checkpointed.get(key))
+            for key in self.logs.logs
         )
         """Whether a log was damaged, too short or missing when the broker started."""
+        if absent:  # a new log with the same name must not inherit their offsets
+            self.logs.checkpoint_recovery_points(now)
+            self.logs.checkpoint_log_start_offsets(now)
+            self._write_high_watermarks()
+
+    def _lacks_records(self, partition: Partition, found: Log | None, stored: int | None) -> bool:
+        """Compare the log that was `found` on the disk with the `stored` high watermark."""
+        if found is None:
+            return stored is not None
+        if found is not partition.log:  # the topic was recreated, or the log's topic id is damaged
+            return bool(stored) and self.node_id in partition.image.complete_replicas
+        return found.was_damaged or found.log_end_offset < (stored or 0)
 
     def __iter__(self) -> Iterator[Partition]:
         for topic in self.image.topics:
@@ -174,6 +185,7 @@ class ReplicaManager:
 
     def _assign(self, partition: Partition, image: PartitionImage, now: int) -> None:
         """Give a partition the role that the image has for it."""
+        partition.log.is_replicated = len(image.replicas) > 1
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
@@ -212,6 +224,8 @@ class ReplicaManager:
         delay_ms = self.config.topic({}).file_delete_delay_ms
         indexes = [partition.index for partition in partitions]
         self.logs.delete_all(partitions[0].topic, indexes, now, delay_ms)
+        if self.files.exists(HIGH_WATERMARKS):
+            self._write_high_watermarks()
 
     # --- the cluster ---
     @property
@@ -362,12 +376,13 @@ class ReplicaManager:
         }
         if offsets != self._checkpointed:
             self._checkpointed = offsets
-            self.logs.checkpoint_high_watermarks(self._high_watermarks())
+            self._write_high_watermarks()
         interval_ms = self.config.replica_high_watermark_checkpoint_interval_ms
         self.timers.at(now + max(1, interval_ms * MS), self._checkpoint)
 
-    def _high_watermarks(self) -> dict[TopicPartition, int]:
-        return {(each.topic, each.index): each.high_watermark for each in self}
+    def _write_high_watermarks(self) -> None:
+        offsets = {key: self._replicated_to(log) for key, log in self.logs.logs.items()}
+        self.logs.checkpoint_high_watermarks(offsets)
 
     # --- maintenance ---
     def configure(self, config: BrokerConfig, topics: Iterable[str]) -> None:
@@ -397,7 +412,7 @@ class ReplicaManager:
 
     def close(self, now: int) -> None:
         """Flush and close all logs, and write the clean-shutdown file."""
-        self.logs.checkpoint_high_watermarks(self._high_watermarks())
+        self._write_high_watermarks()
         self.logs.close(now)
 
     def _why_stray(self, log: Log) -> str | None:
@@ -410,6 +425,9 @@ class ReplicaManager:
         topic_id = uuid_text(topic.topic_id)
         if log.topic_id not in (None, topic_id):
             return f"its topic id is {log.topic_id}, but the metadata has {topic_id}"
+        complete = topic.partitions[log.partition].complete_replicas
+        if log.topic_id is None and log.size_bytes and complete and self.node_id not in complete:
+            return "its topic id is lost, and the topic may have been recreated in the meantime"
         return None
 
     def _set_aside(self, log: Log, now: int, reason: str) -> None:

@@ -120,6 +120,8 @@ class Partition:
         is_new = self.leadership is None
         leadership = self.leadership = self.leadership or Leadership()
         leadership.may_join = may_join
+        if image.leader_epoch > self.leader_epoch + 1:
+            leadership.followers.clear()  # another leader may have made them truncate their logs
         if is_new or image.leader_epoch != self.leader_epoch:
             self.leader_epoch = image.leader_epoch
             # An epoch begins at the end of the log, even if it gets no records (KIP-101).

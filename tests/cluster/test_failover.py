@@ -6,6 +6,7 @@ import minikafka as mk
 from minikafka.broker.apis.k03_metadata import described
 from minikafka.viz import picture
 from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from tests.log.helpers import batch
 
@@ -90,9 +91,10 @@ def test_committed_offsets_get_their_replicas_while_brokers_are_down(replicas):
     assert {len(each.replicas) for each in partitions} == {replicas}
 
 
-def test_too_few_brokers_for_committed_offsets_are_logged_once():
+@pytest.mark.parametrize("controllers", [0, 1])
+def test_too_few_brokers_for_committed_offsets_are_logged_once(controllers):
     sim = mk.Simulator(3)
-    sim.cluster(brokers=1, controllers=1, offsets_topic_replication_factor=3)
+    sim.cluster(brokers=1, controllers=controllers, offsets_topic_replication_factor=3)
     with pytest.raises(mk.KafkaError):
         sim.admin(default_api_timeout_ms=2_000).list_consumer_group_offsets("g")
     assert [each.what["reason"] for each in sim.trace if each.kind == "topic_not_created"] == [
@@ -109,6 +111,16 @@ def test_brokers_lead_again_after_all_disks_were_replaced_in_turn():
         sim.run(12_000)
     assert sorted(image.topics["t"].partitions[0].isr) == [1, 2, 3]
     assert sim.producer().send("t", b"more").result().offset == 10
+
+
+def test_fenced_brokers_are_described_on_request():
+    sim, brokers, _ = cluster()
+    brokers[2].kill()
+    sim.run(500)
+    for include, fenced in (False, {}), (True, {3: True}):
+        body = DescribeClusterRequest(include_fenced_brokers=include)
+        listed = sim.admin()._call(1, body, lambda response: response.brokers)
+        assert {each.broker_id: each.is_fenced for each in listed} == {1: False, 2: False, **fenced}
 
 
 def test_an_impossible_election_fails_at_once():

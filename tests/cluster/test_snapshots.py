@@ -68,3 +68,58 @@ def test_a_restart_from_a_snapshot_keeps_all_logs(ending, controllers, snapshot_
         host.restart()
     assert sim.producer().send("t", b"second").result().offset == 1
     assert not [name for host in hosts for name in host.files.list() if name.endswith("-stray")]
+
+
+def stopped_after_a_snapshot():
+    sim = mk.Simulator(1, trace=False)
+    hosts = sim.cluster(brokers=3, metadata_log_max_record_bytes_between_snapshots=100)
+    sim.admin().create_topics([mk.NewTopic("t", 1, 3)])
+    sim.run(1_000)
+    hosts[2].kill()
+    return sim, hosts, hosts[2].node.quorum.log.snapshots
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        lambda data: b"",
+        lambda data: data[: len(data) // 2],
+        lambda data: data[:300] + bytes([data[300] ^ 1]) + data[301:],
+        lambda data: bytes(len(data)),
+    ],
+    ids=["empty", "half", "flipped bit", "zeros"],
+)
+def test_a_node_does_not_start_from_a_damaged_snapshot(damage):
+    _, (*_, host), snapshots = stopped_after_a_snapshot()
+    path = snapshots.path(snapshots.latest)
+    host.files.replace(path, damage(host.files.read(path)))
+    with pytest.raises(OSError, match=f"the snapshot is damaged.*{path}"):
+        host.restart()
+
+
+def test_a_node_does_not_start_without_the_snapshot_that_its_log_needs():
+    _, (*_, host), snapshots = stopped_after_a_snapshot()
+    snapshots.forget_before(1_000)
+    with pytest.raises(OSError, match="no snapshot covers"):
+        host.restart()
+
+
+def test_a_node_recovers_after_its_metadata_directory_was_emptied():
+    sim, (first, _, host), snapshots = stopped_after_a_snapshot()
+    for name in host.files.list(snapshots.directory):
+        if name != "quorum-state":
+            host.files.remove(f"{snapshots.directory}/{name}")
+    host.restart()
+    sim.run(3_000)
+    assert host.node.image == first.node.image
+    assert len(host.node.image.topics["t"].partitions[0].isr) == 3
+
+
+def test_a_node_that_died_before_it_installed_a_snapshot_drops_the_older_ones():
+    sim, (first, _, host), snapshots = stopped_after_a_snapshot()
+    sim.admin().create_topics([mk.NewTopic("u")])
+    sim.run(1_000)
+    fetched = first.node.quorum.log.snapshots.latest
+    host.files.replace(snapshots.path(fetched), first.files.read(snapshots.path(fetched)))
+    host.restart()
+    assert host.node.quorum.log.snapshots.ids == [fetched]

@@ -3,7 +3,6 @@
 Versions: 0 to 2. KIPs: KIP-700, KIP-919 (controllers have addresses too), KIP-1073.
 
 Not done: access control. Every operation is reported as allowed.
-Not done: `include_fenced_brokers` is ignored.
 """
 
 from __future__ import annotations
@@ -36,12 +35,14 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeClusterRespons
             else ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
             error_message=f"endpoint type {body.endpoint_type} was requested, but this is a broker",
         )
+    live = broker.endpoints(request.channel)
+    listed = broker.endpoints(request.channel, body.include_fenced_brokers)
     response = DescribeClusterResponse(
         cluster_id=broker.identity.cluster_id,
         controller_id=broker.config.node_id,
         brokers=[
-            DescribeClusterBroker(each.node_id, each.host, each.port, each.rack)
-            for each in broker.endpoints(request.channel).values()
+            DescribeClusterBroker(node_id, each.host, each.port, each.rack, node_id not in live)
+            for node_id, each in listed.items()
         ],
     )
     if body.include_cluster_authorized_operations:
