@@ -14,7 +14,8 @@ cluster_file.py reads their cluster settings.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+import re
+from collections.abc import Iterator, Mapping, Set
 
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.described import other_keys
@@ -31,6 +32,15 @@ HARMLESS = {"", "none", "plaintext"}
 
 TYPO_SIMILARITY = 0.8
 """An unknown name that is this similar to a Kafka name (by `difflib`) counts as a typo."""
+
+FREE_TEXT = ("log.dirs", "broker.rack")
+MISTAKES = (
+    (FREE_TEXT, r"\s[#;!]", "a comment must be on a line of its own"),
+    (FREE_TEXT, "^[\u2018-\u201f]", "the quotation marks are part of the value"),
+    (("log.dirs",), r"^[A-Za-z]:(?![/\\])|[\t\n\r\f]", "a backslash starts an escape; use /"),
+    (("log.dirs",), r"^~|\$[{A-Z]|%\w+%", "~ and environment variables are not expanded"),
+)
+"""For each likely mistake: the settings that it affects, its pattern, and an explanation."""
 
 
 def read_file(
@@ -65,8 +75,18 @@ def read_file(
     _drop_controllers(given)
     given = {name: value for name, value in given.items() if name not in without_effect}
     for name, value in given.items():
+        if not name.isprintable():
+            raise ConfigError(f"{name!a}: remove the invisible character from this name")
         _check_quotes(name, value)
     return given, without_effect
+
+
+def likely_mistakes(settings: Mapping[str, str]) -> Iterator[str]:
+    """Warnings about values that Kafka accepts, but does not read as their author intended."""
+    for name, value in settings.items():
+        for names, pattern, explanation in MISTAKES:
+            if name in names and re.search(pattern, value.strip()):
+                yield f"{name} is read as {value.strip()!r}: {explanation}"
 
 
 def _is_foreign(name: str, value: str, known: Set[str]) -> bool:

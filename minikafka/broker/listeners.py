@@ -79,6 +79,7 @@ def listeners_of(
         if protocol not in PROTOCOLS:
             raise ConfigError(
                 f"listeners: no protocol is known for {name}; set {PROTOCOL_MAP}={name}:{PLAINTEXT}"
+                f" or, if it is for controllers, controller.listener.names={name}"
             )
         if protocol != PLAINTEXT:
             raise ConfigError(

@@ -7,7 +7,7 @@ from importlib.resources import files
 import pytest
 
 from minikafka.broker.config import BrokerConfig
-from minikafka.broker.file import read_file
+from minikafka.broker.file import likely_mistakes, read_file
 from minikafka.config import ConfigError
 
 COMMON = """
@@ -203,3 +203,35 @@ def test_settings_that_are_not_kafkas_are_without_effect_as_in_kafka() -> None:
     text = "".join(f"{name}={value}\n" for name, value in FOREIGN.items())
     assert read_file(text) == ({}, list(FOREIGN))
     assert read_file("", FOREIGN) == (FOREIGN, []), "whoever types a name means something by it"
+
+
+@pytest.mark.parametrize(
+    ("line", "explanation"),
+    [
+        ("log.dirs=/data # the big disk", "a comment"),
+        ("broker.rack=east ; for now", "a comment"),
+        ("log.dirs=\u201c/data\u201d", "quotation marks"),
+        (r"log.dir=D:\kafka-logs", "a backslash"),
+        (r"log.dirs=kafka\temp", "a backslash"),
+        ("log.dirs=~/data", "not expanded"),
+        ("log.dirs=${HOME}/data", "not expanded"),
+    ],
+)
+def test_a_likely_mistake_causes_a_warning(line: str, explanation: str) -> None:
+    (warning,) = likely_mistakes(read_file(line)[0])
+    assert explanation in warning
+
+
+@pytest.mark.parametrize("path", ["/my data/disk#1\t", "C:/kafka", r"C:\\kafka", "./data~"])
+def test_an_ordinary_path_causes_no_warning(path: str) -> None:
+    assert not list(likely_mistakes(read_file(f"log.dirs={path}")[0]))
+
+
+def test_an_invisible_character_in_a_name_is_shown() -> None:
+    with pytest.raises(ConfigError, match=r"num.partitions\\xa0.*invisible"):
+        read_file("num.partitions\xa0=3")
+
+
+def test_an_undeclared_controller_listener_is_explained() -> None:
+    with pytest.raises(ConfigError, match=r"controller\.listener\.names=CONTROLLER"):
+        BrokerConfig.of(read_file("listeners=PLAINTEXT://:9092,CONTROLLER://:9093")[0])
