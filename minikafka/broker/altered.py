@@ -89,10 +89,10 @@ def alter(
     else:
         set_levels(broker, levels)
 
-    def answer(error: KafkaError | None) -> Any:
+    def build_response(error: KafkaError | None) -> Any:
         return response([(resource, before or error) for resource, before in outcomes])
 
-    broker.decide(now, request, records, answer)
+    broker.decide(now, request, records, build_response)
 
 
 def _rules(broker: Broker, configs: Configs, resource: Resource) -> Rules:

@@ -59,10 +59,10 @@ BROKERS, CONTROLLERS = 1, 2
 """The endpoint types of DescribeCluster."""
 
 
-def describe_versions(answer: ApiVersionsResponse, version: int) -> None:
+def describe_versions(response: ApiVersionsResponse, version: int) -> None:
     """Turn a broker's ApiVersions response into a controller's."""
-    answer.api_keys = [ApiVersion(key, *versions) for key, versions in CONTROLLER_APIS.items()]
-    answer.supported_features = [
+    response.api_keys = [ApiVersion(key, *versions) for key, versions in CONTROLLER_APIS.items()]
+    response.supported_features = [
         SupportedFeatureKey(name, *levels)
         for name, levels in {**SUPPORTED, KRAFT_VERSION: KRAFT_LEVELS}.items()
         if version >= LEVEL_0_VERSION or levels[0] > 0

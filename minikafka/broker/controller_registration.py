@@ -66,11 +66,11 @@ class ControllerRegistration:
             self._is_busy = True
             self.peers.send(now, leader, self._request, self._on_response, LANE, TIMEOUT_MS)
 
-    def _on_response(self, now: int, answer: Any) -> None:
+    def _on_response(self, now: int, response: Any) -> None:
         """Check again later. Only the record in the log counts, not the response."""
 
-        def look_again(now: int) -> None:
+        def check_again(now: int) -> None:
             self._is_busy = False
             self.advance(now)
 
-        self.timers.at(now + RETRY_MS * MS, look_again)
+        self.timers.at(now + RETRY_MS * MS, check_again)

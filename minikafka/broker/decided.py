@@ -39,17 +39,17 @@ def ask_controller(broker: Broker, now: int, request: Request) -> None:
         broker.respond(now, request, refusal(body, error))
         return
 
-    def answered(error: KafkaError | None) -> Any:
+    def build_response(error: KafkaError | None) -> Any:
         if error is not None:
             refuse(response, error, request.version)
         return response
 
-    broker.decide(now, request, records, answered)
+    broker.decide(now, request, records, build_response)
 
 
 def ask_quorum(broker: Broker, now: int, request: Request) -> None:
     broker.quorum.handle(
-        request.body, now, lambda now, answer: broker.respond(now, request, answer)
+        request.body, now, lambda now, response: broker.respond(now, request, response)
     )
 
 

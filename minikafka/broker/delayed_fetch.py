@@ -207,7 +207,7 @@ class DelayedFetch:
         return results
 
     def is_ready(self, results: Results) -> bool:
-        """Whether there is a reason to answer now."""
+        """Whether there is a reason to respond now."""
         return (
             self.size_bytes >= self.min_bytes
             or bool(self.early_reason)
@@ -215,7 +215,7 @@ class DelayedFetch:
             or self.deadline <= self.since
         )
 
-    def answer(self, results: Results, now: int) -> FetchResponse:
+    def build_response(self, results: Results, now: int) -> FetchResponse:
         sending = self.broker.replicas.sending
         if self.is_follower and sending.topics:
             for wanted, each in results:
@@ -225,13 +225,13 @@ class DelayedFetch:
         throttle_ms = quotas.charge(CONSUMER_BYTE_RATE, client_id, size_bytes, now)
         if throttle_ms > 0:
             quotas.refund(CONSUMER_BYTE_RATE, client_id, self.size_bytes, now)
-            answer = self.context.refuse()
-            answer.throttle_time_ms = throttle_ms
-            return answer
-        answer = self.context.answer(results, now)
+            response = self.context.refuse()
+            response.throttle_time_ms = throttle_ms
+            return response
+        response = self.context.build_response(results, now)
         if self.early_reason and self.request.version >= LEADER_VERSION:
-            self._name_leaders(answer)
-        return answer
+            self._name_leaders(response)
+        return response
 
     def park(self) -> None:
         broker = self.broker
@@ -250,7 +250,7 @@ class DelayedFetch:
 
     def _complete(self, results: Results, now: int, **why: str) -> None:
         self._emit_completed(now, **SESSION if self.context.is_superseded else why)
-        self.broker.respond(now, self.request, self.answer(results, now))
+        self.broker.respond(now, self.request, self.build_response(results, now))
 
     def _emit_completed(self, now: int, **why: str) -> None:
         broker = self.broker
@@ -370,10 +370,10 @@ class DelayedFetch:
             records=b"",
         )
 
-    def _name_leaders(self, answer: FetchResponse) -> None:
+    def _name_leaders(self, response: FetchResponse) -> None:
         """Name the leader for clients that use the wrong broker or an old epoch (KIP-951)."""
         leaders = []
-        for topic in answer.responses:
+        for topic in response.responses:
             for result in topic.partitions:
                 if result.error_code in (
                     ErrorCode.FENCED_LEADER_EPOCH,
@@ -384,4 +384,4 @@ class DelayedFetch:
                     )
                     leaders.append(result.current_leader.leader_id)
         if leaders:
-            answer.node_endpoints = self.broker.addresses_of(leaders, self.channel)
+            response.node_endpoints = self.broker.addresses_of(leaders, self.channel)

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 class Waiting:
     """Records that were appended to one partition, but are not committed yet."""
 
-    __slots__ = ("answer", "end_offset", "leadership", "partition")
+    __slots__ = ("end_offset", "leadership", "partition", "result")
 
     def __init__(
-        self, answer: PartitionProduceResponse, partition: Partition, end_offset: int
+        self, result: PartitionProduceResponse, partition: Partition, end_offset: int
     ) -> None:
-        self.answer = answer
+        self.result = result
         self.partition = partition
         self.end_offset = end_offset
         # Under a later leadership, these offsets may hold other records.
@@ -88,7 +88,7 @@ class DelayedProduce:
             if outcome is None:
                 remaining.append(each)
             else:
-                each.answer.error_code = outcome
+                each.result.error_code = outcome
         self.waiting = remaining
         if not remaining:
             self._complete(now, "committed")
@@ -96,7 +96,7 @@ class DelayedProduce:
 
     def expire(self, now: int) -> None:
         for each in self.waiting:
-            each.answer.error_code = ErrorCode.REQUEST_TIMED_OUT
+            each.result.error_code = ErrorCode.REQUEST_TIMED_OUT
         self._complete(now, "timeout")
 
     def leave(self, now: int) -> None:

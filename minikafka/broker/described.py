@@ -91,15 +91,15 @@ def other_keys() -> list[ConfigKey]:
 def topic_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntry]:
     """All configs of a topic with the overrides `own`, by name."""
     effective = layers.effective.topic(own)
-    set_here = LogConfig.TABLE.parse_known(own)
+    overrides = LogConfig.TABLE.parse_known(own)
     for key in sorted(LogConfig.TABLE, key=lambda key: key.name):
-        if key.name in INTERNAL and key.snake not in set_here:
+        if key.name in INTERNAL and key.snake not in overrides:
             continue
         value = _text(getattr(effective, key.snake))
         synonyms = []
         if key.name in SYNONYMS:
             synonyms = _synonyms(layers, SYNONYMS[key.name][0][0])
-        if key.snake in set_here:
+        if key.snake in overrides:
             synonyms.insert(0, Synonym(key.name, value, Source.TOPIC))
         yield ConfigEntry(key, value, synonyms)
 
@@ -126,7 +126,7 @@ def broker_entries(layers: Layers) -> Iterator[ConfigEntry]:
 def group_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntry]:
     """All configs of a group with the overrides `own`, by name."""
     others = {key.name: key for key in other_keys()}
-    set_here = GroupConfig.TABLE.parse_known(own)
+    overrides = GroupConfig.TABLE.parse_known(own)
     for key in sorted(GroupConfig.TABLE, key=lambda key: key.name):
         synonyms = [Synonym(key.name, _text(key.default), Source.DEFAULT)]
         if f"group.{key.name}" in others:
@@ -135,8 +135,8 @@ def group_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntr
             synonyms = _synonyms(layers, f"group.{key.name}")
         else:
             key = key._replace(documentation=f"{key.documentation} Has no effect here.")
-        if key.snake in set_here:
-            synonyms.insert(0, Synonym(key.name, _text(set_here[key.snake]), Source.GROUP))
+        if key.snake in overrides:
+            synonyms.insert(0, Synonym(key.name, _text(overrides[key.snake]), Source.GROUP))
         yield ConfigEntry(key, synonyms[0].value, synonyms)
 
 
@@ -176,13 +176,13 @@ def _synonyms(layers: Layers, name: str) -> list[Synonym]:
     """The values of a broker config in all layers, and its default."""
     family = [BrokerConfig.TABLE[each] for each in FAMILIES.get(name, [name])]
     found = [
-        Synonym(key.name, set_there[key.name], source)
-        for set_there, source in (
+        Synonym(key.name, layer[key.name], source)
+        for layer, source in (
             (layers.own, Source.DYNAMIC_BROKER),
             (layers.all_brokers, Source.DYNAMIC_DEFAULT),
         )
         for key in family
-        if key.name in set_there
+        if key.name in layer
     ]
     found += [
         Synonym(key.name, _text(getattr(layers.static, key.snake)), Source.BROKER)

@@ -99,13 +99,13 @@ def layered(
         waiting = [each[:3] for each in refused]
 
 
-def _with(layers: Layers, for_own: bool, name: str, text: str) -> Layers:
+def _with(layers: Layers, is_per_broker: bool, name: str, text: str) -> Layers:
     """The layers with one more config. Raises ConfigError if the result is invalid."""
     if name not in DYNAMIC:
         raise ConfigError(f"{name} cannot be changed while a broker runs")
     DYNAMIC[name].parse(text)  # check it even if a stronger layer hides it
     own, all_brokers = dict(layers.own), dict(layers.all_brokers)
-    (own if for_own else all_brokers)[name] = text
+    (own if is_per_broker else all_brokers)[name] = text
     together = {**all_brokers, **own}
     effective = layers.static.over(together)
     _check_local_retention(effective.topic({}), together)

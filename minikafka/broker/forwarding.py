@@ -55,6 +55,6 @@ class Enveloped:
         if self.request.body.API_KEY not in FORWARDED:
             raise MalformedFrame(f"{self.request.body.NAME} cannot be forwarded")
 
-    def response(self, answer: Response) -> EnvelopeResponse:
-        frame = b"".join(encode_response(answer))  # type: ignore[arg-type]  # all in memory
+    def response(self, inner: Response) -> EnvelopeResponse:
+        frame = b"".join(encode_response(inner))  # type: ignore[arg-type]  # all in memory
         return EnvelopeResponse(response_data=frame[SIZE_BYTES:])

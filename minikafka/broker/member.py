@@ -38,16 +38,16 @@ from minikafka.broker.controller_registration import ControllerRegistration
 from minikafka.broker.decided import DECIDED, refusal
 from minikafka.broker.format import mark_as_member
 from minikafka.broker.forwarding import FORWARDED, Enveloped, Forwarded
-from minikafka.broker.hindrances import Hindrances
 from minikafka.broker.identity import identify
 from minikafka.broker.internal_topics import automatic_topic
+from minikafka.broker.join_problems import JoinProblems
 from minikafka.broker.listeners import Endpoint
 from minikafka.broker.registration import (
     STOPPED,
     Registration,
     choose_incarnation_id,
-    epoch_before,
-    remember,
+    read_previous_epoch,
+    write_epoch,
 )
 from minikafka.client.peers import ConnectedPeers
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
@@ -107,7 +107,7 @@ class Member(Broker):
         servers = range(FIRST_SERVER, FIRST_SERVER - len(membership.servers), -1)
         self.bootstrap_ids: Sequence[int] = [*membership.voters.by_id, *servers]
         self.quorum_peers = ConnectedPeers(self, self.controller_address)
-        self.peers = self.hindrances = Hindrances(self)
+        self.peers = self.join_problems = JoinProblems(self)
         self.broker_peers = ConnectedPeers(self, self.broker_address)
         self.active: ActiveController | None = None  # while this node leads the quorum
         self.registration: Registration | None = None  # as a broker
@@ -129,7 +129,7 @@ class Member(Broker):
         node_id, files, membership = self.static.node_id, self.files, self.membership
         self.identity = identify(files, node_id, self.random, membership.cluster_id)
         self.cluster_id = self.identity.cluster_id
-        self._previous_epoch = epoch_before(files)
+        self._previous_epoch = read_previous_epoch(files)
         own = [each for at, each in self.listeners.items() if at in self._controller_addresses]
         me = membership.voters.by_id.get(node_id) or Voter(node_id, listeners=listeners_of(own))
         me = me._replace(directory_id=self.identity.directory_uuid)
@@ -154,7 +154,7 @@ class Member(Broker):
         if self._is_open:
             self.replicas.close(now)
             if self.registration is not None and self.registration.previous_epoch >= 0:
-                remember(self.files, STOPPED, self.registration.previous_epoch)
+                write_epoch(self.files, STOPPED, self.registration.previous_epoch)
 
     def poll(self, now: int) -> int:
         while True:
@@ -212,7 +212,7 @@ class Member(Broker):
         self._open_partitions(now)
         if self.replicas.has_lost_records:
             self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
-            remember(self.files, STOPPED, -1)
+            write_epoch(self.files, STOPPED, -1)
         if self.membership.is_broker:
             self._register(now)
         self._retry_deferred(now)
@@ -239,12 +239,12 @@ class Member(Broker):
             self.quorum_peers,
             self.timers,
             self,
-            self._admitted,
-            self.hindrances.on_registration,
+            self._on_unfenced,
+            self.join_problems.on_registration,
         )
         self.registration.advance(now)
 
-    def _admitted(self, now: int) -> None:
+    def _on_unfenced(self, now: int) -> None:
         """The controller lets this broker serve clients."""
         self.replicas.join(_ClusterView(self), now)
         self._follow_groups(now)
@@ -347,7 +347,7 @@ class Member(Broker):
         if not self._is_serving:
             self._deferred.append(request)
         else:
-            self._answer_or_forward(now, request)
+            self._handle_or_forward(now, request)
 
     def _on_request_to_controller(self, now: int, request: Request) -> None:
         """Handle a request on a controller listener."""
@@ -372,9 +372,9 @@ class Member(Broker):
         elif not self._is_open:
             self._deferred.append(request)
         else:
-            self._answer_or_forward(now, request)
+            self._handle_or_forward(now, request)
 
-    def _answer_or_forward(self, now: int, request: Request) -> None:
+    def _handle_or_forward(self, now: int, request: Request) -> None:
         key = request.body.API_KEY
         if key not in FORWARDED:
             super().receive(now, request)
@@ -448,10 +448,10 @@ class Member(Broker):
         deadline = now + FORWARD_TIMEOUT_MS * MS
 
         def send(now: int) -> None:
-            if not self._ask_active(now, forwarded.envelope, answered):
-                answered(now, None)
+            if not self._ask_active(now, forwarded.envelope, on_response):
+                on_response(now, None)
 
-        def answered(now: int, envelope: Any) -> None:
+        def on_response(now: int, envelope: Any) -> None:
             response = None
             if isinstance(envelope, EnvelopeResponse):
                 response = forwarded.response(envelope)
@@ -485,7 +485,7 @@ class Member(Broker):
         body = CreateTopicsRequest([topic], timeout_ms=FORWARD_TIMEOUT_MS)
         version = CreateTopicsRequest.VERSIONS.max
         request = Request(Channel(self.name, "itself"), body, version, 0, self.name)
-        self._ask_active(now, Forwarded(request).envelope, lambda now, answer: None)
+        self._ask_active(now, Forwarded(request).envelope, lambda now, response: None)
 
     def _reserve_producer_ids(self, now: int) -> None:
         registration = self.registration

@@ -65,7 +65,7 @@ class Metadata(Protocol):
     def controller_id(self) -> int | None: ...
 
 
-def epoch_before(files: Files) -> int:
+def read_previous_epoch(files: Files) -> int:
     """The epoch of the last registration, or -1 if records may have been lost since then.
 
     The metadata log has it, too, but a restarted broker may not have read that far.
@@ -76,8 +76,8 @@ def epoch_before(files: Files) -> int:
     return int(epoch) if is_intact and epoch.isdecimal() else -1
 
 
-def remember(files: Files, run: str, epoch: int) -> None:
-    """Save the state that `epoch_before` reads."""
+def write_epoch(files: Files, run: str, epoch: int) -> None:
+    """Save the state that `read_previous_epoch` reads."""
     files.replace(BOOT_ID, f"{run} {epoch}".encode())
 
 
@@ -99,8 +99,8 @@ def choose_incarnation_id(files: Files, previous_epoch: int, random: Random) -> 
 class Registration:
     """The registration of one broker.
 
-    `admitted` is called when the broker is first unfenced. `noted` is called with the error code of
-    each response.
+    `on_unfenced` is called when the broker is first unfenced. `on_result` is called with the error
+    code of each response.
     """
 
     def __init__(
@@ -112,8 +112,8 @@ class Registration:
         peers: Peers,
         timers: Timers,
         metadata: Metadata,
-        admitted: Callable[[int], None],
-        noted: Callable[[int, int], None] = lambda now, code: None,
+        on_unfenced: Callable[[int], None],
+        on_result: Callable[[int, int], None] = lambda now, code: None,
     ) -> None:
         self.request = request
         self.heartbeat_ms = max(1, config.broker_heartbeat_interval_ms)
@@ -123,12 +123,12 @@ class Registration:
         self.peers = peers
         self.timers = timers
         self.metadata = metadata
-        self.admitted = admitted
-        self.noted = noted
+        self.on_unfenced = on_unfenced
+        self.on_result = on_result
         self.epoch = -1
         self.is_fenced = True
         self.is_leaving = False  # waiting for permission to stop
-        self._was_admitted = False
+        self._was_unfenced = False
         self._is_busy = False  # a request waits for its response
         self._gone_since = 0  # µs; when the controller began to refuse connections
         self._next: Timer | None = None
@@ -195,7 +195,7 @@ class Registration:
     def _on_response(self, now: int, response: Any) -> None:
         self._is_busy = False
         if not isinstance(response, KafkaError):
-            self.noted(now, response.error_code)
+            self.on_result(now, response.error_code)
             self._gone_since = 0
         elif response.code == ErrorCode.BROKER_NOT_AVAILABLE:
             self._gone_since = self._gone_since or now
@@ -210,7 +210,7 @@ class Registration:
             self._schedule(now, RETRY_MS)
         elif self.epoch < 0:
             self.epoch = self.previous_epoch = response.broker_epoch
-            remember(self.files, self.files.boot_id, self.epoch)
+            write_epoch(self.files, self.files.boot_id, self.epoch)
             if self.files.exists(INCARNATION_ID):
                 self.files.remove(INCARNATION_ID)
             self.advance(now)
@@ -222,6 +222,6 @@ class Registration:
         else:
             self.is_fenced = response.is_fenced
             self._schedule(now, self.heartbeat_ms if not response.is_fenced else RETRY_MS)
-            if not response.is_fenced and not self._was_admitted:
-                self._was_admitted = True
-                self.admitted(now)
+            if not response.is_fenced and not self._was_unfenced:
+                self._was_unfenced = True
+                self.on_unfenced(now)

@@ -15,7 +15,7 @@ and the client falls back to a full fetch. So neither side has to guess what the
 
 The cache is bounded (`max.incremental.fetch.session.cache.slots`). A full cache refuses a new
 session (the response says session 0, and that client keeps using full fetches) unless it can evict
-one that is worth less, see `_evict_for`. See Kafka's FetchSession.
+one with a lower priority, see `_evict_for`. See Kafka's FetchSession.
 
 Not done: sharding the cache, which Kafka does to reduce contention between threads.
 """
@@ -63,21 +63,21 @@ class Wanted:
         "log_start_offset", "max_bytes", "name", "offset", "replicated", "topic",
     )  # fmt: skip
 
-    def __init__(self, topic: TopicKey, asked: FetchPartition) -> None:
+    def __init__(self, topic: TopicKey, requested: FetchPartition) -> None:
         self.topic = topic
         self.name: str | None = None
         self.replicated: Partition | None = None  # as soon as a follower has fetched it
-        self.index = asked.partition
+        self.index = requested.partition
         self.high_watermark = self.log_start_offset = -1
-        self.update(asked)
+        self.update(requested)
 
-    def update(self, asked: FetchPartition) -> None:
+    def update(self, requested: FetchPartition) -> None:
         """Store the partition's fields from a request."""
-        self.offset = asked.fetch_offset
-        self.follower_start_offset = asked.log_start_offset
-        self.max_bytes = asked.partition_max_bytes
-        self.leader_epoch = asked.current_leader_epoch
-        self.last_fetched_epoch = asked.last_fetched_epoch
+        self.offset = requested.fetch_offset
+        self.follower_start_offset = requested.log_start_offset
+        self.max_bytes = requested.partition_max_bytes
+        self.leader_epoch = requested.current_leader_epoch
+        self.last_fetched_epoch = requested.last_fetched_epoch
 
     def note_result(self, result: PartitionData) -> bool:
         """Remember the reported offsets. Returns whether an incremental response needs them."""
@@ -106,10 +106,12 @@ Results = list[tuple[Wanted, PartitionData]]
 class FetchSession:
     """What one client wants. Invariant: `epoch` is the one its next request must carry."""
 
-    __slots__ = ("by_id", "created", "epoch", "ident", "last_used", "privileged", "wanted")
+    __slots__ = ("by_id", "created", "epoch", "last_used", "privileged", "session_id", "wanted")
 
-    def __init__(self, ident: int, wanted: list[Wanted], *, privileged: bool, by_id: bool) -> None:
-        self.ident = ident
+    def __init__(
+        self, session_id: int, wanted: list[Wanted], *, privileged: bool, by_id: bool
+    ) -> None:
+        self.session_id = session_id
         self.wanted = {(each.topic, each.index): each for each in wanted}
         self.privileged = privileged  # a follower's session outranks any consumer's
         self.by_id = by_id  # names topics by id; a client may not change that in mid-session
@@ -117,9 +119,9 @@ class FetchSession:
         self.created = self.last_used = 0
 
     @property
-    def worth(self) -> tuple[bool, int, int]:
+    def priority(self) -> tuple[bool, int, int]:
         """The rank for eviction. Followers rank highest, then sessions with many partitions."""
-        return self.privileged, len(self.wanted), self.ident
+        return self.privileged, len(self.wanted), self.session_id
 
     def update(self, request: FetchRequest) -> None:
         """Apply an incremental request: its changed, new and forgotten partitions."""
@@ -137,7 +139,7 @@ class FetchSession:
                 self.wanted.pop((key, index), None)
 
     def __repr__(self) -> str:
-        return f"FetchSession({self.ident}, epoch {self.epoch}, {len(self.wanted)} partitions)"
+        return f"FetchSession({self.session_id}, epoch {self.epoch}, {len(self.wanted)} partitions)"
 
 
 class SessionlessFetch:
@@ -151,7 +153,7 @@ class SessionlessFetch:
     def __init__(self, wanted: list[Wanted]) -> None:
         self.wanted = wanted
 
-    def answer(self, results: Results, now: int) -> FetchResponse:
+    def build_response(self, results: Results, now: int) -> FetchResponse:
         return response(NO_SESSION, results)
 
     def refuse(self) -> FetchResponse:
@@ -168,11 +170,11 @@ class FullFetch(SessionlessFetch):
         self.privileged = privileged
         self.by_id = by_id
 
-    def answer(self, results: Results, now: int) -> FetchResponse:
+    def build_response(self, results: Results, now: int) -> FetchResponse:
         for wanted, partition in results:
             wanted.note_result(partition)
         session = self.cache.maybe_create(self.wanted, now, self.privileged, self.by_id)
-        return response(session.ident if session else NO_SESSION, results)
+        return response(session.session_id if session else NO_SESSION, results)
 
 
 class IncrementalFetch(SessionlessFetch):
@@ -187,7 +189,7 @@ class IncrementalFetch(SessionlessFetch):
     def is_superseded(self) -> bool:
         return self.session.epoch != self.epoch
 
-    def answer(self, results: Results, now: int) -> FetchResponse:
+    def build_response(self, results: Results, now: int) -> FetchResponse:
         session = self.session
         if self.is_superseded:  # the client gave up on this request and sent another
             return self.refuse()
@@ -196,12 +198,12 @@ class IncrementalFetch(SessionlessFetch):
             if partition.records:  # move it to the end, so that no partition starves
                 key = wanted.topic, wanted.index
                 session.wanted[key] = session.wanted.pop(key)
-        return response(session.ident, changed)
+        return response(session.session_id, changed)
 
     def refuse(self) -> FetchResponse:
         session = self.session
         error = ErrorCode.INVALID_FETCH_SESSION_EPOCH if self.is_superseded else ErrorCode.NONE
-        return FetchResponse(error_code=error, session_id=session.ident, responses=[])
+        return FetchResponse(error_code=error, session_id=session.session_id, responses=[])
 
 
 class SessionCache:
@@ -242,9 +244,9 @@ class SessionCache:
         session.epoch = session.epoch + 1 if session.epoch < LARGEST_INT else INITIAL_EPOCH + 1
         session.last_used = now
         if not session.wanted:
-            del self._sessions[session.ident]
+            del self._sessions[session.session_id]
             return SessionlessFetch([])
-        self._sessions[session.ident] = self._sessions.pop(session.ident)
+        self._sessions[session.session_id] = self._sessions.pop(session.session_id)
         return IncrementalFetch(session)
 
     def maybe_create(
@@ -253,12 +255,12 @@ class SessionCache:
         """A new session for these partitions, or None when the cache has no room for it."""
         if len(self._sessions) >= self.slots and not self._evict_for(privileged, len(wanted), now):
             return None
-        ident = NO_SESSION
-        while ident == NO_SESSION or ident in self._sessions:
-            ident = self.random.randrange(1, LARGEST_INT)
-        session = FetchSession(ident, wanted, privileged=privileged, by_id=by_id)
+        session_id = NO_SESSION
+        while session_id == NO_SESSION or session_id in self._sessions:
+            session_id = self.random.randrange(1, LARGEST_INT)
+        session = FetchSession(session_id, wanted, privileged=privileged, by_id=by_id)
         session.created = session.last_used = now
-        self._sessions[ident] = session
+        self._sessions[session_id] = session
         return session
 
     def _evict_for(self, privileged: bool, size: int, now: int) -> bool:
@@ -266,7 +268,7 @@ class SessionCache:
 
         A session that has been unused for two minutes goes first. Otherwise, the candidates are the
         sessions older than two minutes and, for a follower, all sessions of consumers. The one with
-        the lowest `worth` is evicted if the new session is worth more.
+        the lowest `priority` is evicted if the new session has a higher one.
         """
         sessions = self._sessions.values()
         old = now - MIN_EVICTION_MS * MS
@@ -278,10 +280,10 @@ class SessionCache:
         ]
         if not evictable:
             return False
-        victim = min(evictable, key=attrgetter("worth"))
-        if not stale and (privileged, size, 0) < victim.worth:
+        victim = min(evictable, key=attrgetter("priority"))
+        if not stale and (privileged, size, 0) < victim.priority:
             return False
-        del self._sessions[victim.ident]
+        del self._sessions[victim.session_id]
         return True
 
 

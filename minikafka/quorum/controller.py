@@ -306,14 +306,14 @@ class Controller(Cluster):
         ]
 
 
-def refuse(answer: Struct, error: KafkaError, version: int) -> None:
+def refuse(response: Struct, error: KafkaError, version: int) -> None:
     """Set `error` on all successful parts of a response whose records were not committed."""
-    for field in answer.FIELDS:
-        value = getattr(answer, field.name)
+    for field in response.FIELDS:
+        value = getattr(response, field.name)
         if field.name == "error_code" and version in field.versions and value == ErrorCode.NONE:
-            answer.error_code = error.code  # type: ignore[attr-defined]
-            if hasattr(answer, "error_message"):
-                answer.error_message = error.message
+            response.error_code = error.code  # type: ignore[attr-defined]
+            if hasattr(response, "error_message"):
+                response.error_message = error.message
         elif isinstance(value, list):
             for each in value:
                 if isinstance(each, Struct):

@@ -90,15 +90,15 @@ def bootstrap_records(min_isr: int = 1) -> list[Any]:
 
 def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
     """Update the features atomically: all of them or none."""
-    answer = messages.update_features.UpdateFeaturesResponse(error_message=None)
-    answer.results = [
+    response = messages.update_features.UpdateFeaturesResponse(error_message=None)
+    response.results = [
         messages.update_features.UpdatableFeatureResult(feature=each.feature, error_message=None)
         for each in body.feature_updates
     ]
     for each in body.feature_updates:
         _check(cluster, each)
     if body.validate_only:
-        return [], answer
+        return [], response
     records: list[Any] = []
     for each in body.feature_updates:
         if each.max_version_level == _present(cluster, each.feature):
@@ -108,7 +108,7 @@ def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
             records.append(NoOpRecord())  # committed after the voters' records, as is the response
         else:
             records.append(FeatureLevelRecord(each.feature, each.max_version_level))
-    return records, answer
+    return records, response
 
 
 def _present(cluster: Cluster, name: str) -> int:
@@ -126,13 +126,13 @@ def _check(cluster: Cluster, wanted: FeatureUpdateKey) -> None:
     if wanted.allow_downgrade:  # version 0 has this instead of upgrade types
         kind = SAFE_DOWNGRADE
     present = _present(cluster, name)
-    unable = next(_unable(cluster, name, level), None)
+    objection = next(_objections(cluster, name, level), None)
     if not UPGRADE <= kind <= UNSAFE_DOWNGRADE:
         reason = "The controller does not support the given upgrade type."
     elif level < 0:
         reason = "A feature version cannot be less than 0."
-    elif unable is not None:
-        reason = unable
+    elif objection is not None:
+        reason = objection
     elif level < present and kind == UPGRADE:
         reason = (
             "Can't downgrade the version of this feature without setting the upgrade type to "
@@ -154,13 +154,13 @@ def _check(cluster: Cluster, wanted: FeatureUpdateKey) -> None:
     )
 
 
-def _unable(cluster: Cluster, name: str, level: int) -> Iterator[str]:
+def _objections(cluster: Cluster, name: str, level: int) -> Iterator[str]:
     """The nodes that do not support this level."""
-    is_of_quorum = name == KRAFT_VERSION and cluster.quorum is not None
-    low, high = KRAFT_LEVELS if is_of_quorum else SUPPORTED.get(name, (0, 0))
+    is_quorum_feature = name == KRAFT_VERSION and cluster.quorum is not None
+    low, high = KRAFT_LEVELS if is_quorum_feature else SUPPORTED.get(name, (0, 0))
     if not low <= level <= high:
         yield f"This controller supports versions {low} to {high}."
-    if is_of_quorum:
+    if is_quorum_feature:
         return
     nodes = chain(
         ((f"Broker {each.broker_id}", each.features) for each in cluster.image.brokers.values()),

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 class WaitingFetch(NamedTuple):
     """A Fetch that waits for records or for a higher high watermark."""
 
-    asked: fetch.FetchPartition
+    requested: fetch.FetchPartition
     max_bytes: int
     deadline: int
     reply: Reply
@@ -101,7 +101,7 @@ class Leader:
         offset = self.raft.log.append(batch.build(), self.raft.epoch, now)
         self.raft.flush(now)
         self.advance(now)
-        self._answer_waiting(now)
+        self._complete_fetches(now)
         return offset
 
     def advance(self, now: int) -> None:
@@ -110,7 +110,7 @@ class Leader:
         end_offset = self.followers.majority_end_offset(raft.voters, raft.flushed_end_offset)
         if end_offset > max(raft.high_watermark, self.epoch_start):
             raft.commit(end_offset, now)
-            self._answer_waiting(now)
+            self._complete_fetches(now)
             self.changes.on_committed(now)
 
     def announce(self, now: int) -> None:
@@ -138,10 +138,10 @@ class Leader:
         raft.wait(min(fetch_timeout_us // 2, resign_at - now), self.announce, now)
 
     # --- requests of followers --------------------------------------------------------------
-    def on_fetch(self, request: fetch.FetchRequest, asked: Any, now: int, reply: Reply) -> None:
+    def on_fetch(self, request: fetch.FetchRequest, requested: Any, now: int, reply: Reply) -> None:
         """Report where the two logs diverge, or send the next records, now or later."""
         raft, log = self.raft, self.raft.log
-        divergence = log.check_position(asked.fetch_offset, asked.last_fetched_epoch)
+        divergence = log.check_position(requested.fetch_offset, requested.last_fetched_epoch)
         if isinstance(divergence, SnapshotId):
             reply(now, raft.fetch_response(snapshot_id=fetch.SnapshotId(*divergence)))
             return
@@ -150,49 +150,49 @@ class Leader:
             return
         replica_id = max(request.replica_id, request.replica_state.replica_id)
         if replica_id >= 0:
-            replica = Voter(replica_id, asked.replica_directory_id)
-            self.followers.note_fetch(replica, asked.fetch_offset, log.end_offset, now)
+            replica = Voter(replica_id, requested.replica_directory_id)
+            self.followers.note_fetch(replica, requested.fetch_offset, log.end_offset, now)
             self.advance(now)
         max_bytes = min(request.max_bytes, raft.config.controller_quorum_fetch_max_bytes)
-        waiting = WaitingFetch(asked, max_bytes, now + request.max_wait_ms * MS, reply)
-        if not self._maybe_answer(waiting, now):
+        waiting = WaitingFetch(requested, max_bytes, now + request.max_wait_ms * MS, reply)
+        if not self._maybe_complete(waiting, now):
             self._waiting.append(waiting)
-            raft.context.timers.at(waiting.deadline, self._answer_waiting)
+            raft.context.timers.at(waiting.deadline, self._complete_fetches)
 
-    def _maybe_answer(self, waiting: WaitingFetch, now: int) -> bool:
+    def _maybe_complete(self, waiting: WaitingFetch, now: int) -> bool:
         """Answer a Fetch if records or the high watermark are new, or if it has timed out."""
-        raft, asked = self.raft, waiting.asked
+        raft, requested = self.raft, waiting.requested
         if raft.leader is not self:  # this Fetch has made the leader resign
             waiting.reply(now, raft.fetch_response(ErrorCode.NOT_LEADER_OR_FOLLOWER))
             return True
-        records = raft.log.read(asked.fetch_offset, waiting.max_bytes)
-        has_update = len(records) > 0 or self.high_watermark > asked.high_watermark
+        records = raft.log.read(requested.fetch_offset, waiting.max_bytes)
+        has_update = len(records) > 0 or self.high_watermark > requested.high_watermark
         if has_update or now >= waiting.deadline:
             waiting.reply(now, raft.fetch_response(records=records))
             return True
         return False
 
-    def _answer_waiting(self, now: int) -> None:
+    def _complete_fetches(self, now: int) -> None:
         waiting, self._waiting = self._waiting, []
-        self._waiting += [each for each in waiting if not self._maybe_answer(each, now)]
+        self._waiting += [each for each in waiting if not self._maybe_complete(each, now)]
 
     def on_fetch_snapshot(
-        self, request: fetch_snapshot.FetchSnapshotRequest, asked: Any, piece: Any, now: int
+        self, request: fetch_snapshot.FetchSnapshotRequest, requested: Any, piece: Any, now: int
     ) -> None:
         """Put a piece of a snapshot into the response."""
         snapshots = self.raft.log.snapshots
-        snapshot = SnapshotId(asked.snapshot_id.end_offset, asked.snapshot_id.epoch)
+        snapshot = SnapshotId(requested.snapshot_id.end_offset, requested.snapshot_id.epoch)
         if snapshot not in snapshots.ids or snapshot.end_offset == 0:
             piece.error_code = ErrorCode.SNAPSHOT_NOT_FOUND
             return
         piece.size = snapshots.size_bytes(snapshot)
-        if not 0 <= asked.position < piece.size:
+        if not 0 <= requested.position < piece.size:
             piece.error_code = ErrorCode.POSITION_OUT_OF_RANGE
             return
         limit = self.raft.config.controller_quorum_fetch_snapshot_max_bytes
-        count = min(request.max_bytes, limit, piece.size - asked.position)
-        piece.unaligned_records = snapshots.slice(snapshot, asked.position, count)
-        self.followers.note_alive(Voter(request.replica_id, asked.replica_directory_id), now)
+        count = min(request.max_bytes, limit, piece.size - requested.position)
+        piece.unaligned_records = snapshots.slice(snapshot, requested.position, count)
+        self.followers.note_alive(Voter(request.replica_id, requested.replica_directory_id), now)
 
     def describe(self, now: int) -> describe_quorum.DescribeQuorumResponse:
         """Describe the progress of all voters and observers."""

@@ -564,7 +564,7 @@ class Raft:
         now: int,
         node_id: int,
         request: Any,
-        then: Then = lambda now, node_id, answer: None,
+        then: Then = lambda now, node_id, response: None,
         lane: str = ELECTIONS,
     ) -> None:
         """Send a request about the metadata partition.
@@ -574,24 +574,24 @@ class Raft:
         """
         role_changes = self._role_changes
 
-        def answered(now: int, answer: Any) -> None:
+        def on_response(now: int, response: Any) -> None:
             if self._role_changes != role_changes:
                 return
-            if not isinstance(answer, KafkaError):
-                for each in answer.node_endpoints:
+            if not isinstance(response, KafkaError):
+                for each in response.node_endpoints:
                     self.addresses[each.node_id] = each.host, each.port
-                topics = answer.responses if hasattr(answer, "responses") else answer.topics
-                if answer.error_code or not topics:
-                    answer = KafkaError(answer.error_code)
+                topics = response.responses if hasattr(response, "responses") else response.topics
+                if response.error_code or not topics:
+                    response = KafkaError(response.error_code)
                 else:
-                    answer = topics[0].partitions[0]
-                    leader = getattr(answer, "current_leader", answer)
+                    response = topics[0].partitions[0]
+                    leader = getattr(response, "current_leader", response)
                     if self.learn(leader.leader_epoch, leader.leader_id, now):
                         return
-            then(now, node_id, answer)
+            then(now, node_id, response)
 
         request.cluster_id = self.context.cluster_id
-        self.send(now, node_id, request, answered, lane)
+        self.send(now, node_id, request, on_response, lane)
 
     def send(
         self, now: int, node_id: int, request: Message, then: Answered, lane: str = ELECTIONS

@@ -36,7 +36,7 @@ Key = tuple[bytes, int]
 
 
 class IsrChanges:
-    """The pending proposals. `answered` gets the controller's result for each partition, and
+    """The pending proposals. `on_result` gets the controller's result for each partition, and
     returns whether the proposal is settled."""
 
     def __init__(
@@ -45,13 +45,13 @@ class IsrChanges:
         cluster: Cluster,
         timers: Timers,
         timeout_ms: int,
-        answered: Callable[[int, Partition, Proposal, PartitionResult], bool],
+        on_result: Callable[[int, Partition, Proposal, PartitionResult], bool],
     ) -> None:
         self.node_id = node_id
         self.cluster = cluster
         self.timers = timers
         self.timeout_ms = timeout_ms
-        self.answered = answered
+        self.on_result = on_result
         self._waiting: dict[Key, tuple[Partition, Proposal]] = {}
         self._is_busy = False  # a request is in flight, or is about to be sent
 
@@ -63,45 +63,45 @@ class IsrChanges:
             self.timers.at(now, self._send)
 
     def _send(self, now: int) -> None:
-        asked = {
+        proposals = {
             key: (partition, proposal)
             for key, (partition, proposal) in self._waiting.items()
             if partition.leadership is not None and partition.leadership.proposal is proposal
         }
         controller = self.cluster.controller
-        self._is_busy = bool(asked)
-        if asked and controller is None:
+        self._is_busy = bool(proposals)
+        if proposals and controller is None:
             self.timers.at(now + RETRY_MS * MS, self._send)
             return
         self._waiting.clear()
-        if asked and controller is not None:
+        if proposals and controller is not None:
             self.cluster.peers.send(
                 now,
                 controller,
-                request_of(self.node_id, self.cluster.broker_epoch, asked),
-                lambda now, response: self._on_response(now, response, asked),
+                request_of(self.node_id, self.cluster.broker_epoch, proposals),
+                lambda now, response: self._on_response(now, response, proposals),
                 LANE,
                 self.timeout_ms,
             )
 
     def _on_response(
-        self, now: int, response: Any, asked: dict[Key, tuple[Partition, Proposal]]
+        self, now: int, response: Any, proposals: dict[Key, tuple[Partition, Proposal]]
     ) -> None:
         if not isinstance(response, KafkaError) and response.error_code == 0:
             for topic in response.topics:
                 for result in topic.partitions:
                     key = topic.topic_id, result.partition_index
-                    if key in asked and self.answered(now, *asked[key], result):
-                        del asked[key]
-        self._waiting = {**asked, **self._waiting}  # a newer proposal replaces an older one
-        self.timers.at(now + RETRY_MS * MS if asked else now, self._send)
+                    if key in proposals and self.on_result(now, *proposals[key], result):
+                        del proposals[key]
+        self._waiting = {**proposals, **self._waiting}  # a newer proposal replaces an older one
+        self.timers.at(now + RETRY_MS * MS if proposals else now, self._send)
 
 
 def request_of(
-    node_id: int, broker_epoch: int, asked: dict[Key, tuple[Partition, Proposal]]
+    node_id: int, broker_epoch: int, proposals: dict[Key, tuple[Partition, Proposal]]
 ) -> AlterPartitionRequest:
     topics: dict[bytes, TopicData] = {}
-    for (topic_id, index), (_, proposal) in asked.items():
+    for (topic_id, index), (_, proposal) in proposals.items():
         members = zip(proposal.isr, proposal.broker_epochs, strict=True)
         topic = topics.setdefault(topic_id, TopicData(topic_id=topic_id, partitions=[]))
         topic.partitions.append(

@@ -50,7 +50,7 @@ class Follower:
     """The state of another replica, as seen from its fetches. Times are in µs."""
 
     __slots__ = (
-        "_fetched_at", "_leader_end_offset", "broker_epoch", "caught_up_at", "is_near",
+        "_fetched_at", "_leader_end_offset", "broker_epoch", "caught_up_at", "is_within_lag",
         "log_end_offset", "log_start_offset",
     )  # fmt: skip
 
@@ -58,7 +58,7 @@ class Follower:
         self.broker_epoch = NO_EPOCH
         self.log_start_offset = self.log_end_offset = UNKNOWN_OFFSET
         self.caught_up_at = caught_up_at  # when it last had the whole log
-        self.is_near = False  # it was within the permitted lag at its last fetch
+        self.is_within_lag = False  # it was within the permitted lag at its last fetch
         self._fetched_at = LONG_AGO
         self._leader_end_offset = 0  # at the time of its last fetch
 
@@ -131,7 +131,7 @@ class Leadership:
         for node_id, follower in self.followers.items():
             if follower.log_end_offset < committed and (
                 node_id in self.maximal_isr
-                or (follower.is_near and self.may_join(node_id, follower.broker_epoch))
+                or (follower.is_within_lag and self.may_join(node_id, follower.broker_epoch))
             ):
                 committed = follower.log_end_offset
         return committed
@@ -153,7 +153,7 @@ class Leadership:
         lagging = set()
         for node_id, follower in self.followers.items():
             if not follower.is_caught_up(log_end_offset, since):
-                follower.is_near = False
+                follower.is_within_lag = False
                 lagging.add(node_id)
         if self.proposal is not None or lagging.isdisjoint(self.isr):
             return None
@@ -169,17 +169,17 @@ class Leadership:
         self.maximal_isr = frozenset((*self.isr, *isr))
         return proposal
 
-    def on_answer(self, proposal: Proposal, answer: PartitionResult) -> bool:
+    def on_result(self, proposal: Proposal, result: PartitionResult) -> bool:
         """Handle the controller's response. Returns False if the proposal must be sent again."""
-        code = answer.error_code
+        code = result.error_code
         if self.proposal is not proposal or code in OUTDATED:
             return True
         if code in REFUSED:
             self._settle(self.isr, self.partition_epoch)
         elif code != ErrorCode.NONE:
             return False
-        elif answer.leader_epoch == proposal.leader_epoch:
-            self._settle(answer.isr, answer.partition_epoch)
+        elif result.leader_epoch == proposal.leader_epoch:
+            self._settle(result.isr, result.partition_epoch)
         return True
 
     def _settle(self, isr: Iterable[int], partition_epoch: int) -> None:

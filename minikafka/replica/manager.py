@@ -168,20 +168,20 @@ class ReplicaManager:
                     self._delete([partitions.pop(index)], now)
                 continue
             is_first = index not in partitions
-            is_news = is_first or partitions[index].image is not image
+            has_changed = is_first or partitions[index].image is not image
             if is_first:
                 if config is None:
                     config = self.config.topic(self.image.topic_configs(topic.name))
                     self._throttle_topic(topic.name, config)
                 log = self.logs.create(topic.name, index, uuid_text(topic.topic_id), config, now)
                 log.tells_appends = self.tells_appends
-                often = self.emit if self.tells_appends else None
+                emit = self.emit if self.tells_appends else None
                 restored = self._restored.pop((topic.name, index), 0)
-                partitions[index] = Partition(topic.name, index, image, log, often, restored)
-            if is_news and self.cluster is not None:
+                partitions[index] = Partition(topic.name, index, image, log, emit, restored)
+            if has_changed and self.cluster is not None:
                 self._assign(partitions[index], image, now)
                 if is_first and len(image.replicas) == 1:
-                    self._say_leads(partitions[index], image)
+                    self._emit_leadership(partitions[index], image)
 
     def _assign(self, partition: Partition, image: PartitionImage, now: int) -> None:
         """Give a partition the role that the image has for it."""
@@ -189,9 +189,9 @@ class ReplicaManager:
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
-                self._say_leads(partition, image)
+                self._emit_leadership(partition, image)
             elif isr is not None:
-                self._say_isr(partition, isr)
+                self._emit_isr_change(partition, isr)
         elif partition.become_follower(image):
             partition.log.say("follows", leader=image.leader, leader_epoch=image.leader_epoch)
         for leader, fetcher in self.fetchers.items():
@@ -242,7 +242,7 @@ class ReplicaManager:
         self.cluster = cluster
         timeout_ms = self.config.replica_socket_timeout_ms
         self.isr_changes = IsrChanges(
-            self.node_id, cluster, self.timers, timeout_ms, self._on_isr_answer
+            self.node_id, cluster, self.timers, timeout_ms, self._on_isr_result
         )
         for topic in self.image.topics.values():
             for index, partition in self._topics[topic.name].items():
@@ -280,7 +280,7 @@ class ReplicaManager:
             follower.log_start_offset = start_offset
             self.changed(partition)  # DeleteRecords waits for this
         follower.broker_epoch = sender.replica_epoch
-        follower.is_near = follower.is_caught_up(log_end_offset, now - self._lag)
+        follower.is_within_lag = follower.is_caught_up(log_end_offset, now - self._lag)
         self._maybe_propose(
             partition, leadership.with_joined(node_id, partition.high_watermark), now
         )
@@ -300,9 +300,8 @@ class ReplicaManager:
                 end_offset = partition.log.log_end_offset
                 isr = leadership.without_lagging(end_offset, now - self._lag)
                 self._maybe_propose(partition, isr, now)
-                if (
-                    partition.maybe_advance_high_watermark()
-                ):  # lagging followers may have held it back
+                # Lagging followers may have held the high watermark back.
+                if partition.maybe_advance_high_watermark():
                     self.changed(partition)
         self.timers.at(now + max(1, self._lag // 2), self._shrink_isrs)
 
@@ -313,22 +312,22 @@ class ReplicaManager:
             )
             self.isr_changes.propose(self.topic_id(partition), partition, proposal, now)
 
-    def _on_isr_answer(
-        self, now: int, partition: Partition, proposal: Proposal, answer: PartitionResult
+    def _on_isr_result(
+        self, now: int, partition: Partition, proposal: Proposal, result: PartitionResult
     ) -> bool:
         """Handle the controller's response. Returns whether the proposal is decided."""
         leadership = partition.leadership
         if leadership is None:
             return True
         before = leadership.isr
-        is_settled = leadership.on_answer(proposal, answer)
+        is_settled = leadership.on_result(proposal, result)
         if leadership.isr != before:
-            self._say_isr(partition, before)
+            self._emit_isr_change(partition, before)
             partition.maybe_advance_high_watermark()
             self.changed(partition)
         return is_settled
 
-    def _say_leads(self, partition: Partition, image: PartitionImage) -> None:
+    def _emit_leadership(self, partition: Partition, image: PartitionImage) -> None:
         partition.log.say(
             "leads",
             leader_epoch=image.leader_epoch,
@@ -336,7 +335,7 @@ class ReplicaManager:
             offset=partition.log.log_end_offset,
         )
 
-    def _say_isr(self, partition: Partition, before: tuple[int, ...]) -> None:
+    def _emit_isr_change(self, partition: Partition, before: tuple[int, ...]) -> None:
         if partition.isr != before:
             partition.log.say("isr_changed", isr=partition.isr, before=before)
 

@@ -241,7 +241,7 @@ class Partition:
         if offset <= self.high_watermark:
             return False
         self.high_watermark = offset
-        self._say_high_watermark()
+        self._emit_high_watermark()
         return True
 
     def on_truncated(self) -> None:
@@ -270,10 +270,10 @@ class Partition:
             return False
         self.high_watermark = committed
         if self.emit is not None:
-            self._say_high_watermark()
+            self._emit_high_watermark()
         return True
 
-    def _say_high_watermark(self) -> None:
+    def _emit_high_watermark(self) -> None:
         if self.emit is not None:
             offset = self.high_watermark
             self.emit("high_watermark", topic=self.topic, partition=self.index, offset=offset)

@@ -221,16 +221,16 @@ def test_a_session_that_nobody_used_for_two_minutes_goes_first() -> None:
     cache = Cache()
     unused, used = cache.add(50, 0), cache.add(50, 0)
     assert unused and used
-    cache.begin(FetchRequest(session_id=used.ident, session_epoch=1), 12, LATER * MS)
+    cache.begin(FetchRequest(session_id=used.session_id, session_epoch=1), 12, LATER * MS)
     new = cache.add(1, LATER)
     assert new is not None
-    assert set(cache._sessions) == {used.ident, new.ident}
+    assert set(cache._sessions) == {used.session_id, new.session_id}
 
 
 def touched(cache: Cache, *sessions: FetchSession | None) -> None:
     for session in sessions:
         assert session is not None
-        request = FetchRequest(session_id=session.ident, session_epoch=session.epoch)
+        request = FetchRequest(session_id=session.session_id, session_epoch=session.epoch)
         cache.begin(request, 12, LATER * MS)
 
 
@@ -240,14 +240,14 @@ def test_a_larger_session_takes_the_place_of_a_smaller_old_one() -> None:
     touched(cache, small, large)
     assert cache.add(2, LATER) is None, "no larger than the smallest"
     assert cache.add(3, LATER) is not None
-    assert small is not None and small.ident not in cache._sessions
+    assert small is not None and small.session_id not in cache._sessions
 
 
 def test_a_follower_takes_the_place_of_any_consumer() -> None:
     cache = Cache()
     assert cache.add(9, 0) and cache.add(8, 0)
     assert cache.add(1, 0, privileged=True) is not None
-    assert sorted(session.worth[:2] for session in cache._sessions.values()) == [
+    assert sorted(session.priority[:2] for session in cache._sessions.values()) == [
         (False, 9),
         (True, 1),
     ]

@@ -72,7 +72,7 @@ def is_admitted(host: SimulatedHost) -> bool:
 
 def why(sim: mk.Simulator) -> list[str]:
     assert sim.trace is not None
-    return [event.what["why"] for event in sim.trace if event.kind == "hindrance"]
+    return [event.what["why"] for event in sim.trace if event.kind == "join_problem"]
 
 
 def three(sim: mk.Simulator) -> list[SimulatedHost]:

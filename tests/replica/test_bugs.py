@@ -93,7 +93,7 @@ class ForgetsProposals(Leadership):
     def committed(self, log_end_offset: int) -> int:
         self.maximal_isr = frozenset(self.isr)
         for follower in self.followers.values():
-            follower.is_near = False
+            follower.is_within_lag = False
         return super().committed(log_end_offset)
 
 

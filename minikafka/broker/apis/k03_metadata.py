@@ -57,89 +57,89 @@ def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | Non
     # A topic that is named many times is looked up and returned once. If the request has any topic
     # id, Kafka ignores all names.
     by_id = {each.topic_id: each for each in topics if each.topic_id != ZERO_UUID}
-    asked = list(by_id.values() or {each.name: each for each in topics}.values())
+    requested = list(by_id.values() or {each.name: each for each in topics}.values())
     if broker.config.auto_create_topics_enable and body.allow_auto_topic_creation:
-        missing = [name for each in asked if (name := creatable_name(broker, each))]
+        missing = [name for each in requested if (name := creatable_name(broker, each))]
         if missing:
             for name in missing:
                 broker.create_topic(now, name)
             if broker.is_controller:
-                broker.decide(now, request, [], lambda error: response(broker, request, asked))
+                broker.decide(now, request, [], lambda error: response(broker, request, requested))
                 return None
-    return response(broker, request, asked)
+    return response(broker, request, requested)
 
 
 def response(
-    broker: Broker, request: Request, asked: Sequence[MetadataRequestTopic] | None
+    broker: Broker, request: Request, requested: Sequence[MetadataRequestTopic] | None
 ) -> MetadataResponse:
     """The committed metadata of these topics, or of all topics."""
     body: MetadataRequest = request.body
-    if asked is None:
-        answers = [described(broker.image, topic) for topic in broker.image.topics.values()]
+    if requested is None:
+        results = [described(broker.image, topic) for topic in broker.image.topics.values()]
     else:
-        answers = [answered(broker, each, request.version) for each in asked]
+        results = [look_up(broker, each, request.version) for each in requested]
     if body.include_topic_authorized_operations:
-        for answer in answers:
-            answer.topic_authorized_operations = TOPIC_OPERATIONS
+        for described_topic in results:
+            described_topic.topic_authorized_operations = TOPIC_OPERATIONS
     brokers = broker.endpoints(request.channel)
     hidden = {each.broker_id for each in broker.image.live_brokers()} - brokers.keys()
     if hidden:
-        hide_leaders(answers, hidden, request.version)
+        hide_leaders(results, hidden, request.version)
     result = MetadataResponse(
         brokers=list(brokers.values()),
         cluster_id=broker.identity.cluster_id,
         controller_id=broker.config.node_id,
-        topics=answers,
+        topics=results,
     )
     if body.include_cluster_authorized_operations:
         result.cluster_authorized_operations = CLUSTER_OPERATIONS
     return result
 
 
-def hide_leaders(answers: list[MetadataResponseTopic], hidden: Set[int], version: int) -> None:
+def hide_leaders(results: list[MetadataResponseTopic], hidden: Set[int], version: int) -> None:
     """Hide the leaders that lack the listener through which this client has connected."""
     is_known = version >= LISTENER_VERSION
     code = ErrorCode.LISTENER_NOT_FOUND if is_known else ErrorCode.LEADER_NOT_AVAILABLE
-    for topic in answers:
+    for topic in results:
         for each in topic.partitions:
             if each.leader_id in hidden:
                 each.leader_id, each.error_code = -1, code
 
 
-def answered(broker: Broker, asked: MetadataRequestTopic, version: int) -> MetadataResponseTopic:
+def look_up(broker: Broker, requested: MetadataRequestTopic, version: int) -> MetadataResponseTopic:
     """The response entry for one requested topic."""
     try:
-        return described(broker.image, find(broker, asked, version))
+        return described(broker.image, find(broker, requested, version))
     except KafkaError as error:
-        name = asked.name if asked.topic_id == ZERO_UUID else None
+        name = requested.name if requested.topic_id == ZERO_UUID else None
         no_name = None if version >= NULL_NAME_VERSION else ""
         return MetadataResponseTopic(
             error_code=error.code,
             name=no_name if name is None else name,
-            topic_id=asked.topic_id,
+            topic_id=requested.topic_id,
             is_internal=name in INTERNAL_TOPICS,
         )
 
 
-def find(broker: Broker, asked: MetadataRequestTopic, version: int) -> TopicImage:
+def find(broker: Broker, requested: MetadataRequestTopic, version: int) -> TopicImage:
     """The requested topic. Raises KafkaError if there is none."""
     image = broker.image
-    if asked.topic_id != ZERO_UUID or asked.name is None:
+    if requested.topic_id != ZERO_UUID or requested.name is None:
         if version < TOPIC_ID_VERSION:
             raise KafkaError(ErrorCode.INVALID_REQUEST, f"no topic ids in version {version}")
-        if asked.topic_id not in image.topics_by_id:
-            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(asked.topic_id))
-        return image.topics_by_id[asked.topic_id]
-    if asked.name not in image.topics:
-        check_topic_name(asked.name)
-        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, asked.name)
-    return image.topics[asked.name]
+        if requested.topic_id not in image.topics_by_id:
+            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(requested.topic_id))
+        return image.topics_by_id[requested.topic_id]
+    if requested.name not in image.topics:
+        check_topic_name(requested.name)
+        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, requested.name)
+    return image.topics[requested.name]
 
 
-def creatable_name(broker: Broker, asked: MetadataRequestTopic) -> str | None:
+def creatable_name(broker: Broker, requested: MetadataRequestTopic) -> str | None:
     """The requested name, if it is valid and no such topic exists yet."""
-    name = asked.name
-    if name is None or asked.topic_id != ZERO_UUID or name in broker.image.topics:
+    name = requested.name
+    if name is None or requested.topic_id != ZERO_UUID or name in broker.image.topics:
         return None
     try:
         check_topic_name(name)

@@ -29,20 +29,20 @@ MEMBER_EPOCH_VERSION = 9
 
 def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse | None:
     body: OffsetCommitRequest = request.body
-    response, commits, answers = OffsetCommitResponse(), [], []
+    response, commits, pending = OffsetCommitResponse(), [], []
     for topic in body.topics:
         key = topic.name if request.version < TOPIC_ID_VERSION else topic.topic_id
-        answered = OffsetCommitResponseTopic(name=topic.name, topic_id=topic.topic_id)
-        response.topics.append(answered)
+        topic_entry = OffsetCommitResponseTopic(name=topic.name, topic_id=topic.topic_id)
+        response.topics.append(topic_entry)
         for each in topic.partitions:
-            answer = OffsetCommitResponsePartition(partition_index=each.partition_index)
-            answered.partitions.append(answer)
+            entry = OffsetCommitResponsePartition(partition_index=each.partition_index)
+            topic_entry.partitions.append(entry)
             try:
                 image = existing(broker, key, each.partition_index)
             except KafkaError as error:
-                answer.error_code = error.code
+                entry.error_code = error.code
                 continue
-            answers.append(answer)
+            pending.append(entry)
             commits.append(
                 Commit(
                     image.name,
@@ -61,9 +61,9 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
             code = results.code
             if code is ErrorCode.GROUP_ID_NOT_FOUND and request.version < MEMBER_EPOCH_VERSION:
                 code = ErrorCode.ILLEGAL_GENERATION
-            results = [code] * len(answers)
-        for answer, result in zip(answers, results, strict=True):
-            answer.error_code = result
+            results = [code] * len(pending)
+        for entry, result in zip(pending, results, strict=True):
+            entry.error_code = result
         broker.respond(now, request, response)
 
     knows_epochs = request.version >= MEMBER_EPOCH_VERSION

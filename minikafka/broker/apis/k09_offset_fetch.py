@@ -44,20 +44,20 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         wanted.setdefault(group.group_id, []).append(group)
 
     def reply(now: int, results: list[Any]) -> None:
-        answered: list[OffsetFetchResponseGroup] = []
+        fetched: list[OffsetFetchResponseGroup] = []
         for groups, result in zip(wanted.values(), results, strict=True):
             if isinstance(result, KafkaError):
                 result = [refusal(group, result, request.version) for group in groups]
-            answered += result
+            fetched += result
         if request.version >= TOPIC_ID_VERSION:
-            for group in answered:
+            for group in fetched:
                 group.topics = with_ids(broker, group.topics)
         if request.version >= MANY_GROUPS_VERSION:
-            response = OffsetFetchResponse(groups=answered)
+            response = OffsetFetchResponse(groups=fetched)
         else:
             response = OffsetFetchResponse(
-                topics=[old_form(topic) for topic in answered[0].topics],
-                error_code=answered[0].error_code,
+                topics=[old_form(topic) for topic in fetched[0].topics],
+                error_code=fetched[0].error_code,
             )
         broker.respond(now, request, response)
 

@@ -42,12 +42,12 @@ def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorRespons
     if TOPIC not in broker.image.topics:
         broker.create_topic(now, TOPIC)
 
-    def answer(error: KafkaError | None) -> FindCoordinatorResponse:
+    def build_response(error: KafkaError | None) -> FindCoordinatorResponse:
         return response(request, partial(coordinator_of, broker, request.channel))
 
     if not broker.is_controller:
-        return answer(None)
-    broker.decide(now, request, [], answer)
+        return build_response(None)
+    broker.decide(now, request, [], build_response)
     return None
 
 

@@ -57,7 +57,7 @@ def handle(broker: Broker, now: int, request: Request) -> ApiVersionsResponse | 
         return ApiVersionsResponse(error_code=ErrorCode.INVALID_REQUEST)
     level = METADATA_LEVEL
     features = {**broker.image.features, GROUP_VERSION: group_version(broker.image)}
-    answer = ApiVersionsResponse(
+    response = ApiVersionsResponse(
         api_keys=[
             ApiVersion(api_key=key, min_version=advertised_min(key, low), max_version=high)
             for key, (low, high) in sorted(broker.served.items())
@@ -75,14 +75,14 @@ def handle(broker: Broker, now: int, request: Request) -> ApiVersionsResponse | 
     )
     if request.version >= LEVEL_0_VERSION:
         levels = SUPPORTED[GROUP_VERSION]
-        answer.supported_features.append(SupportedFeatureKey(GROUP_VERSION, *levels))
+        response.supported_features.append(SupportedFeatureKey(GROUP_VERSION, *levels))
     kraft_version = broker.kraft_version()
     if kraft_version is not None:
-        answer.supported_features.append(SupportedFeatureKey(KRAFT_VERSION, *KRAFT_LEVELS))
+        response.supported_features.append(SupportedFeatureKey(KRAFT_VERSION, *KRAFT_LEVELS))
     if kraft_version:
         finalized = FinalizedFeatureKey(KRAFT_VERSION, kraft_version, kraft_version)
-        answer.finalized_features.append(finalized)
-    return answer
+        response.finalized_features.append(finalized)
+    return response
 
 
 def advertised_min(key: int, served_min: int) -> int:

@@ -58,14 +58,14 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         refuse_all(results, KafkaError(ErrorCode.POLICY_VIOLATION, why))
         records = []
 
-    def answer(error: KafkaError | None) -> CreateTopicsResponse:
+    def build_response(error: KafkaError | None) -> CreateTopicsResponse:
         if error is not None:
             refuse_all(results, error)
         return CreateTopicsResponse(quota.throttle_time_ms, list(results.values()))
 
     if body.validate_only:
         records = []
-    broker.decide(now, request, records, answer, body.timeout_ms)
+    broker.decide(now, request, records, build_response, body.timeout_ms)
 
 
 def refuse_all(results: dict[str, CreatableTopicResult], error: KafkaError) -> None:

@@ -44,13 +44,13 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     else:
         counts = Counter((each.name, each.topic_id) for each in body.topics)
     image = broker.controller.image
-    asked = [DeleteTopicState(name=name, topic_id=topic_id) for name, topic_id in counts]
+    requested = [DeleteTopicState(name=name, topic_id=topic_id) for name, topic_id in counts]
     mentions: Counter[str | None] = Counter()  # a topic may appear both by name and by id
-    for each in asked:
+    for each in requested:
         mentions[named(image, each)] += counts[each.name, each.topic_id]
     to_delete: list[bytes] = []
     results: dict[tuple[str | None, bytes], DeletableTopicResult] = {}
-    for each in asked:
+    for each in requested:
         try:
             check_is_allowed(broker.config.delete_topic_enable, request.version)
             topic = find(image, each)
@@ -69,14 +69,14 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             result = DeletableTopicResult(name=topic.name, topic_id=topic.topic_id)
         results[each.name, each.topic_id] = result
 
-    def answer(error: KafkaError | None) -> DeleteTopicsResponse:
+    def build_response(error: KafkaError | None) -> DeleteTopicsResponse:
         for result in results.values():
             if error is not None and result.error_code == ErrorCode.NONE:
                 result.error_code, result.error_message = error.code, error.message
         return DeleteTopicsResponse(quota.throttle_time_ms, list(results.values()))
 
     records = broker.controller.plan_removal(to_delete)
-    broker.decide(now, request, records, answer, body.timeout_ms)
+    broker.decide(now, request, records, build_response, body.timeout_ms)
 
 
 def check_is_allowed(enabled: bool, version: int) -> None:
@@ -86,22 +86,22 @@ def check_is_allowed(enabled: bool, version: int) -> None:
         raise KafkaError(code, "delete.topic.enable is false")
 
 
-def named(image: MetadataImage, asked: DeleteTopicState) -> str | None:
+def named(image: MetadataImage, requested: DeleteTopicState) -> str | None:
     """The name of a topic that was requested by name or by id."""
-    topic = image.topics_by_id.get(asked.topic_id)
-    return asked.name if topic is None else topic.name
+    topic = image.topics_by_id.get(requested.topic_id)
+    return requested.name if topic is None else topic.name
 
 
-def find(image: MetadataImage, asked: DeleteTopicState) -> TopicImage:
+def find(image: MetadataImage, requested: DeleteTopicState) -> TopicImage:
     """The topic to delete. Raises KafkaError."""
-    if (asked.name is None) == (asked.topic_id == ZERO_UUID):
+    if (requested.name is None) == (requested.topic_id == ZERO_UUID):
         raise KafkaError(ErrorCode.INVALID_REQUEST, "give either a topic name or a topic id")
-    if asked.name is None:
-        topic = image.topics_by_id.get(asked.topic_id)
+    if requested.name is None:
+        topic = image.topics_by_id.get(requested.topic_id)
         if topic is None:
-            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(asked.topic_id))
+            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(requested.topic_id))
     else:
-        topic = image.topics.get(asked.name)
+        topic = image.topics.get(requested.name)
         if topic is None:
             code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
             raise KafkaError(code, code.description)

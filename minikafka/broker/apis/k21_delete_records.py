@@ -34,8 +34,8 @@ def handle(broker: Broker, now: int, request: Request) -> DeleteRecordsResponse 
     body: DeleteRecordsRequest = request.body
     wanted: dict[str, dict[int, int]] = {}  # if a partition appears twice, the last entry counts
     for topic in body.topics:
-        for asked in topic.partitions:
-            wanted.setdefault(topic.name, {})[asked.partition_index] = asked.offset
+        for requested in topic.partitions:
+            wanted.setdefault(topic.name, {})[requested.partition_index] = requested.offset
     response = DeleteRecordsResponse(
         topics=[
             DeleteRecordsTopicResult(

@@ -29,8 +29,8 @@ NOT_GIVEN = -1
 
 def handle(broker: Broker, now: int, request: Request) -> InitProducerIdResponse:
     body: InitProducerIdRequest = request.body
-    half_given = (body.producer_id == NOT_GIVEN) != (body.producer_epoch == NOT_GIVEN)
-    if half_given or body.transactional_id == "":
+    is_incomplete = (body.producer_id == NOT_GIVEN) != (body.producer_epoch == NOT_GIVEN)
+    if is_incomplete or body.transactional_id == "":
         return refusal(ErrorCode.INVALID_REQUEST)
     if body.transactional_id is not None:
         return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -30,20 +30,21 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetForLeaderEpochRe
     return OffsetForLeaderEpochResponse(
         topics=[
             OffsetForLeaderTopicResult(
-                topic.topic, [found(broker, topic.topic, asked) for asked in topic.partitions]
+                topic.topic,
+                [found(broker, topic.topic, requested) for requested in topic.partitions],
             )
             for topic in body.topics
         ]
     )
 
 
-def found(broker: Broker, topic: str, asked: OffsetForLeaderPartition) -> EpochEndOffset:
-    index = asked.partition
+def found(broker: Broker, topic: str, requested: OffsetForLeaderPartition) -> EpochEndOffset:
+    index = requested.partition
     try:
         partition = broker.replicas.partition(topic, index)
-        partition.check_leader_epoch(asked.current_leader_epoch)
+        partition.check_leader_epoch(requested.current_leader_epoch)
         partition.check_leads()
     except KafkaError as error:
         return EpochEndOffset(error_code=error.code, partition=index)
-    epoch, end_offset = partition.log.end_offset_for_epoch(asked.leader_epoch)
+    epoch, end_offset = partition.log.end_offset_for_epoch(requested.leader_epoch)
     return EpochEndOffset(partition=index, leader_epoch=epoch, end_offset=end_offset)

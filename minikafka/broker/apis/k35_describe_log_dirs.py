@@ -49,6 +49,8 @@ def chosen(broker: Broker, body: DescribeLogDirsRequest) -> list[Partition]:
     """The requested partitions that this broker has. A null topic list means all."""
     if body.topics is None:
         return list(broker.replicas)
-    asked = dict.fromkeys((each.topic, index) for each in body.topics for index in each.partitions)
-    found = [broker.replicas.find(topic, index) for topic, index in asked]
+    requested = dict.fromkeys(
+        (each.topic, index) for each in body.topics for index in each.partitions
+    )
+    found = [broker.replicas.find(topic, index) for topic, index in requested]
     return [partition for partition in found if partition is not None]

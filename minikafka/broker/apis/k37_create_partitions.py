@@ -51,7 +51,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         results[topic.name] = CreatePartitionsTopicResult(topic.name)
         records += planned
 
-    def answer(error: KafkaError | None) -> CreatePartitionsResponse:
+    def build_response(error: KafkaError | None) -> CreatePartitionsResponse:
         if error is not None:
             for name, result in results.items():
                 if result.error_code == ErrorCode.NONE:
@@ -60,4 +60,4 @@ def handle(broker: Broker, now: int, request: Request) -> None:
 
     if body.validate_only:
         records = []
-    broker.decide(now, request, records, answer, body.timeout_ms)
+    broker.decide(now, request, records, build_response, body.timeout_ms)

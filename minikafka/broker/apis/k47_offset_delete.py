@@ -23,27 +23,27 @@ if TYPE_CHECKING:
 
 def handle(broker: Broker, now: int, request: Request) -> None:
     body: OffsetDeleteRequest = request.body
-    response, answers = OffsetDeleteResponse(), {}
+    response, pending = OffsetDeleteResponse(), {}
     for topic in body.topics:
-        answered = OffsetDeleteResponseTopic(name=topic.name)
-        response.topics.append(answered)
+        topic_entry = OffsetDeleteResponseTopic(name=topic.name)
+        response.topics.append(topic_entry)
         for each in topic.partitions:
-            answer = OffsetDeleteResponsePartition(partition_index=each.partition_index)
-            answered.partitions.append(answer)
+            entry = OffsetDeleteResponsePartition(partition_index=each.partition_index)
+            topic_entry.partitions.append(entry)
             try:
                 existing(broker, topic.name, each.partition_index)
-                answers[topic.name, each.partition_index] = answer
+                pending[topic.name, each.partition_index] = entry
             except KafkaError as error:
-                answer.error_code = error.code
+                entry.error_code = error.code
 
     def reply(now: int, results: list[ErrorCode] | KafkaError) -> None:
         if isinstance(results, KafkaError):
             broker.respond(now, request, OffsetDeleteResponse(error_code=results.code))
             return
-        for answer, code in zip(answers.values(), results, strict=True):
-            answer.error_code = code
+        for entry, code in zip(pending.values(), results, strict=True):
+            entry.error_code = code
         broker.respond(now, request, response)
 
     broker.groups.execute(
-        now, body.group_id, lambda shard: shard.delete_offsets(body.group_id, answers, now), reply
+        now, body.group_id, lambda shard: shard.delete_offsets(body.group_id, pending, now), reply
     )

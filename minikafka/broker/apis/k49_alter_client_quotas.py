@@ -45,13 +45,13 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             result.error_code, result.error_message = error.code, error.message
         results[entity] = result
 
-    def answer(error: KafkaError | None) -> AlterClientQuotasResponse:
+    def build_response(error: KafkaError | None) -> AlterClientQuotasResponse:
         for result in results.values():
             if error is not None and result.error_code == ErrorCode.NONE:
                 result.error_code, result.error_message = error.code, error.message
         return AlterClientQuotasResponse(entries=list(results.values()))
 
-    broker.decide(now, request, [] if body.validate_only else records, answer)
+    broker.decide(now, request, [] if body.validate_only else records, build_response)
 
 
 def entity_of(entry: EntryData) -> Any:

@@ -1,6 +1,6 @@
 """Warns the operator about problems that keep a node from joining its cluster.
 
-      WARN  broker hindrance why="cannot reach controller 3 at kafka-3:9093 (controller.quorum…)"
+      WARN  broker join_problem why="cannot reach controller 3 at kafka-3:9093 (controller.…)"
 
 A node retries by itself, so none of these problems stops it. A problem that lasts less than 3
 seconds is not logged, because the other nodes may still be starting. Any other is logged once, and
@@ -25,7 +25,7 @@ UNREACHABLE = (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT)
 OTHER_ID = "give this node another id and another directory"
 
 
-class Hindrances:
+class JoinProblems:
     """Wraps the `Peers` of a member's quorum, and watches the outcome of each request.
 
     It tracks one problem per subject. A subject is another node's id, or the registration.
@@ -39,11 +39,11 @@ class Hindrances:
     def send(
         self, now: int, node_id: int, body: Any, then: Answered, lane: str, timeout_ms: int
     ) -> None:
-        def answered(now: int, answer: Any) -> None:
-            self._on_response(now, node_id, answer)
-            then(now, answer)
+        def on_response(now: int, response: Any) -> None:
+            self._on_response(now, node_id, response)
+            then(now, response)
 
-        self.member.quorum_peers.send(now, node_id, body, answered, lane, timeout_ms)
+        self.member.quorum_peers.send(now, node_id, body, on_response, lane, timeout_ms)
 
     def _on_response(self, now: int, node_id: int, response: Any) -> None:
         why = ""
@@ -104,4 +104,4 @@ class Hindrances:
         self._since[subject] = since, why
         if now >= since + WARN_AFTER_MS * MS and self._reported.get(subject) != why:
             self._reported[subject] = why
-            self.member.emit("hindrance", why=why)
+            self.member.emit("join_problem", why=why)
