@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pathlib import Path
+import gc
+import os
 from typing import IO, Any
 
 import click
@@ -83,6 +84,7 @@ def broker(
 
     If the --config file describes a controller, run a controller.
     """
+    gc.disable()  # modules are not garbage, and scanning them takes a tenth of the start
     from minikafka.broker.config import BrokerConfig
     from minikafka.broker.file import read_file
     from minikafka.loggers import Level, Loggers
@@ -91,6 +93,8 @@ def broker(
     from minikafka.runtime.journal import FORMS, show_on_stderr, tell
     from minikafka.runtime.serve import run_broker
 
+    gc.freeze()
+    gc.enable()
     for name, value in configs:
         if name in OPTIONS:
             raise click.UsageError(f"{name} = {value}: use {OPTIONS[name]} instead")
@@ -130,7 +134,7 @@ def broker(
         raise click.UsageError("specify a directory for the broker's files: --data DIR")
     (data,) = config.log_dirs
     if is_in_cluster:
-        is_member = Path(data, METADATA_DIRECTORY, QUORUM_STATE).exists()
+        is_member = os.path.exists(os.path.join(data, METADATA_DIRECTORY, QUORUM_STATE))
         membership = cluster_file.membership_of(written, config.node_id, is_member=is_member)
         if membership is not None and (
             is_member or not (membership.is_alone and membership.is_broker)
