@@ -375,7 +375,9 @@ class Broker(Node):
         """0 while the controllers are in every node's config, 1 when the log names them."""
         return None
 
-    def endpoints(self, channel: Channel) -> dict[int, MetadataResponseBroker]:
+    def endpoints(
+        self, channel: Channel, include_fenced: bool = False
+    ) -> dict[int, MetadataResponseBroker]:
         """The brokers that serve clients, by id, with their addresses for this channel."""
         config = self.config
         me = MetadataResponseBroker(

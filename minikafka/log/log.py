@@ -133,6 +133,7 @@ class Log:
     ) -> None:
         self.files = files
         self.unflushed_ends: list[int] = []  # those with an `.unflushed` file: see recovery.py
+        self.is_replicated = False  # set by `ReplicaManager`
         self.was_damaged = False  # whether recovery had to truncate it
         self.directory = directory
         self.emit = emit
@@ -411,7 +412,8 @@ class Log:
         self.active.seal()
         self.begin_flush()
         self.settle(now_ms * MS)
-        if self.flushing and (self.config.compact or self.cleaned_to is not None):
+        may_have_gaps = self.config.compact or self.cleaned_to is not None
+        if self.flushing and (may_have_gaps or self.is_replicated):
             end = self.active.load_tail()  # a follower's next batch may begin later
             if end not in self.unflushed_ends:
                 self.files.open(self._unflushed_path(end)).close()

@@ -15,14 +15,16 @@ leader. The check also rebuilds the indexes.
 A gap between two valid batches has two possible causes: compaction, or a closed segment that lost
 its last batches before it was flushed. The log is truncated at a gap only if the gap is above a
 known recovery point, the topic is not compacted, and the log is not in the cleaner's checkpoint.
-(In its first minute, a partition has no known recovery point.) In a compacted log, an empty file
-`<offset>.unflushed` records where a closed segment ends until its flush is complete, and the log is
-truncated if that segment is shorter. Kafka accepts all gaps.
+In a compacted or replicated log, an empty file `<offset>.unflushed` records where a closed segment
+ends until its flush is complete, and the log is truncated if that segment is shorter. Kafka accepts
+all gaps.
 
 Other damage needs no truncation. Indexes, leader epochs and producer states are rebuilt from the
 batch headers. swap.py completes an interrupted compaction. The events `recovered`, `index_rebuilt`,
 `file_damaged` and `stray` report the repairs. See LogLoader.
 
+Not done: noticing a gap in an uncompacted log with one replica during its first minute, when it has
+no known recovery point.
 Not done: checking several logs at the same time (num.recovery.threads.per.data.dir).
 """
 
