@@ -30,7 +30,6 @@ of their work in µs, and `step` stops when a slice is full. No clock is needed,
 repeats exactly.
 
 Differs: Kafka keeps only the last header of each producer, and none for a leader epoch.
-Not done: splitting a segment. A cleaning fails if the copy of a segment grows beyond 2 GiB.
 """
 
 from __future__ import annotations
@@ -61,6 +60,8 @@ BYTES_PER_US = 500
 GROUP_SEGMENTS = 100
 """At most this many segments are merged, because their files are renamed within one turn."""
 MAX_SEGMENT_BYTES = (1 << 31) - 1
+"""Indexes hold 32-bit positions, so a larger copy is split. A copy can be larger than its original,
+because a delete horizon lengthens the timestamps, and compression can be weaker."""
 RESERVED_BYTES = 16 << 20
 """The cleaner leaves this much of the disk free, because a failed write stops the broker."""
 
@@ -89,7 +90,7 @@ class Cleaning:
         self._in_transaction: set[int] = set()  # in pass 3: producers whose next marker is needed
         self._epoch_starts = {offset for _, offset in log.epochs.entries[1:]}
         self._last_batch = -1  # its base offset
-        self._copy: Segment | None = None
+        self._copies: list[Segment] = []  # of the current group
         self._now = self._io_bytes = 0
         self._work = self._run()
 
@@ -110,11 +111,11 @@ class Cleaning:
         return self._io_bytes
 
     def close(self) -> None:
-        """Free the offset map and remove an unfinished copy. Finished swaps stay."""
+        """Free the offset map and remove unfinished copies. Finished swaps stay."""
         self._work.close()
-        if self._copy is not None:
-            self._copy.close()
-            for file in self._copy.files:
+        for copy in self._copies:
+            copy.close()
+            for file in copy.files:
                 self.log.files.remove(file.path)
 
     def _run(self) -> Generator[int, None, None]:
@@ -203,30 +204,33 @@ class Cleaning:
         return groups
 
     def _clean_group(self, group: list[Segment]) -> Work:
-        log = self.log
-        copy = log.open_segment(group[0].base_offset, group[-1].created_ms, CLEANED_SUFFIX)
-        self._copy = copy
+        log, created_ms = self.log, group[-1].created_ms
+        copy = log.open_segment(group[0].base_offset, created_ms, CLEANED_SUFFIX)
+        copies = self._copies = [copy]
         for segment, position, header in self._headers(group):
             batch = self._read(segment, position, header)
             cleaned = yield from self._clean_batch(batch, header)
             if not cleaned and self._must_keep(header):
                 cleaned = rebuilt(header)
             if copy.size_bytes + len(cleaned) > MAX_SEGMENT_BYTES:
-                raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, f"{copy} would exceed 2 GiB")
+                copy.seal()
+                copy = log.open_segment(copy.load_tail(), created_ms, CLEANED_SUFFIX)
+                copies.append(copy)
             if cleaned:
                 timestamp = (header if cleaned is batch else read_header(cleaned)).max_timestamp
                 copy.append(cleaned, header.base_offset, header.last_offset, timestamp)
                 self._io_bytes += len(cleaned)
             yield BATCH_US
         copy.seal()
-        is_flushed = flush_later(copy.files)
+        is_flushed = flush_later([file for copy in copies for file in copy.files])
         yield SLICE_US
         while not is_flushed():
             yield SLICE_US
-        self._copy = None
-        swap(log, group, copy, self._now)
+        self._copies = []
+        swap(log, group, copies, self._now)
         base_offsets = tuple(segment.base_offset for segment in group)
-        log.say("segments_swapped", base_offsets=base_offsets, size_bytes=copy.size_bytes)
+        size_bytes = sum(copy.size_bytes for copy in copies)
+        log.say("segments_swapped", base_offsets=base_offsets, size_bytes=size_bytes)
         yield SLICE_US
 
     def _clean_batch(self, batch: bytes, header: BatchHeader) -> Generator[int, None, bytes]:

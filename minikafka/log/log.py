@@ -486,11 +486,14 @@ class Log:
 
     def offset_for_timestamp(self, timestamp: int) -> FoundTime | None:
         """The first record with at least this timestamp (ms); None when all are older."""
-        for segment in self.segments:
-            if segment.largest[0] >= timestamp:
-                found = self._find_timestamp(segment, timestamp, self.log_start_offset)
-                if found is not None:
-                    return found
+        try:
+            for segment in self.segments:
+                if segment.largest[0] >= timestamp:
+                    found = segment.find_timestamp(timestamp, self.log_start_offset)
+                    if found is not None:
+                        return found
+        except RecordError as error:
+            raise KafkaError(code_of(error), str(error)) from error
         return None
 
     def max_timestamp_offset(self) -> FoundTime | None:
@@ -499,16 +502,16 @@ class Log:
         Like Kafka, this looks at all records that the files hold, so the record may lie below
         the log start offset, until its segment is deleted.
         """
-        newest = max(self.segments, key=lambda segment: segment.largest[0])
-        return self._find_timestamp(newest, newest.largest[0], newest.base_offset)
-
-    def _find_timestamp(
-        self, segment: Segment, timestamp: int, from_offset: int
-    ) -> FoundTime | None:
+        found: list[FoundTime] = []
         try:
-            return segment.find_timestamp(timestamp, from_offset)
+            for segment in sorted(self.segments, key=lambda segment: -segment.largest[0]):
+                if any(each.timestamp > segment.largest[0] for each in found):
+                    break
+                if (newest := segment.find_max_timestamp()) is not None:
+                    found.append(newest)
         except RecordError as error:
             raise KafkaError(code_of(error), str(error)) from error
+        return max(found, key=lambda each: (each.timestamp, -each.offset), default=None)
 
     def earliest(self) -> FoundTime:
         """The log start offset with its epoch, and without a timestamp."""

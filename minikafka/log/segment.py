@@ -369,6 +369,18 @@ class Segment:
                         )
         return None
 
+    def find_max_timestamp(self) -> FoundTime | None:
+        """The first record with the largest timestamp; None if the segment has no records.
+
+        A batch that the cleaner has emptied keeps its timestamp. If that is the largest one, the
+        indexes do not help, and this reads all headers.
+        """
+        found = self.find_timestamp(self.largest[0], self.base_offset)
+        if found is not None:
+            return found
+        timestamps = (header.max_timestamp for _, header in self.headers() if header.record_count)
+        return self.find_timestamp(max(timestamps, default=NO_TIMESTAMP), self.base_offset)
+
     def _trusted_time_entry(self, timestamp: int, offset: int) -> bool:
         """Whether the batch with `offset` has `timestamp` as its largest, as the time index says.
 

@@ -14,6 +14,9 @@ The copy does not say which segments it replaces. After a crash, those that begi
 offset are removed. Later segments, from which nothing was copied, may stay. That is safe: they are
 as they were before, and the next cleaning removes them.
 
+More than 2 GiB need several copies, and each begins where the previous one ends. Step 2 renames the
+first copy last, which commits them all.
+
 The names are Kafka's (LocalLog.replaceSegments, LogLoader), so this also completes Kafka's swaps.
 """
 
@@ -41,17 +44,22 @@ SUFFIXES = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX)
 """The log file comes last, because renaming it commits the swap."""
 
 
-def swap(log: Log, old: list[Segment], cleaned: Segment, now: int) -> None:
-    """Steps 2 to 4: replace adjacent segments with the flushed copy `cleaned`. `now` in µs."""
-    cleaned.close()
-    paths = [cleaned.path + suffix for suffix in SUFFIXES]
-    rename_together(log.files, paths, SWAP_SUFFIX, CLEANED_SUFFIX)
+def swap(log: Log, old: list[Segment], copies: list[Segment], now: int) -> None:
+    """Steps 2 to 4: replace adjacent segments with their flushed copies. `now` in µs."""
+    for copy in reversed(copies):
+        copy.close()
+        rename_together(log.files, _paths(copy), SWAP_SUFFIX, CLEANED_SUFFIX)
     log.delete_files(old, now)
-    rename_together(log.files, paths, "", SWAP_SUFFIX)
+    for copy in copies:
+        rename_together(log.files, _paths(copy), "", SWAP_SUFFIX)
     first = log.segments.index(old[0])
     replaced = slice(first, first + len(old))
-    log.segments[replaced] = [log.open_segment(cleaned.base_offset, cleaned.created_ms)]
-    log.base_offsets[replaced] = [cleaned.base_offset]
+    log.segments[replaced] = [log.open_segment(c.base_offset, c.created_ms) for c in copies]
+    log.base_offsets[replaced] = [copy.base_offset for copy in copies]
+
+
+def _paths(segment: Segment) -> list[str]:
+    return [segment.path + suffix for suffix in SUFFIXES]
 
 
 def complete_swaps(log: Log, names: list[str]) -> None:
@@ -63,7 +71,7 @@ def complete_swaps(log: Log, names: list[str]) -> None:
     for base_offset in _offsets(names, SWAP_SUFFIX):
         path = f"{log.directory}/{file_name(base_offset)}{LOG_SUFFIX}"
         if unfinished and min(unfinished) <= base_offset:
-            log.files.remove(path + SWAP_SUFFIX)  # Kafka, in step 2: it may have several copies
+            log.files.remove(path + SWAP_SUFFIX)  # step 2 had not reached the first copy
             continue
         copy = log.open_segment(base_offset, 0, SWAP_SUFFIX)
         scan = copy.reindex(copy.checked())

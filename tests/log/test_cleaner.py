@@ -141,6 +141,29 @@ def test_a_transaction_counts_when_its_marker_is_committed() -> None:
     assert table.text() == "1:a=2 2:commit"
 
 
+@pytest.mark.parametrize("segment_bytes", [100, 10_000])
+@pytest.mark.parametrize(
+    ("times", "offset"), [((5, 9, 1), 0), ((1, 9, 5), 2), ((5, 9, 5), 0), ((1, 9, 9), 2)]
+)
+def test_an_emptied_batch_does_not_hide_the_largest_timestamp(
+    times: tuple[int, ...], offset: int, segment_bytes: int
+) -> None:
+    table = Table(segment_bytes=segment_bytes)
+    for sequence, (key, ms) in enumerate(zip([b"a", b"b", b"b"], times, strict=True)):
+        table.log.append(batch(1, NOW_MS + ms, key=key, producer=(7, 0, sequence)), table.now, 0)
+    table.roll()
+    table.run()
+    assert [header.record_count for header in table.headers()] == [1, 0, 1]
+    assert table.log.max_timestamp_offset() == (NOW_MS + times[offset], offset, 0)
+
+
+def test_a_log_with_only_empty_batches_has_no_largest_timestamp() -> None:
+    table = Table()
+    table.segments("=1")
+    table.run()
+    assert table.headers() and table.log.max_timestamp_offset() is None
+
+
 # --- when a log is cleaned ---
 def test_an_uncommitted_record_replaces_nothing() -> None:
     table = Table()
@@ -259,6 +282,19 @@ def test_segments_are_merged_as_far_as_they_fit() -> None:
     table.segments("a=1", "b=1", "c=1", "d=1", "e=1")
     table.run()
     assert table.log.base_offsets == [0, 2, 4, 5]
+
+
+def test_a_copy_that_outgrows_the_largest_segment_is_split(monkeypatch: pytest.MonkeyPatch) -> None:
+    table = Table()
+    for key in "abc":
+        table.write(f"{key}=")
+    table.roll()
+    before = everything(table.log)
+    monkeypatch.setattr("minikafka.log.cleaning.MAX_SEGMENT_BYTES", table.log.size_bytes)
+    table.run()
+    for _ in range(2):
+        assert table.log.base_offsets == [0, 2, 3] and everything(table.log) == before
+        table.open()
 
 
 def test_a_gap_may_be_larger_than_an_index_can_hold() -> None:

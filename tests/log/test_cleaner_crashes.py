@@ -90,8 +90,12 @@ def write_some(table: Table, random: Random) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_last_value_of_each_key_survives_every_crash(seed: int) -> None:
+def test_the_last_value_of_each_key_survives_every_crash(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     random = Random(seed)
+    if seed % 2:  # copies are split
+        monkeypatch.setattr("minikafka.log.cleaning.MAX_SEGMENT_BYTES", 300)
     configs = {
         "segment_bytes": random.choice([300, 600, 5000]),
         "log_cleaner_dedupe_buffer_size": random.choice([110, 5000]),
