@@ -29,7 +29,9 @@ Kafka's Cleaner runs in a thread. Here the passes are generators. They yield the
 of their work in µs, and `step` stops when a slice is full. No clock is needed, so a simulation
 repeats exactly.
 
-Differs: Kafka keeps only the last header of each producer, and none for a leader epoch.
+Differs: Kafka keeps only the last header of each producer, and none for a leader epoch. So it can
+remove the markers of a producer's last transactions sooner. It also empties a marker that only
+holds a producer's epoch; here that marker stays whole.
 """
 
 from __future__ import annotations

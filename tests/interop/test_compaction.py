@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from itertools import islice
 from pathlib import Path
 
 import pytest
 
-from minikafka import Admin, NewTopic, Producer
+from minikafka import Admin, Consumer, NewTopic, Producer
 from minikafka.bench.servers import ApacheKafka, Minikafka, Server
 from minikafka.record.batch import batches
+from minikafka.record.control import ControlType
+from minikafka.record.records import decode
+from tests.log.cleaning import Table
 
 from .clients import Confluent, KafkaPython, Ours, Sent
 from .test_files import CODECS, complaints
@@ -97,3 +101,47 @@ def test_kafkas_dump_tool_finds_nothing_wrong(
     assert complaints(ours) == gaps
     assert ours.count("| offset: ") == len(EXPECTED)
     assert ours.count("deleteHorizonMs: OptionalLong[") == 1
+
+
+def transactions() -> Table:
+    """Producer 1 commits twice, producer 2 aborts twice, and producer 3 is fenced."""
+    table = Table()
+    table.now = START_MS * 1000
+    for sequence, committed, aborted in (0, "a=1 b=1", "a=2 c=2"), (2, "b= d=1", "a="):
+        table.write(committed, producer_id=1, transactional=True, base_sequence=sequence)
+        table.write(aborted, producer_id=2, transactional=True, base_sequence=sequence)
+        table.end(1, ControlType.COMMIT)
+        table.end(2, ControlType.ABORT)
+    table.write("d=3", producer_id=3, transactional=True)
+    table.end(3, ControlType.ABORT, producer_epoch=1)
+    table.files.write_out()
+    return table
+
+
+@pytest.mark.parametrize(
+    ("kind", "markers"), [(ApacheKafka, [4, 9, 10]), (Minikafka, [4, 5, 9, 10, 12])]
+)
+def test_both_keep_the_same_records_of_transactions(
+    kind: type[Server], markers: list[int], shared: Shared
+) -> None:
+    """Three cleanings remove a transaction, set the horizon of its marker, and remove that."""
+    server, topic, table = shared(kind), "compacted-transactions", transactions()
+    (directory := server.data / f"{topic}-0").mkdir()
+    (directory / f"{FIRST}.log").write_bytes(table.files.read(f"t-0/{FIRST}.log"))
+    eager = {"delete.retention.ms": 0, "min.cleanable.dirty.ratio": 0}
+    with Admin(server.address) as admin:
+        admin.create_topics([NewTopic(topic, configs=CONFIGS | ANY_TIME | eager)])
+    checkpoint = server.data / "cleaner-offset-checkpoint"
+    with Producer(server.address) as producer:
+        for number in 1, 2, 3:
+            sent = producer.send(topic, b"1", b"x", timestamp_ms=START_MS + number * 100_000)
+            line = f"{topic} 0 {sent.result().offset}"
+            until(lambda line=line: checkpoint.exists() and line in checkpoint.read_text())
+    data = (directory / f"{FIRST}.log").read_bytes()
+    controls = [decode(data, at, header) for at, header in batches(data) if header.is_control]
+    assert [marker.offset for batch in controls for marker in batch] == markers
+    for level in "read_committed", "read_uncommitted":
+        with Consumer(server.address, isolation_level=level, consumer_timeout_ms=60_000) as reader:
+            reader.assign([(topic, 0)])
+            reader.seek_to_beginning()
+            assert [record.offset for record in islice(reader, 3)] == [0, 7, 14]
