@@ -40,6 +40,7 @@ from minikafka.client.arguments import (
     regular_expression,
     topic_name,
     topic_names,
+    utf8,
     whole_number,
 )
 from minikafka.client.facade import Facade, given_configs
@@ -47,12 +48,13 @@ from minikafka.client.node import Pending
 from minikafka.consumer.commits import Found
 from minikafka.consumer.config import ConsumerConfig
 from minikafka.consumer.fetcher import FetcherNode
-from minikafka.consumer.membership import ListenerCall, Membership, State
+from minikafka.consumer.membership import ListenerCall, Membership, State, SubscriptionPattern
 from minikafka.consumer.offsets import OffsetAndTimestamp
 from minikafka.consumer.partition import NO_EPOCH
 from minikafka.consumer.records import ConsumerRecord
 from minikafka.consumer.statistics import ConsumerStatistics
 from minikafka.node import MS, WorldStopped
+from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.list_offsets import EARLIEST, LATEST
 
@@ -138,7 +140,7 @@ class Consumer(Facade):
         self,
         topics: str | Iterable[str] = (),
         *,
-        pattern: str | re.Pattern[str] | None = None,
+        pattern: str | re.Pattern[str] | SubscriptionPattern | None = None,
         on_assign: Listener | None = None,
         on_revoke: Listener | None = None,
         on_lost: Listener | None = None,
@@ -146,7 +148,8 @@ class Consumer(Facade):
         """Read these topics together with the other members of group.id.
 
         This replaces an earlier subscription. With a `pattern`, the consumer reads all topics whose
-        whole name matches, including topics that are created later.
+        whole name matches, including topics that are created later. The consumer matches the
+        pattern itself, unless it is a `SubscriptionPattern`.
 
         The group assigns partitions to its members, and does so again when members join or leave.
         `poll` calls these functions with a list of partitions:
@@ -157,13 +160,15 @@ class Consumer(Facade):
         - `on_lost`: the group has removed this consumer, and other members may already read these
           partitions, so a commit would fail. Without `on_lost`, `on_revoke` is called.
         """
+        if isinstance(topics, SubscriptionPattern):
+            raise TypeError(f"pass a pattern as subscribe(pattern={topics!r})")
         chosen = topic_names(topics)
         if pattern is not None and chosen:
             raise ValueError("subscribe takes topics or a pattern, not both")
         for name in chosen:
             if name.startswith("^"):  # how librdkafka marks a pattern
                 raise ValueError(f"pass a pattern as subscribe(pattern={name!r})")
-        matching = None if pattern is None else regular_expression("pattern", pattern)
+        matching = None if pattern is None else self._checked_pattern(pattern)
         listeners = {"on_assign": on_assign, "on_revoke": on_revoke, "on_lost": on_lost}
         for name, listener in listeners.items():
             if listener is not None:
@@ -178,8 +183,23 @@ class Consumer(Facade):
             group.subscribe(chosen, matching)
         self._listeners = {**listeners, "on_lost": on_lost or on_revoke}
 
+    def _checked_pattern(self, given: object) -> re.Pattern[str] | SubscriptionPattern:
+        """The broker checks the syntax of a SubscriptionPattern, so `poll` raises that error."""
+        if not isinstance(given, SubscriptionPattern):
+            return regular_expression("pattern", given)
+        if not isinstance(given.pattern, str):
+            raise TypeError(f"{given!r} must hold a string such as 'orders-.*'")
+        if not 0 < len(utf8("pattern", given.pattern)) <= MAX_STRING_BYTES:
+            raise ValueError(f"a SubscriptionPattern must have 1 to {MAX_STRING_BYTES} bytes")
+        if self.config.group_protocol == "classic":
+            raise ValueError("a SubscriptionPattern needs group.protocol = consumer")
+        return given
+
     def subscription(self) -> list[str]:
-        """The subscribed topics. With a pattern: the topics that match it now."""
+        """The subscribed topics. With a pattern: the topics that match it now.
+
+        With a SubscriptionPattern, the consumer knows only the topics of its own assignment.
+        """
         group = self._node.group
         return list(group.topics) if group is not None else []
 

@@ -12,8 +12,9 @@ The member sends only heartbeats. A response can have a new assignment, which th
 The member then reports its partitions at once, because another member may wait for those that it
 has revoked. A heartbeat has only the fields that have changed. After an error it has all of them.
 
-Not done: patterns that the broker matches (Java's `SubscriptionPattern`). This consumer matches its
-pattern itself and sends the names, so a pattern has Python's syntax in both protocols.
+The member matches an ordinary pattern itself, and sends the names. It sends a `SubscriptionPattern`
+to the coordinator, and learns the matching topics from its assignment. An assignment has only topic
+ids, so the member lists the topics of the cluster when it sees a new id.
 
 Sources: `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`, KIP-848, KIP-1082.
 """
@@ -27,7 +28,13 @@ from typing import TYPE_CHECKING, Any
 from minikafka.client.arguments import TopicPartition
 from minikafka.client.metadata import LEAST_PAUSE_US
 from minikafka.consumer.commits import NOT_A_MEMBER
-from minikafka.consumer.membership import CommitFailed, Membership, State, Transitions
+from minikafka.consumer.membership import (
+    CommitFailed,
+    Membership,
+    State,
+    SubscriptionPattern,
+    Transitions,
+)
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_heartbeat import (
@@ -101,14 +108,18 @@ class ConsumerMembership(Membership):
 
     def _wanted(self) -> dict[Partition, TopicPartition]:
         """The assigned partitions whose topics are known and still subscribed to."""
-        names = {topic_id: name for name, topic_id in self.topic_ids().items()}
-        names |= self.node.metadata.names
-        topics = set(self.topics)
+        names = self._names()
+        topics = set(names.values() if self._regex else self.topics)
         return {
             (topic_id, index): TopicPartition(names[topic_id], index)
             for topic_id, index in sorted(self._assignment or ())
             if names.get(topic_id) in topics
         }
+
+    def _names(self) -> dict[bytes, str]:
+        """The known topic names by id."""
+        owned = {topic_id: name for name, topic_id in self.topic_ids().items()}
+        return owned | self.node.metadata.names
 
     def topic_ids(self) -> dict[str, bytes]:
         return {tp.topic: topic_id for (topic_id, _), tp in self._owned.items()}
@@ -132,6 +143,28 @@ class ConsumerMembership(Membership):
         super().watch_topics()
         self._must_compare = True
 
+    # --- patterns that the coordinator matches ---------------------------------------------
+    @property
+    def _regex(self) -> str:
+        """The expression for the coordinator. An empty one removes an earlier one."""
+        return self.pattern.pattern if isinstance(self.pattern, SubscriptionPattern) else ""
+
+    def needs_all_topics(self) -> bool:
+        if self._regex:
+            return len(self._wanted()) < len(self._assignment or ())
+        return super().needs_all_topics()
+
+    def match_topics(self, topics: Iterable[Any]) -> None:
+        if self._regex:
+            self._follow_assignment(self._names() | {each.topic_id: each.name for each in topics})
+        else:
+            super().match_topics(topics)
+
+    def _follow_assignment(self, names: dict[bytes, str]) -> None:
+        """Set `topics` to the assigned topics whose names are known."""
+        self.topics = sorted({names[id] for id, _ in self._assignment or () if id in names})
+        self.node.want_topics()
+
     # --- heartbeats ------------------------------------------------------------------------
     def _send_requests(self, now: int) -> None:
         if self.state not in ACTIVE or self._open_request is not None:
@@ -139,7 +172,7 @@ class ConsumerMembership(Membership):
         if self._heartbeat_at > now:
             self.node.wake_at(self._heartbeat_at)
             return
-        if self.state is State.JOINING and self.pattern is not None and not self._knows_matches:
+        if self.state is State.JOINING and self.needs_all_topics() and not self._knows_matches:
             return  # the next Metadata response lists the topics
         connection = self.coordinator.ready(now)
         if connection is None:
@@ -169,7 +202,8 @@ class ConsumerMembership(Membership):
         return {
             "rack_id": self.config.client_rack or None,
             "rebalance_timeout_ms": self.config.max_poll_interval_ms,
-            "subscribed_topic_names": self.topics,
+            "subscribed_topic_names": [] if self._regex else self.topics,
+            "subscribed_topic_regex": self._regex,
             "server_assignor": self.config.group_remote_assignor,
             "topic_partitions": [TopicPartitions(*each) for each in topics.items()],
         }
@@ -193,6 +227,8 @@ class ConsumerMembership(Membership):
             if assignment != self._assignment:
                 self._assignment = assignment
                 self._must_compare = self._is_new_assignment = True
+                if self._regex:
+                    self._follow_assignment(self._names())
         interval_us = max(response.heartbeat_interval_ms * MS, LEAST_PAUSE_US)
         self._heartbeat_at = now + interval_us if self._fields() == self._sent else now
 

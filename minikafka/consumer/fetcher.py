@@ -174,12 +174,16 @@ class FetcherNode(ClientNode):
         for topic in topics:
             self.metadata.want(topic)
 
-    def asks_for_all_topics(self) -> bool:
-        """Whether Metadata requests list no topics, since a pattern has to be matched."""
-        return self.group is not None and self.group.pattern is not None
-
     def topics_to_ask(self, now: int) -> list[str] | None:
-        return None if self.asks_for_all_topics() else super().topics_to_ask(now)
+        if self.group is not None:
+            if self.group.needs_all_topics():
+                return None
+            # A pattern must not bring a deleted topic back.
+            has_pattern = self.group.pattern is not None
+            self.allow_auto_topic_creation = (
+                self.config.allow_auto_create_topics and not has_pattern
+            )
+        return super().topics_to_ask(now)
 
     def state(self, tp: TopicPartition) -> PartitionState:
         """Raises ValueError when the partition is not assigned."""

@@ -28,7 +28,7 @@ class Leader:
 
     def __init__(self, node: FetcherNode, assignor: Assignor, answer: Any) -> None:
         self._metadata = node.metadata
-        self._asks_for_all_topics = node.asks_for_all_topics()
+        self._asks_for_all_topics = node.group is not None and node.group.needs_all_topics()
         self._assignor = assignor
         self._members = [_member(assignor, each) for each in answer.members]
         self._skips_assignment = answer.skip_assignment  # the coordinator has it already (KIP-814)

@@ -62,6 +62,15 @@ class CommitFailed(KafkaError):
     """The group has removed this consumer, so it cannot commit (`CommitFailedException`)."""
 
 
+class SubscriptionPattern(NamedTuple):
+    """A regular expression in RE2's syntax, which the broker matches against whole topic names.
+
+    Pass it as `subscribe(pattern=...)`, with group.protocol = consumer.
+    """
+
+    pattern: str
+
+
 class ListenerCall(NamedTuple):
     """A listener that must be called before the rebalance can continue.
 
@@ -99,8 +108,8 @@ class Membership(ABC):
 
         self.is_subscribed = False
         self.topics: list[str] = []
-        """The subscribed topics. With a pattern: those that match it now."""
-        self.pattern: re.Pattern[str] | None = None
+        """The subscribed topics. With a pattern: those that are known to match it."""
+        self.pattern: re.Pattern[str] | SubscriptionPattern | None = None
         self._knows_matches = False  # whether `topics` is up to date with `pattern`
 
         self.state = State.UNJOINED
@@ -128,7 +137,9 @@ class Membership(ABC):
         return f"Membership({self.group_id}, {self.state.name}, generation {self.generation})"
 
     # --- what the program does -------------------------------------------------------------
-    def subscribe(self, topics: Iterable[str], pattern: re.Pattern[str] | None) -> None:
+    def subscribe(
+        self, topics: Iterable[str], pattern: re.Pattern[str] | SubscriptionPattern | None
+    ) -> None:
         """Read these topics from the next poll on, or all topics whose whole name matches."""
         self.topics = sorted(set(topics))
         self.pattern = pattern
@@ -397,9 +408,13 @@ class Membership(ABC):
         """The ids of this member's topics by name, if its assignment has ids."""
         return {}
 
+    def needs_all_topics(self) -> bool:
+        """Whether the next Metadata request has to ask for all topics of the cluster."""
+        return isinstance(self.pattern, re.Pattern)
+
     def match_topics(self, topics: Iterable[Any]) -> None:
         """Match the pattern, if there is one, against the topics of a Metadata response."""
-        if self.pattern is None:
+        if not isinstance(self.pattern, re.Pattern):
             return
         matching = sorted(
             topic.name

@@ -137,6 +137,42 @@ def test_the_assignment_follows_topics_and_subscriptions(group: ConsumerGroup) -
     group.deliver(4)
 
 
+def test_the_broker_matches_a_subscription_pattern(group: ConsumerGroup) -> None:
+    calls, consumer = Calls(), group.consumer()
+    consumer.subscribe("t", **calls.listeners)
+    group.deliver(4)
+    consumer.subscribe(pattern=mk.SubscriptionPattern("t[[:digit:]]*"), **calls.listeners)
+    group.admin.create_topics([mk.NewTopic("t2", 2), mk.NewTopic("tx", 1)])
+    group.settle(6)
+    group.deliver(4)
+    assert consumer.subscription() == ["t", "t2"]
+    assert {name for name, _ in calls.seen} == {"on_assign"}
+    group.admin.delete_topics(["t2"])
+    group.settle(4)
+    group.poll(until=lambda: consumer.subscription() == ["t"])
+    group.pause(2_000)
+    assert "t2" not in group.admin.list_topics()  # the consumer has not created it again
+    consumer.subscribe("tx")
+    group.member("t")
+    group.settle(1, 4)
+
+
+def test_a_wrong_subscription_pattern_is_reported(group: ConsumerGroup) -> None:
+    consumer, valid = group.consumer(), mk.SubscriptionPattern("t")
+    for text in ("", "x" * 40_000, b"t"):
+        with pytest.raises((TypeError, ValueError), match="SubscriptionPattern"):
+            consumer.subscribe(pattern=mk.SubscriptionPattern(text))
+    with pytest.raises(TypeError, match=r"subscribe\(pattern="):
+        consumer.subscribe(valid)
+    consumer.subscribe(pattern=mk.SubscriptionPattern("t("))
+    with pytest.raises(KafkaError, match="INVALID_REGULAR_EXPRESSION"):
+        consumer.poll(1_000)
+    consumer.subscribe(pattern=valid)
+    group.deliver(4)
+    with pytest.raises(ValueError, match=r"needs group\.protocol = consumer"):
+        group.consumer(group_protocol="classic").subscribe(pattern=valid)
+
+
 def test_a_topic_that_is_created_again_is_read_from_its_beginning(group: ConsumerGroup) -> None:
     group.member(allow_auto_create_topics=False)
     group.deliver(8)
