@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
     from minikafka.config import ConfigError
     from minikafka.consumer.consumer import Consumer, Wakeup
-    from minikafka.consumer.membership import CommitFailed
+    from minikafka.consumer.membership import CommitFailed, SubscriptionPattern
     from minikafka.node import Channel, Node
     from minikafka.producer.producer import Producer
     from minikafka.runtime.capture import Capture
@@ -53,6 +53,7 @@ _HOMES = {
     "Producer": "producer.producer",
     "Simulator": "runtime.simulator",
     "Sockets": "runtime.tcp",
+    "SubscriptionPattern": "consumer.membership",
     "TopicPartition": "client.arguments",
     "Trace": "trace",
     "Wakeup": "consumer.consumer",
@@ -77,6 +78,7 @@ __all__ = [
     "Producer",
     "Simulator",
     "Sockets",
+    "SubscriptionPattern",
     "TopicPartition",
     "Trace",
     "Wakeup",
