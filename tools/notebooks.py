@@ -118,6 +118,7 @@ def execute(source: Edition) -> Notebook:
         for data in _bundles(cell):
             if len(data) > 1:
                 data.pop(WIDGET_VIEW, None)  # it refers to a kernel that has ended
+            data.get(PLOTLY, {}).pop("config", None)  # older versions name their server here
     return notebook
 
 
