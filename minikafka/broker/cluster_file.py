@@ -20,6 +20,8 @@ whatever the file says, because no other log has its records. The broker warns a
 Differs: Kafka requires each directory to be formatted with the cluster id first. Here, a new
 directory gets an id derived from `voters`, so the nodes of one cluster agree on it. See format.py
 for the other cases.
+Not done: with a fixed list of voters, a controller with a replaced disk may vote at once, as in
+Kafka. Start it only while the other controllers have a leader, or committed metadata can be lost.
 """
 
 from __future__ import annotations

@@ -168,3 +168,15 @@ def test_a_broker_without_a_controller_forgets_the_requests_of_closed_connection
         admin.list_topics()
     cluster.sim.run(100)
     assert not first.node._deferred
+
+
+@pytest.mark.parametrize(("lead_ms", "count"), [(0, 0), (70_000, 1)])
+def test_offsets_do_not_expire_early_after_the_clock_was_set_back(lead_ms, count):
+    sim = mk.Simulator(1, trace=False)
+    (host,) = sim.cluster(1, offsets_retention_minutes=1, offsets_retention_check_interval_ms=5_000)
+    host.node.groups.clock_lead_us = lambda: lead_ms * 1_000
+    admin = sim.admin()
+    admin.create_topics([mk.NewTopic("t")])
+    admin.alter_consumer_group_offsets("g", {T0: 0})
+    sim.run(70_000)
+    assert len(admin.list_consumer_group_offsets("g")) == count
