@@ -382,8 +382,12 @@ class ConsumerGroup:
 
     def next_step(self, member: Member, reported: Set[Partition] | None) -> Current:
         """The next assignment of a member. It is `member.current` if nothing can change now."""
-        epoch = self.assignment_epoch
-        return reconcile(member.current, member.target, epoch, reported, self.owners)
+        target = member.target
+        if self.assignment_epoch < self.epoch:  # the member may have unsubscribed from some of it
+            topics = existing(self.subscriptions.of(member.metadata), self.shard.image)
+            subscribed = {topic.topic_id for topic in topics}
+            target = frozenset(each for each in target if each[0] in subscribed)
+        return reconcile(member.current, target, self.assignment_epoch, reported, self.owners)
 
     def _write_current(self, member: Member, current: Current, now: int) -> None:
         member_id, state = member.member_id, current.state.value

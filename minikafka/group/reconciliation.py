@@ -109,7 +109,8 @@ def reconcile(
     def may_own(partitions: Mapping[Partition, int]) -> bool:
         return bool(partitions) and (reported is None or not reported.isdisjoint(partitions))
 
-    if current.has_reached(target_epoch) or may_own(current.revoking):
+    is_done = current.has_reached(target_epoch) and current.assigned.keys() <= target
+    if is_done or may_own(current.revoking):
         return current
     assigned = {each: epoch for each, epoch in current.assigned.items() if each in target}
     revoking = {each: epoch for each, epoch in current.assigned.items() if each not in target}

@@ -151,3 +151,12 @@ def test_a_member_can_leave_although_the_classic_record_would_be_too_large() -> 
         story.world.join(name, name, lambda result: None, metadata=large)
     assert story.run(["beat N epoch=-1"])[-1].endswith("N ◄ epoch -1")
     assert list(story.world.shard.consumer_group(GROUP).members) == ["A", "B"]
+
+
+def test_an_unsubscribed_topic_is_revoked_before_the_assignor_runs_again() -> None:
+    story = ConsumerStory()
+    story.do_group_config(**{"consumer.assignment.interval.ms": "1000"})
+    story.run(["wait 1", "topic t 2", "topic u 1", "enter N topics=t,u"])
+    assert story.run(["beat N topics=u"])[-1].endswith("N ◄ epoch 2, assigned u0")
+    story.run(["beat N owns=u0", "beat N topics=t,u", "wait 1000"])
+    assert story.run(["beat N"])[-1].endswith("N ◄ epoch 4, assigned t0 t1 u0")
