@@ -1,11 +1,12 @@
 """The admin client.
 
-admin.py     the methods that a program calls
-machine.py   the state machine, which sends requests and retries them
-answers.py   the results, and how they are read from responses
-groups.py    the same for groups
-quorum.py    the same for the quorum, elections and reassignments
+admin.py       the methods that a program calls
+arguments.py   the checks of their arguments
+machine.py     the state machine, which sends requests and retries them
+answers.py     the results, and how they are read from responses
+groups.py      the same for groups
+quorum.py      the same for the quorum, elections and reassignments
 """
 
 from minikafka.admin.admin import Admin as Admin
-from minikafka.admin.admin import NewTopic as NewTopic
+from minikafka.admin.arguments import NewTopic as NewTopic

@@ -34,7 +34,6 @@ appending to and subtracting from list configs.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from functools import partial
 from itertools import starmap
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -49,6 +48,17 @@ from minikafka.admin.answers import (
     Quotas,
     TopicDescription,
     TopicListing,
+)
+from minikafka.admin.arguments import (
+    RESOURCE_TYPES,
+    NewTopic,
+    checked_group_id,
+    checked_group_ids,
+    config_resource,
+    config_text,
+    creatable,
+    quota_entity,
+    quota_value,
 )
 from minikafka.admin.groups import ConsumerGroupDescription, GroupListing
 from minikafka.admin.machine import (
@@ -72,12 +82,10 @@ from minikafka.client.arguments import (
     several,
     topic_name,
     topic_names,
-    utf8,
     whole_number,
 )
 from minikafka.client.facade import Facade, given_configs
 from minikafka.node import MS
-from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_client_quotas import (
     AlterClientQuotasRequest,
@@ -94,7 +102,6 @@ from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescrib
 from minikafka.wire.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
 from minikafka.wire.messages.create_topics import (
     CreatableTopic,
-    CreatableTopicConfig,
     CreateTopicsRequest,
 )
 from minikafka.wire.messages.delete_groups import DeleteGroupsRequest
@@ -145,63 +152,12 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
-INT16_MAX = (1 << 15) - 1
-DEFAULT = -1  # the broker uses its default
 LAST_DELETE_WITH_NAMES = 5  # DeleteTopics 6 has a different format, for topic ids
 LAST_COMMIT_WITH_NAMES = 9  # so does OffsetCommit 10,
 LAST_FETCH_OF_ONE_GROUP = 7  # and OffsetFetch 8, for several groups
-RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
 
-
-@dataclass(frozen=True, slots=True, init=False)
-class NewTopic:
-    """A topic to be created. Partitions and replicas are left to the broker unless given.
-
-    `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
-    """
-
-    name: str
-    partitions: int = DEFAULT
-    replication_factor: int = DEFAULT
-    configs: Mapping[str, str | float | bool] = field(default_factory=dict)
-
-    def __init__(
-        self,
-        name: str,
-        partitions: int | None = None,
-        replication_factor: int | None = None,
-        configs: Mapping[str, str | float | bool] | None = None,
-        *,
-        num_partitions: int | None = None,
-        topic_configs: Mapping[str, str | float | bool] | None = None,
-        config: Mapping[str, str | float | bool] | None = None,
-    ) -> None:
-        count = _only_one(partitions=partitions, num_partitions=num_partitions)
-        given = _only_one(configs=configs, topic_configs=topic_configs, config=config)
-        given = {} if given is None else mapping("configs", given, "{'retention.ms': 60000}")
-        for key, value in given.items():
-            _config_text(key, value)
-        for attribute, value in (
-            ("name", topic_name(name)),
-            ("partitions", _count("partitions", count, INT32_MAX)),
-            ("replication_factor", _count("replication_factor", replication_factor, INT16_MAX)),
-            ("configs", given),
-        ):
-            object.__setattr__(self, attribute, value)
-
-
-def _only_one(**given: Any) -> Any:
-    """The value of an argument that has several names."""
-    values = {name: value for name, value in given.items() if value is not None}
-    if len(values) > 1:
-        raise TypeError(f"{' and '.join(values)} are aliases: give one of them")
-    return next(iter(values.values()), None)
-
-
-def _count(what: str, given: int | None, largest: int) -> int:
-    if given in (None, DEFAULT):
-        return DEFAULT
-    return whole_number(what, given, largest, least=1)
+_CHANGES = "{('topic', 'my-topic'): {'retention.ms': 60000}}"
+_ENTITY = "{'client-id': 'reports'}"
 
 
 class Admin(Facade):
@@ -233,10 +189,10 @@ class Admin(Facade):
 
         if isinstance(topics, Mapping):  # its values would be ignored
             raise TypeError(f"topics must be a list such as [NewTopic('t', 3)], not {topics!r}")
-        wanted = [_creatable(topic) for topic in several("topics", topics, (NewTopic, str))]
-        results = self._change(wanted, request, lambda answer: answer.topics)
+        wanted = [creatable(topic) for topic in several("topics", topics, (NewTopic, str))]
+        results = self._change(wanted, request, lambda response: response.topics)
         with self._quietly() as now:
-            self._node.made(now, () if validate_only else [topic.name for topic in wanted])
+            self._node.mark_new(now, () if validate_only else [topic.name for topic in wanted])
         return {topic.name: answers.created(topic) for topic in results}
 
     def delete_topics(self, names: Iterable[str]) -> None:
@@ -246,7 +202,7 @@ class Admin(Facade):
             return DeleteTopicsRequest([], chosen, self.config.request_timeout_ms)
 
         wanted = topic_names(names)
-        self._change(wanted, request, lambda answer: answer.responses, LAST_DELETE_WITH_NAMES)
+        self._change(wanted, request, lambda response: response.responses, LAST_DELETE_WITH_NAMES)
         with self._quietly():
             self._node.deleted(wanted)
 
@@ -284,9 +240,9 @@ class Admin(Facade):
             )
             for name, count in counts.items()
         ]
-        self._change(wanted, request, lambda answer: answer.results)
+        self._change(wanted, request, lambda response: response.results)
         with self._quietly() as now:
-            self._node.made(now, () if validate_only else counts)
+            self._node.mark_new(now, () if validate_only else counts)
 
     def delete_records(self, offsets: Mapping[Partition, int]) -> dict[TopicPartition, int]:
         """Delete the records before these offsets (-1: all). Returns the new start offsets."""
@@ -301,10 +257,10 @@ class Admin(Facade):
                 [DeleteRecordsTopic(tp.topic, partitions)], self.config.request_timeout_ms
             )
             calls.append((tp, body, answers.trimmed, [tp.topic]))
-        begins: dict[TopicPartition, int] = {}
-        for begin in self._call_all(calls):
-            begins |= begin
-        return begins
+        start_offsets: dict[TopicPartition, int] = {}
+        for result in self._call_all(calls):
+            start_offsets |= result
+        return start_offsets
 
     # --- groups ----------------------------------------------------------------------------
     def list_consumer_groups(self) -> dict[str, GroupListing]:
@@ -317,7 +273,7 @@ class Admin(Facade):
         self, group_ids: Iterable[str]
     ) -> dict[str, ConsumerGroupDescription]:
         """The members of groups, and which partitions each of them reads."""
-        wanted = _group_ids(group_ids)
+        wanted = checked_group_ids(group_ids)
         classic = self._call_all(
             (Group(id), DescribeGroupsRequest([id]), groups.described_classic, ()) for id in wanted
         )
@@ -337,7 +293,7 @@ class Admin(Facade):
 
     def list_consumer_group_offsets(self, group_id: str) -> dict[TopicPartition, OffsetAndMetadata]:
         """The committed offsets of a group. The result is empty if there is no such group."""
-        group = _group_id(group_id)
+        group = checked_group_id(group_id)
         body = OffsetFetchRequest(group_id=group, topics=None)
         read = partial(groups.committed, group)
         return self._call(Group(group), body, read, at_most=LAST_FETCH_OF_ONE_GROUP)
@@ -349,7 +305,7 @@ class Admin(Facade):
 
         If some partitions fail, the others are changed.
         """
-        group = _group_id(group_id)
+        group = checked_group_id(group_id)
         wanted = checked_offsets(offsets)
         topics = [
             OffsetCommitRequestTopic(
@@ -372,7 +328,7 @@ class Admin(Facade):
         self, group_id: str, partitions: Iterable[tuple[str, int]]
     ) -> None:
         """Delete committed offsets. The group must not be subscribed to their topics."""
-        group = _group_id(group_id)
+        group = checked_group_id(group_id)
         wanted = dict.fromkeys(TopicPartition.several(partitions))
         topics = [
             OffsetDeleteRequestTopic(topic, [OffsetDeleteRequestPartition(n) for n in numbers])
@@ -385,7 +341,7 @@ class Admin(Facade):
         """Delete groups that have no members, along with their offsets."""
         self._call_all(
             (Group(id), DeleteGroupsRequest([id]), groups.deleted, ())
-            for id in _group_ids(group_ids)
+            for id in checked_group_ids(group_ids)
         )
 
     # --- the cluster -----------------------------------------------------------------------
@@ -464,19 +420,19 @@ class Admin(Facade):
         """
         calls = []
         for given, configs in mapping("changes", changes, _CHANGES).items():
-            resource = _resource(given)
+            resource = config_resource(given)
             mapping("configs", configs, "{'retention.ms': 60000}")
             alterable = [
                 AlterableConfig(name, Operation.DELETE, None)
                 if value is None
-                else AlterableConfig(name, Operation.SET, _config_text(name, value))
+                else AlterableConfig(name, Operation.SET, config_text(name, value))
                 for name, value in configs.items()
             ]
             kind = RESOURCE_TYPES[resource.kind]
             body = IncrementalAlterConfigsRequest(
                 [AlterConfigsResource(kind, resource.name, alterable)], validate_only
             )
-            calls.append((_asked_of(resource), body, answers.altered, _topics_of(resource)))
+            calls.append((_broker_for(resource), body, answers.altered, _topics_of(resource)))
         self._call_all(calls)
 
     def describe_configs(
@@ -486,9 +442,9 @@ class Admin(Facade):
 
         The configs of ("logger", "1") are the log levels of broker 1.
         """
-        chosen = [_resource(given) for given in pairs("resources", resources)]
+        chosen = [config_resource(given) for given in pairs("resources", resources)]
         calls = [
-            (_asked_of(resource), _describe(resource), answers.configs, _topics_of(resource))
+            (_broker_for(resource), _describe(resource), answers.configs, _topics_of(resource))
             for resource in chosen
         ]
         return dict(zip(chosen, self._call_all(calls), strict=True))
@@ -509,19 +465,19 @@ class Admin(Facade):
         controller_mutation_rate (partitions created and deleted a second), …
         """
         mapping("entity", entity, _ENTITY)
-        whom = [EntityData(*_named(kind, name)) for kind, name in entity.items()]
+        entities = [EntityData(*quota_entity(kind, name)) for kind, name in entity.items()]
         ops = [
-            OpData(key, 0.0 if value is None else _rate(key, value), value is None)
+            OpData(key, 0.0 if value is None else quota_value(key, value), value is None)
             for key, value in mapping("quotas", quotas, "{'producer_byte_rate': 1000}").items()
         ]
-        body = AlterClientQuotasRequest([EntryData(whom, ops)], validate_only)
+        body = AlterClientQuotasRequest([EntryData(entities, ops)], validate_only)
         self._call(CONTROLLER, body, answers.quotas_altered)
 
     def describe_quotas(self, entity: Mapping[str, str | None] = {}) -> list[Quotas]:
         """The quotas of all entities that have these names. By default, all quotas."""
         components = [
             ComponentData(kind, DEFAULT_NAME if name is None else THIS_NAME, name)
-            for kind, name in starmap(_named, mapping("entity", entity, _ENTITY).items())
+            for kind, name in starmap(quota_entity, mapping("entity", entity, _ENTITY).items())
         ]
         return self._call(ANY_BROKER, DescribeClientQuotasRequest(components), answers.quotas)
 
@@ -540,18 +496,18 @@ class Admin(Facade):
 
     def _call_all(
         self,
-        asked: Iterable[tuple[Place, Any, Callable[[Any], T], Iterable[str]]],
+        requests: Iterable[tuple[Place, Any, Callable[[Any], T], Iterable[str]]],
         at_most: int | None = None,
     ) -> list[T]:
         """Run several calls concurrently. Raises the first error after all have finished."""
         with self._entered() as now:
             deadline = self._deadline(now)
-            questions = [
+            calls = [
                 self._node.add(broker, body, read, deadline, at_most, topics)
-                for broker, body, read, topics in asked
+                for broker, body, read, topics in requests
             ]
-        self._wait(lambda: all(question.done for question in questions), None)
-        return [question.result() for question in questions]
+        self._wait(lambda: all(call.done for call in calls), None)
+        return [call.result() for call in calls]
 
     def _change(
         self,
@@ -570,16 +526,16 @@ class Admin(Facade):
             deadline = self._deadline(now)
         while True:
             with self._entered():
-                question = self._node.add(
+                call = self._node.add(
                     CONTROLLER,
                     request([topic for topic in topics if _name_of(topic) in names]),
-                    lambda answer: answers.changed(results(answer)),
+                    lambda response: answers.changed(results(response)),
                     deadline,
                     at_most,
                 )
-            told = self._ask(question)
-            done += [topic for topic in told if topic.error_code != answers.HELD_BACK]
-            names = {topic.name for topic in told if topic.error_code == answers.HELD_BACK}
+            outcomes = self._ask(call)
+            done += [topic for topic in outcomes if topic.error_code != answers.THROTTLED]
+            names = {topic.name for topic in outcomes if topic.error_code == answers.THROTTLED}
             if not names:
                 answers.check_all(done)
                 return done
@@ -596,90 +552,6 @@ def _name_of(topic: Any) -> str:
     return topic if isinstance(topic, str) else str(topic.name)
 
 
-def _creatable(topic: NewTopic | str) -> CreatableTopic:
-    if isinstance(topic, str):
-        topic = NewTopic(topic)
-    if not isinstance(topic, NewTopic):
-        raise TypeError(f"each topic must be a NewTopic, not {topic!r}")
-    return CreatableTopic(
-        name=topic.name,
-        num_partitions=topic.partitions,
-        replication_factor=topic.replication_factor,
-        assignments=[],
-        configs=[
-            CreatableTopicConfig(name=name, value=_config_text(name, value))
-            for name, value in topic.configs.items()
-        ],
-    )
-
-
-def _config_text(name: str, value: object) -> str:
-    """A config's value as text for a request. Booleans are in lower case."""
-    if not isinstance(name, str):
-        raise TypeError(f"a config's name must be a str, not {name!r}")
-    if isinstance(value, bool):
-        return str(value).lower()
-    if not isinstance(value, (str, int, float)):
-        raise TypeError(f"{name} must be a str or a number, not {type(value).__name__}")
-    size = len(utf8(name, name + str(value)))
-    if size > MAX_STRING_BYTES:
-        raise ValueError(f"{name} takes {size} bytes with its value, {MAX_STRING_BYTES} at most")
-    return str(value)
-
-
-def _group_ids(given: object) -> list[str]:
-    """One id or several. The broker checks whether they are valid."""
-    ids = several("group_ids", given, str)
-    for id in ids:
-        if not isinstance(id, str):
-            raise TypeError(f"a group's id must be a str, not {id!r}")
-        if len(utf8("a group's id", id)) > MAX_STRING_BYTES:
-            raise ValueError(f"a group's id has at most {MAX_STRING_BYTES} bytes")
-    return list(dict.fromkeys(ids))
-
-
-def _group_id(given: object) -> str:
-    if not isinstance(given, str):
-        raise TypeError(f"group_id must be one group's id, not {given!r}")
-    return _group_ids(given)[0]
-
-
-_CHANGES = "{('topic', 'my-topic'): {'retention.ms': 60000}}"
-_ENTITY = "{'client-id': 'reports'}"
-
-
-def _rate(key: str, value: object) -> float:
-    try:
-        return float(value)  # type: ignore[arg-type]
-    except (TypeError, ValueError):
-        raise TypeError(f"{key} must be a number, not {value!r}") from None
-
-
-def _named(kind: object, name: object) -> tuple[str, str | None]:
-    """One part of a quota entity. The broker checks whether its type exists."""
-    if not isinstance(kind, str) or not isinstance(name, str | None):
-        raise TypeError(f"quotas are for types and names, such as 'user', not {kind!r}, {name!r}")
-    utf8(f"{kind} {name}", kind + (name or ""))
-    return kind, name
-
-
-def _resource(given: object) -> ConfigResource:
-    if not isinstance(given, (tuple, list)) or len(given) != 2:
-        raise TypeError(f"a config resource must be a pair (kind, name), not {given!r}")
-    kind, name = given[0], str(given[1])
-    if kind not in RESOURCE_TYPES:
-        raise ValueError(f"{kind} has no configs; topic, group, broker and logger do")
-    if kind == "topic":
-        topic_name(given[1])
-    elif kind == "group":
-        _group_id(given[1])
-    elif kind == "logger" and not name:
-        raise ValueError("loggers belong to one broker: give its id")
-    elif name and (not name.isdecimal() or int(name) > INT32_MAX):
-        raise ValueError(f"the name of a broker is its id, a number, not {name!r}")
-    return ConfigResource(kind, name)
-
-
 def _describe(resource: ConfigResource) -> DescribeConfigsRequest:
     wanted = DescribeConfigsResource(
         resource_type=RESOURCE_TYPES[resource.kind],
@@ -693,7 +565,7 @@ def _topics_of(resource: ConfigResource) -> list[str]:
     return [resource.name] if resource.kind == "topic" else []
 
 
-def _asked_of(resource: ConfigResource) -> int:
+def _broker_for(resource: ConfigResource) -> int:
     """The broker to ask. Only a broker itself knows its configs and its loggers."""
     is_local = resource.kind in ("broker", "logger") and resource.name
     return int(resource.name) if is_local else ANY_BROKER

@@ -121,13 +121,13 @@ def _check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
-HELD_BACK = ErrorCode.THROTTLING_QUOTA_EXCEEDED
+THROTTLED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
 
 def changed(results: list[Any]) -> list[Any]:
     """The result for each topic. Raises temporary errors that affect the whole request."""
     codes = {topic.error_code for topic in results}
-    if ErrorCode.NOT_CONTROLLER in codes or codes == {HELD_BACK}:
+    if ErrorCode.NOT_CONTROLLER in codes or codes == {THROTTLED}:
         check_all(results)
     return results
 
@@ -147,28 +147,28 @@ def created(topic: Any) -> CreatedTopic:
     )
 
 
-def trimmed(answer: Any) -> dict[TopicPartition, int]:
-    begins = {}
-    for topic in answer.topics:
+def trimmed(response: Any) -> dict[TopicPartition, int]:
+    start_offsets = {}
+    for topic in response.topics:
         for partition in topic.partitions:
             tp = TopicPartition(topic.name, partition.partition_index)
             _check(str(tp), partition.error_code)
-            begins[tp] = partition.low_watermark
-    return begins
+            start_offsets[tp] = partition.low_watermark
+    return start_offsets
 
 
-def cluster(answer: Any) -> ClusterDescription:
-    _check("cluster", answer.error_code, answer.error_message)
+def cluster(response: Any) -> ClusterDescription:
+    _check("cluster", response.error_code, response.error_message)
     return ClusterDescription(
-        answer.cluster_id,
-        answer.controller_id,
-        {each.broker_id: f"{each.host}:{each.port}" for each in answer.brokers},
+        response.cluster_id,
+        response.controller_id,
+        {each.broker_id: f"{each.host}:{each.port}" for each in response.brokers},
     )
 
 
-def log_dirs(broker: int, answer: Any) -> list[LogDirDescription]:
-    _check(f"broker {broker}", answer.error_code)
-    for each in answer.results:
+def log_dirs(broker: int, response: Any) -> list[LogDirDescription]:
+    _check(f"broker {broker}", response.error_code)
+    for each in response.results:
         _check(f"{each.log_dir} of broker {broker}", each.error_code)
     return [
         LogDirDescription(
@@ -182,19 +182,19 @@ def log_dirs(broker: int, answer: Any) -> list[LogDirDescription]:
             each.total_bytes,
             each.usable_bytes,
         )
-        for each in answer.results
+        for each in response.results
     ]
 
 
-def altered(answer: Any) -> None:
-    for each in answer.responses:
+def altered(response: Any) -> None:
+    for each in response.responses:
         _check(each.resource_name or "all brokers", each.error_code, each.error_message)
 
 
-def described(answer: Any) -> dict[str, TopicDescription]:
-    for topic in answer.topics:
+def described(response: Any) -> dict[str, TopicDescription]:
+    for topic in response.topics:
         _check(f"topic {topic.name}", topic.error_code)
-    return {topic.name: _description(topic) for topic in answer.topics}
+    return {topic.name: _description(topic) for topic in response.topics}
 
 
 def _description(topic: Any) -> TopicDescription:
@@ -217,8 +217,8 @@ def _description(topic: Any) -> TopicDescription:
     )
 
 
-def configs(answer: Any) -> dict[str, ConfigEntry]:
-    (result,) = answer.results
+def configs(response: Any) -> dict[str, ConfigEntry]:
+    (result,) = response.results
     _check(result.resource_name, result.error_code, result.error_message)
     return {
         config.name: ConfigEntry(
@@ -236,18 +236,18 @@ def configs(answer: Any) -> dict[str, ConfigEntry]:
     }
 
 
-def quotas(answer: Any) -> list[Quotas]:
-    _check("quotas", answer.error_code, answer.error_message)
+def quotas(response: Any) -> list[Quotas]:
+    _check("quotas", response.error_code, response.error_message)
     return [
         Quotas(
             {each.entity_type: each.entity_name for each in entry.entity},
             {value.key: value.value for value in entry.values},
         )
-        for entry in answer.entries
+        for entry in response.entries
     ]
 
 
-def quotas_altered(answer: Any) -> None:
-    for entry in answer.entries:
+def quotas_altered(response: Any) -> None:
+    for entry in response.entries:
         named = ", ".join(f"{each.entity_type} {each.entity_name}" for each in entry.entity)
         _check(named or "quotas", entry.error_code, entry.error_message)

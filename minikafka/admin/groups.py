@@ -87,23 +87,23 @@ def check(group: str, error_code: int, why: str | None = None) -> None:
     raise KafkaError(code, f"group {group}: {why or code.description}")
 
 
-def listed(answer: Any) -> list[GroupListing]:
+def listed(response: Any) -> list[GroupListing]:
     """The groups of consumers that a broker coordinates.
 
     One without a protocol type has never had members: a program has committed offsets only.
     """
-    if answer.error_code != ErrorCode.NONE:
-        raise KafkaError(answer.error_code)
+    if response.error_code != ErrorCode.NONE:
+        raise KafkaError(response.error_code)
     return [
         GroupListing(group.group_id, group.group_type.lower(), group.group_state)
-        for group in answer.groups
+        for group in response.groups
         if group.protocol_type in (CONSUMER, "")
     ]
 
 
-def described_classic(answer: Any) -> ConsumerGroupDescription | None:
+def described_classic(response: Any) -> ConsumerGroupDescription | None:
     """None if there is no classic group of this name; before version 6 it is then "Dead"."""
-    (group,) = answer.groups
+    (group,) = response.groups
     if group.error_code == ErrorCode.GROUP_ID_NOT_FOUND or group.group_state == "Dead":
         return None
     check(group.group_id, group.error_code, group.error_message)
@@ -125,9 +125,9 @@ def described_classic(answer: Any) -> ConsumerGroupDescription | None:
     )
 
 
-def described(answer: Any) -> ConsumerGroupDescription:
+def described(response: Any) -> ConsumerGroupDescription:
     """A group of the consumer protocol."""
-    (group,) = answer.groups
+    (group,) = response.groups
     check(group.group_id, group.error_code, group.error_message)
     members = tuple(
         MemberDescription(
@@ -160,11 +160,11 @@ def _partitions(assignment: Any) -> tuple[TopicPartition, ...]:
     )
 
 
-def committed(group: str, answer: Any) -> dict[TopicPartition, OffsetAndMetadata]:
+def committed(group: str, response: Any) -> dict[TopicPartition, OffsetAndMetadata]:
     """The offsets of a group. -1 stands for none."""
-    check(group, answer.error_code)
+    check(group, response.error_code)
     offsets = {}
-    for topic in answer.topics:
+    for topic in response.topics:
         for partition in topic.partitions:
             check(group, partition.error_code)
             if partition.committed_offset >= 0:
@@ -176,10 +176,10 @@ def committed(group: str, answer: Any) -> dict[TopicPartition, OffsetAndMetadata
     return offsets
 
 
-def changed(group: str, answer: Any) -> None:
+def changed(group: str, response: Any) -> None:
     """Raise KafkaError unless every partition of an OffsetCommit or OffsetDelete was accepted."""
-    check(group, getattr(answer, "error_code", ErrorCode.NONE))
-    for topic in answer.topics:
+    check(group, getattr(response, "error_code", ErrorCode.NONE))
+    for topic in response.topics:
         for partition in topic.partitions:
             code = ErrorCode.of(partition.error_code)
             tp = TopicPartition(topic.name, partition.partition_index)
@@ -188,8 +188,8 @@ def changed(group: str, answer: Any) -> None:
             check(group, code, f"{tp}: {code.description}")
 
 
-def deleted(answer: Any) -> None:
-    (result,) = answer.results
+def deleted(response: Any) -> None:
+    (result,) = response.results
     check(result.group_id, result.error_code)
 
 

@@ -37,7 +37,7 @@ from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 T = TypeVar("T")
 
 NO_SUCH_TOPIC = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-ANSWERS = (
+FINAL_ERRORS = (
     NO_SUCH_TOPIC,
     ErrorCode.UNKNOWN_TOPIC_ID,
     ErrorCode.REQUEST_TIMED_OUT,
@@ -46,7 +46,7 @@ ANSWERS = (
 )
 """Errors that other clients retry, but that are final for an admin client."""
 
-NEW_US = 10_000 * MS
+NEW_TOPIC_US = 10_000 * MS
 """How long a topic counts as just created."""
 
 ANY_BROKER = -1
@@ -84,13 +84,13 @@ class _Task:
         "broker",
         "coordinator",
         "deadline",
-        "is_asking",
+        "is_in_flight",
         "known_updates",
+        "last_error",
         "read",
         "result",
         "retry_at",
         "topics",
-        "trouble",
     )
 
     def __init__(
@@ -108,10 +108,10 @@ class _Task:
         self.deadline = deadline
         self.at_most = at_most
         self.result: Pending[Any] = Pending()
-        self.is_asking = False
+        self.is_in_flight = False
         self.attempts = 0
         self.retry_at = 0
-        self.trouble = ""  # the reason for the last retry
+        self.last_error = ""  # the reason for the last retry
         self.topics: frozenset[str] = frozenset()  # the topics of the request
         self.known_updates = 0  # of the metadata, at the last attempt
 
@@ -144,9 +144,9 @@ class AdminNode(ClientNode):
         self._tasks.append(task)
         return task.result
 
-    def made(self, now: int, topics: Iterable[str]) -> None:
+    def mark_new(self, now: int, topics: Iterable[str]) -> None:
         """Mark these topics, or their partitions, as new: some brokers may not know them yet."""
-        self._new_until |= dict.fromkeys(topics, now + NEW_US)
+        self._new_until |= dict.fromkeys(topics, now + NEW_TOPIC_US)
 
     def deleted(self, topics: Iterable[str]) -> None:
         for topic in topics:
@@ -155,24 +155,24 @@ class AdminNode(ClientNode):
     def work(self, now: int) -> None:
         for task in list(self._tasks):
             if task.deadline <= now:
-                why = f"no answer to {task.body.NAME} in time{task.trouble}{self.trouble}"
+                why = f"no answer to {task.body.NAME} in time{task.last_error}{self.trouble}"
                 self._finish(task, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why))
                 continue
             self.wake_at(task.deadline)
-            if not task.is_asking:
+            if not task.is_in_flight:
                 self._maybe_send(now, task)
 
     def _maybe_send(self, now: int, task: _Task) -> None:
         if task.retry_at > now:
             self.wake_at(task.retry_at)
             return
-        connection = self._way_to(now, task)
+        connection = self._connection_for(now, task)
         if connection is not None:
-            task.is_asking = True
+            task.is_in_flight = True
             body = _for_old_brokers(task.body, connection)
-            self.send(now, connection, body, partial(self._answered_task, task), task.at_most)
+            self.send(now, connection, body, partial(self._on_task_response, task), task.at_most)
 
-    def _way_to(self, now: int, task: _Task) -> Connection | None:
+    def _connection_for(self, now: int, task: _Task) -> Connection | None:
         """The connection for a task; None while there is none, or when the task has failed."""
         if task.broker == ANY_BROKER:
             return self.any_ready(now)
@@ -188,18 +188,18 @@ class AdminNode(ClientNode):
             if broker == NO_LEADER:
                 missing = metadata.missing(*task.broker)
                 if missing is not None and metadata.updates > task.known_updates:
-                    self._learn_error(now, task, missing)
+                    self._on_error(now, task, missing)
                 return None
         elif isinstance(task.broker, Group):
-            return self._way_to_coordinator(now, task, task.broker.id)
+            return self._coordinator_connection(now, task, task.broker.id)
         else:
             broker = metadata.controller_id if task.broker == CONTROLLER else task.broker
             if task.broker >= 0 and broker not in metadata.brokers:
-                self._maybe_miss(task)
+                self._on_unknown_broker(task)
                 return None
         return self.ready(now, broker)
 
-    def _maybe_miss(self, task: _Task) -> None:
+    def _on_unknown_broker(self, task: _Task) -> None:
         """The broker is unknown. Fail the task if fresh metadata does not list it either."""
         if self.metadata.updates == task.known_updates:
             self.metadata.request_update()
@@ -208,8 +208,8 @@ class AdminNode(ClientNode):
         why = f"there is no broker {task.broker}; the cluster has {known}"
         self._finish(task, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
 
-    def _way_to_coordinator(self, now: int, task: _Task, group: str) -> Connection | None:
-        """Like `_way_to`, but looks up an unreachable coordinator again, as it may be gone.
+    def _coordinator_connection(self, now: int, task: _Task, group: str) -> Connection | None:
+        """Like `_connection_for`, but looks up an unreachable coordinator again, as it may be gone.
 
         A lost connection causes a metadata update, which triggers that lookup.
         """
@@ -217,48 +217,48 @@ class AdminNode(ClientNode):
             connection = self.ready(now, task.coordinator)
             if connection is not None or self.metadata.updates == task.known_updates:
                 return connection
-        anybody = self.any_ready(now)
-        if anybody is not None:
-            task.is_asking = True
+        any_broker = self.any_ready(now)
+        if any_broker is not None:
+            task.is_in_flight = True
             then = partial(self._found_coordinator, task)
-            self.send(now, anybody, FindCoordinatorRequest(key=group), then, LAST_WITH_ONE_KEY)
+            self.send(now, any_broker, FindCoordinatorRequest(key=group), then, LAST_WITH_ONE_KEY)
         return None
 
-    def _found_coordinator(self, task: _Task, now: int, answer: Any) -> None:
-        task.is_asking = False
+    def _found_coordinator(self, task: _Task, now: int, response: Any) -> None:
+        task.is_in_flight = False
         if task.result.done:
             return
-        if isinstance(answer, KafkaError):
-            self._learn_error(now, task, answer)
-        elif answer.error_code != ErrorCode.NONE:
-            self._learn_error(now, task, KafkaError(answer.error_code, answer.error_message))
+        if isinstance(response, KafkaError):
+            self._on_error(now, task, response)
+        elif response.error_code != ErrorCode.NONE:
+            self._on_error(now, task, KafkaError(response.error_code, response.error_message))
         else:
-            task.coordinator = answer.node_id
+            task.coordinator = response.node_id
             task.known_updates = self.metadata.updates
 
-    def _answered_task(self, task: _Task, now: int, answer: Any) -> None:
-        task.is_asking = False
+    def _on_task_response(self, task: _Task, now: int, response: Any) -> None:
+        task.is_in_flight = False
         if task.result.done:
             return
         try:
-            if isinstance(answer, KafkaError):
-                raise answer
-            value = task.read(answer)
+            if isinstance(response, KafkaError):
+                raise response
+            value = task.read(response)
         except KafkaError as error:
-            self._learn_error(now, task, error)
+            self._on_error(now, task, error)
         else:
             self._remove(task)
             task.result.succeed(value)
 
-    def _learn_error(self, now: int, task: _Task, error: KafkaError) -> None:
+    def _on_error(self, now: int, task: _Task, error: KafkaError) -> None:
         is_new = any(self._new_until.get(topic, 0) > now for topic in task.topics)
-        if error.code in ANSWERS and not (error.code is NO_SUCH_TOPIC and is_new):
+        if error.code in FINAL_ERRORS and not (error.code is NO_SUCH_TOPIC and is_new):
             self._finish(task, error)
         elif error.retriable:
             self.metadata.request_update()
             task.known_updates = self.metadata.updates
             task.coordinator = None  # it may have moved
-            task.trouble = f"; {error}"
+            task.last_error = f"; {error}"
             task.retry_at = now + self.backoff.delay_us(task.attempts, self.random)
             task.attempts += 1
             self.wake_at(task.retry_at)

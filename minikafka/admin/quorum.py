@@ -45,9 +45,9 @@ def check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
-def described(answer: Any) -> QuorumDescription:
-    check("quorum", answer.error_code, answer.error_message)
-    ((found,),) = (topic.partitions for topic in answer.topics)
+def described(response: Any) -> QuorumDescription:
+    check("quorum", response.error_code, response.error_message)
+    ((found,),) = (topic.partitions for topic in response.topics)
     check("quorum", found.error_code, found.error_message)
     replicas = [
         QuorumReplica(each.replica_id, each in found.current_voters, each.log_end_offset)
@@ -58,11 +58,11 @@ def described(answer: Any) -> QuorumDescription:
     )
 
 
-def elected(answer: Any) -> list[TopicPartition]:
+def elected(response: Any) -> list[TopicPartition]:
     """The partitions whose leader has changed. The others needed no election."""
-    check("election", answer.error_code)
+    check("election", response.error_code)
     done = []
-    for topic in answer.replica_election_results:
+    for topic in response.replica_election_results:
         for each in topic.partition_result:
             tp = TopicPartition(topic.topic, each.partition_id)
             if each.error_code != ErrorCode.ELECTION_NOT_NEEDED:
@@ -71,20 +71,20 @@ def elected(answer: Any) -> list[TopicPartition]:
     return done
 
 
-def reassigned(answer: Any) -> None:
-    check("reassignment", answer.error_code, answer.error_message)
-    for topic in answer.responses:
+def reassigned(response: Any) -> None:
+    check("reassignment", response.error_code, response.error_message)
+    for topic in response.responses:
         for each in topic.partitions:
             tp = TopicPartition(topic.name, each.partition_index)
             check(str(tp), each.error_code, each.error_message)
 
 
-def reassignments(answer: Any) -> dict[TopicPartition, Reassignment]:
-    check("reassignments", answer.error_code, answer.error_message)
+def reassignments(response: Any) -> dict[TopicPartition, Reassignment]:
+    check("reassignments", response.error_code, response.error_message)
     return {
         TopicPartition(topic.name, each.partition_index): Reassignment(
             tuple(each.replicas), tuple(each.adding_replicas), tuple(each.removing_replicas)
         )
-        for topic in answer.topics
+        for topic in response.topics
         for each in topic.partitions
     }

@@ -76,10 +76,10 @@ def assign_range(counts: Mapping[str, int], members: Sequence[Member]) -> Assign
     """
     assignment: Assignment = {member.member_id: [] for member in members}
     for topic, readers in _readers(members).items():
-        share, more = divmod(counts.get(topic, 0), len(readers))
+        share, extra = divmod(counts.get(topic, 0), len(readers))
         first = 0
         for place, reader in enumerate(readers):
-            end = first + share + (place < more)
+            end = first + share + (place < extra)
             assignment[reader] += [TopicPartition(topic, index) for index in range(first, end)]
             first = end
     return assignment
@@ -88,12 +88,12 @@ def assign_range(counts: Mapping[str, int], members: Sequence[Member]) -> Assign
 def assign_round_robin(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
     """Give each partition, in order, to the next member that reads its topic."""
     assignment: Assignment = {member.member_id: [] for member in members}
-    line = [member.member_id for member in _in_order(members)]
+    queue = [member.member_id for member in _in_order(members)]
     for topic, readers in _readers(members).items():
         for tp in _partitions(counts, topic):
-            chosen = next(place for place, reader in enumerate(line) if reader in readers)
-            assignment[line[chosen]].append(tp)
-            line = line[chosen + 1 :] + line[: chosen + 1]
+            chosen = next(place for place, reader in enumerate(queue) if reader in readers)
+            assignment[queue[chosen]].append(tp)
+            queue = queue[chosen + 1 :] + queue[: chosen + 1]
     return assignment
 
 
@@ -108,7 +108,7 @@ def assign_sticky(counts: Mapping[str, int], members: Sequence[Member]) -> Assig
             if tp not in taken:
                 least = min(readers[topic], key=lambda reader: len(assignment[reader]))
                 assignment[least].append(tp)
-    while _maybe_even_out(assignment, readers):
+    while _maybe_balance(assignment, readers):
         pass
     return {reader: sorted(owned) for reader, owned in assignment.items()}
 
@@ -163,7 +163,7 @@ def _kept(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
     return kept
 
 
-def _maybe_even_out(assignment: Assignment, readers: Mapping[str, Sequence[str]]) -> bool:
+def _maybe_balance(assignment: Assignment, readers: Mapping[str, Sequence[str]]) -> bool:
     """Move partitions along a chain that makes the assignment more even, if there is one."""
     least = min(map(len, assignment.values()), default=0)
     for giver in sorted(assignment, key=lambda reader: -len(assignment[reader])):
@@ -244,10 +244,10 @@ def subscription(
     last: tuple[int, Iterable[TopicPartition]],
 ) -> bytes:
     """A member's subscription for JoinGroup. `last`: its last generation and assignment."""
-    generation, had = last
+    generation, last_partitions = last
     user_data = None
     if assignor.name == "sticky" and generation != NO_GENERATION:
-        user_data = joined(encode(StickyUserData(by_topic(had), generation), 1))
+        user_data = joined(encode(StickyUserData(by_topic(last_partitions), generation), 1))
     elif assignor.is_cooperative:
         user_data = generation.to_bytes(4, "big", signed=True)
     return pack(
@@ -264,8 +264,12 @@ def member_of(
     assignor: Assignor, member_id: str, instance_id: str | None, metadata: bytes
 ) -> Member:
     """Build a member from its subscription. Raises MalformedFrame if it is unreadable."""
-    said = unpack(ConsumerProtocolSubscription, metadata)
-    owned, generation, user_data = said.owned_partitions, said.generation_id, said.user_data or b""
+    decoded = unpack(ConsumerProtocolSubscription, metadata)
+    owned, generation, user_data = (
+        decoded.owned_partitions,
+        decoded.generation_id,
+        decoded.user_data or b"",
+    )
     if assignor.name == "sticky":
         owned, generation = [], NO_GENERATION
         for version in (1, 0):
@@ -275,7 +279,7 @@ def member_of(
                 break
     elif generation == NO_GENERATION and len(user_data) == 4:  # its place before KIP-792
         generation = int.from_bytes(user_data, "big", signed=True)
-    return Member(member_id, said.topics, flat(owned), generation, instance_id)
+    return Member(member_id, decoded.topics, flat(owned), generation, instance_id)
 
 
 def assignment_of(data: bytes) -> list[TopicPartition]:

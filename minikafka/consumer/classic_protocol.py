@@ -78,13 +78,13 @@ class ClassicMembership(Membership):
         self._leader: Leader | None = None  # if this member is the leader
         self._assignor = self.assignors[0]  # the one that the group has chosen
         self._last: tuple[int, list[TopicPartition]] = (NO_GENERATION, [])  # its last assignment
-        self._open_request: object | None = (
+        self._request_in_flight: object | None = (
             None  # the JoinGroup or SyncGroup without a response yet
         )
         self._check_at = NEVER  # when to check why a JoinGroup has no response yet
         self._is_explained = False
         self._retry_at = 0
-        self._heartbeat_is_open = False
+        self._heartbeat_in_flight = False
 
     def enforce_rebalance(self, reason: str) -> None:
         self.rejoin_reason = reason
@@ -108,7 +108,7 @@ class ClassicMembership(Membership):
         )
 
     def _send_requests(self, now: int) -> None:
-        if self._open_request is None and self.is_joining():
+        if self._request_in_flight is None and self.is_joining():
             if self._retry_at > now:
                 self.node.wake_at(self._retry_at)
             elif (connection := self.coordinator.ready(now, REBALANCE_LANE)) is not None:
@@ -116,14 +116,14 @@ class ClassicMembership(Membership):
                     self._join(now, connection)
                 else:
                     self._sync(now, connection)
-        if self.state is State.JOINING and self._open_request is not None:
+        if self.state is State.JOINING and self._request_in_flight is not None:
             self._check_wait(now)
         if self.state in MEMBERS:
             self._maybe_send_heartbeat(now)
 
     def _on(self, event: str) -> None:
         if (self.state, event) in TRANSITIONS:
-            self._open_request = None  # its response will be ignored
+            self._request_in_flight = None  # its response will be ignored
         super()._on(event)
 
     # --- joining: JoinGroup and SyncGroup --------------------------------------------------
@@ -135,17 +135,17 @@ class ClassicMembership(Membership):
         then: Callable[[int, ErrorCode, Any], None],
     ) -> None:
         """Send a JoinGroup or SyncGroup. The response comes when all members have sent theirs."""
-        request = self._open_request = object()
+        request = self._request_in_flight = object()
 
-        def answered(now: int, answer: Any) -> None:
-            if request is self._open_request:
-                self._open_request = None
-                code = answer.code if isinstance(answer, KafkaError) else answer.error_code
-                then(now, ErrorCode.of(code), answer)
+        def on_response(now: int, response: Any) -> None:
+            if request is self._request_in_flight:
+                self._request_in_flight = None
+                code = response.code if isinstance(response, KafkaError) else response.error_code
+                then(now, ErrorCode.of(code), response)
 
         timeout_ms = self.config.max_poll_interval_ms + JOIN_GRACE_MS
         longer_ms = max(0, timeout_ms - self.config.request_timeout_ms)
-        self.coordinator.send(now, connection, body, answered, longer_ms=longer_ms)
+        self.coordinator.send(now, connection, body, on_response, longer_ms=longer_ms)
 
     def _join(self, now: int, connection: Connection) -> None:
         if self.pattern is not None and not self._knows_matches:
@@ -168,23 +168,23 @@ class ClassicMembership(Membership):
         )
         self.rejoin_reason = ""  # later changes need another rebalance
         self._check_at, self._is_explained = now + LONG_JOIN_MS * MS, False
-        self._send(now, connection, body, self._joined)
+        self._send(now, connection, body, self._on_join_response)
 
-    def _joined(self, now: int, code: ErrorCode, answer: Any) -> None:
+    def _on_join_response(self, now: int, code: ErrorCode, response: Any) -> None:
         if code is ErrorCode.MEMBER_ID_REQUIRED:
-            self.member_id = answer.member_id  # and join again with it (KIP-394)
+            self.member_id = response.member_id  # and join again with it (KIP-394)
         elif code is not ErrorCode.NONE:
-            self._join_failed(now, code, answer)
-        elif answer.protocol_name not in ASSIGNORS:
-            why = f"the group uses the assignor {answer.protocol_name!r}"
+            self._join_failed(now, code, response)
+        elif response.protocol_name not in ASSIGNORS:
+            why = f"the group uses the assignor {response.protocol_name!r}"
             self._join_failed(now, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, why)
         else:
             self._attempts = 0
             self._heartbeat_at = now + self.config.heartbeat_interval_ms * MS
-            self.member_id, self.generation = answer.member_id, answer.generation_id
-            self._assignor = ASSIGNORS[answer.protocol_name]
-            is_leader = answer.leader == answer.member_id
-            self._leader = Leader(self.node, self._assignor, answer) if is_leader else None
+            self.member_id, self.generation = response.member_id, response.generation_id
+            self._assignor = ASSIGNORS[response.protocol_name]
+            is_leader = response.leader == response.member_id
+            self._leader = Leader(self.node, self._assignor, response) if is_leader else None
             self.node.want_topics()
             self._on("joined")
 
@@ -217,21 +217,21 @@ class ClassicMembership(Membership):
             protocol_name=self._assignor.name,
             assignments=assignments,
         )
-        self._send(now, connection, body, self._synced)
+        self._send(now, connection, body, self._on_sync_response)
 
-    def _synced(self, now: int, code: ErrorCode, answer: Any) -> None:
+    def _on_sync_response(self, now: int, code: ErrorCode, response: Any) -> None:
         if code is not ErrorCode.NONE:
-            self._join_failed(now, code, answer)
+            self._join_failed(now, code, response)
             return
         self._attempts = 0
-        assigned = assignment_of(bytes(answer.assignment))
+        assigned = assignment_of(bytes(response.assignment))
         self._last = self.generation, assigned
         self._added = [tp for tp in assigned if tp not in self.node.partitions]
         self._on("synced")
         if any(tp not in assigned for tp in self.node.partitions):
             self.rejoin_reason = "this member gives up partitions for other members"
 
-    def _join_failed(self, now: int, code: ErrorCode, answer: Any) -> None:
+    def _join_failed(self, now: int, code: ErrorCode, response: Any) -> None:
         """JoinGroup or SyncGroup got an error."""
         self.coordinator.on_error(code)
         if code in NOT_A_MEMBER:
@@ -243,7 +243,7 @@ class ClassicMembership(Membership):
             self._retry_at = now + self.node.backoff.delay_us(self._attempts, self.node.random)
             self._attempts += 1
         else:
-            why = answer if isinstance(answer, str) else self._why_refused(code)
+            why = response if isinstance(response, str) else self._why_refused(code)
             self._error = KafkaError(code, f"cannot join group {self.group_id}: {why}")
             self._on("removed")
 
@@ -291,7 +291,7 @@ class ClassicMembership(Membership):
 
     # --- heartbeats ------------------------------------------------------------------------
     def _maybe_send_heartbeat(self, now: int) -> None:
-        if self._heartbeat_is_open:
+        if self._heartbeat_in_flight:
             return
         if self._heartbeat_at > now:
             self.node.wake_at(self._heartbeat_at)
@@ -299,7 +299,7 @@ class ClassicMembership(Membership):
         connection = self.coordinator.ready(now)
         if connection is None:
             return
-        self._heartbeat_is_open = True
+        self._heartbeat_in_flight = True
         self._heartbeat_at = now + self.config.heartbeat_interval_ms * MS
         body = HeartbeatRequest(
             group_id=self.group_id,
@@ -307,14 +307,16 @@ class ClassicMembership(Membership):
             member_id=self.member_id,
             group_instance_id=self.instance_id,
         )
-        then = partial(self._heartbeat_answered, self.generation)
+        then = partial(self._on_heartbeat_response, self.generation)
         self.coordinator.send(now, connection, body, then)
 
-    def _heartbeat_answered(self, generation: int, now: int, answer: Any) -> None:
-        self._heartbeat_is_open = False
+    def _on_heartbeat_response(self, generation: int, now: int, response: Any) -> None:
+        self._heartbeat_in_flight = False
         if generation != self.generation or self.state not in MEMBERS:
             return  # the response is about an earlier membership
-        code = ErrorCode.of(answer.code if isinstance(answer, KafkaError) else answer.error_code)
+        code = ErrorCode.of(
+            response.code if isinstance(response, KafkaError) else response.error_code
+        )
         if code is ErrorCode.NONE:
             return
         self.coordinator.on_error(code)

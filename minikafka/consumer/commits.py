@@ -82,7 +82,7 @@ class _Tasks:
         self.membership = membership
         self._waiting: list[_Task] = []
         self._sent: list[_Task] = []  # those in the in-flight request
-        self._is_open = False  # whether a request waits for its response
+        self._is_in_flight = False  # whether a request waits for its response
         self._attempts = 0
         self._retry_at = 0
         self._last_error = ""
@@ -91,7 +91,7 @@ class _Tasks:
         """The request for these partitions."""
         raise NotImplementedError
 
-    def results(self, answer: Any) -> tuple[int, dict[TopicPartition, Any]]:
+    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
         """The error code of the whole response, and its result for each partition."""
         raise NotImplementedError
 
@@ -99,7 +99,7 @@ class _Tasks:
         """The error that the program gets after a permanent failure."""
         raise NotImplementedError
 
-    def is_passing(self, tp: TopicPartition, code: ErrorCode) -> bool:
+    def is_temporary(self, tp: TopicPartition, code: ErrorCode) -> bool:
         """Whether the same task may succeed later."""
         if code is ErrorCode.REBALANCE_IN_PROGRESS:  # the leader has not sent the assignment yet
             return True
@@ -125,8 +125,8 @@ class _Tasks:
         """Send all waiting tasks in one request, unless one is in flight."""
         if not self.is_busy():
             return
-        self._fail_late(now)
-        if self._is_open or not self._waiting:
+        self._fail_expired(now)
+        if self._is_in_flight or not self._waiting:
             return
         if self._retry_at > now:
             self.node.wake_at(self._retry_at)
@@ -146,51 +146,51 @@ class _Tasks:
         at_most = self.last_version(partitions)
         version = connection.version_of(self.request(0, {}), at_most)
         body = self.request(version, partitions)
-        self._is_open = True
-        coordinator.send(now, connection, body, self._answered, at_most)
+        self._is_in_flight = True
+        coordinator.send(now, connection, body, self._on_response, at_most)
 
-    def _fail_late(self, now: int) -> None:
+    def _fail_expired(self, now: int) -> None:
         for tasks in (self._waiting, self._sent):
             for task in [task for task in tasks if task.deadline <= now]:
                 tasks.remove(task)
-                place = "the request was sent" if tasks is self._sent else "it was not reached"
-                why = f"no answer from the coordinator in time ({self._last_error or place})"
+                place = "the request was sent" if tasks is self._sent else "it could not be reached"
+                why = f"the coordinator did not respond in time ({self._last_error or place})"
                 task.then(
                     now, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why + str(self.node.trouble))
                 )
             for task in tasks:
                 self.node.wake_at(task.deadline)
 
-    def _answered(self, now: int, answer: Any) -> None:
+    def _on_response(self, now: int, response: Any) -> None:
         sent, self._sent = self._sent, []
-        self._is_open = False
+        self._is_in_flight = False
         code, results = int(ErrorCode.NONE), dict[TopicPartition, Any]()
-        if isinstance(answer, KafkaError):
-            code = int(answer.code)
+        if isinstance(response, KafkaError):
+            code = int(response.code)
         else:
-            code, results = self.results(answer)
-        again = []
+            code, results = self.results(response)
+        retries = []
         self._last_error = ""
         for task in sent:
             codes = {tp: _code(code, results.get(tp)) for tp in task.offsets}
             errors = {tp: error for tp, error in codes.items() if error is not ErrorCode.NONE}
             final = next(
-                (tp for tp, error in errors.items() if not self.is_passing(tp, error)), None
+                (tp for tp, error in errors.items() if not self.is_temporary(tp, error)), None
             )
             if final is not None:
                 task.then(now, self.failure(now, final, errors[final]))
             elif errors:
-                again.append(task)
+                retries.append(task)
                 error = next(iter(errors.values()))
                 self._last_error = error.name
                 self.membership.coordinator.on_error(error)
             else:
                 task.then(now, {tp: results[tp] for tp in task.offsets})
-        self._waiting = again + self._waiting
+        self._waiting = retries + self._waiting
         self._retry_at = now
-        if again:
+        if retries:
             self._retry_at += self.node.backoff.delay_us(self._attempts, self.node.random)
-        self._attempts = self._attempts + 1 if again else 0
+        self._attempts = self._attempts + 1 if retries else 0
 
 
 def _code(whole: int, result: Any) -> ErrorCode:
@@ -223,8 +223,8 @@ class Commits(_Tasks):
             then(error if offsets else None)
             return
 
-        def committed(now: int, answer: Any) -> None:
-            then(answer if isinstance(answer, KafkaError) else None)
+        def committed(now: int, response: Any) -> None:
+            then(response if isinstance(response, KafkaError) else None)
 
         self.add(offsets, deadline, committed)
 
@@ -287,21 +287,21 @@ class Commits(_Tasks):
             topics=list(topics.values()),
         )
 
-    def results(self, answer: Any) -> tuple[int, dict[TopicPartition, Any]]:
-        names = [topic.name or self._names.get(topic.topic_id, "") for topic in answer.topics]
+    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
+        names = [topic.name or self._names.get(topic.topic_id, "") for topic in response.topics]
         return 0, {
             TopicPartition(name, partition.partition_index): partition
-            for name, topic in zip(names, answer.topics, strict=True)
+            for name, topic in zip(names, response.topics, strict=True)
             for partition in topic.partitions
         }
 
-    def is_passing(self, tp: TopicPartition, code: ErrorCode) -> bool:
+    def is_temporary(self, tp: TopicPartition, code: ErrorCode) -> bool:
         """A partition that this member keeps can also be committed in the next generation."""
         if code is ErrorCode.STALE_MEMBER_EPOCH:  # the next heartbeat brings the new epoch
             return tp in self.node.partitions
         if code in NOT_A_MEMBER:
             return self._has_rejoined() and tp in self.node.partitions
-        return super().is_passing(tp, code)
+        return super().is_temporary(tp, code)
 
     def _has_rejoined(self) -> bool:
         """Whether the group may have a new generation since the request was sent."""
@@ -325,8 +325,8 @@ class Committed(_Tasks):
     ) -> None:
         """Look up committed offsets: None for a partition that has none."""
 
-        def found(now: int, answer: Any) -> None:
-            then(now, answer if isinstance(answer, KafkaError) else _found(answer))
+        def found(now: int, response: Any) -> None:
+            then(now, response if isinstance(response, KafkaError) else _found(response))
 
         self.add(dict.fromkeys(partitions), deadline, found)
 
@@ -347,8 +347,8 @@ class Committed(_Tasks):
             body.groups = [OffsetFetchRequestGroup(group_id=group_id, topics=wanted)]
         return body
 
-    def results(self, answer: Any) -> tuple[int, dict[TopicPartition, Any]]:
-        group = answer.groups[0] if answer.groups else answer
+    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
+        group = response.groups[0] if response.groups else response
         return group.error_code, {
             TopicPartition(topic.name, partition.partition_index): partition
             for topic in group.topics

@@ -57,7 +57,7 @@ class _ResetPolicy:
         )
 
 
-OF_GROUPS = {
+GROUP_CONFIGS = {
     "auto.commit.interval.ms",
     "enable.auto.commit",
     "group.id",
@@ -70,7 +70,7 @@ OF_GROUPS = {
     "session.timeout.ms",
 }
 
-ONLY_WITH = {
+PROTOCOL_CONFIGS = {
     "classic": {
         "session_timeout_ms": "set the broker's group.consumer.session.timeout.ms",
         "heartbeat_interval_ms": "set the broker's group.consumer.heartbeat.interval.ms",
@@ -105,7 +105,7 @@ class _Protocol:
     """The values of group.protocol."""
 
     def allows(self, value: Value) -> bool:
-        return isinstance(value, str) and value.lower() in ONLY_WITH
+        return isinstance(value, str) and value.lower() in PROTOCOL_CONFIGS
 
     def __str__(self) -> str:
         return "classic or consumer"
@@ -118,7 +118,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     def of(cls, given: Mapping[str, object] | None = None, /, **more: object) -> Self:
         """Like the base method, but a group config can be None, which means unset."""
         known = {**(given or {}), **more}
-        left_out = [name for name in known if name.replace("_", ".") in OF_GROUPS]
+        left_out = [name for name in known if name.replace("_", ".") in GROUP_CONFIGS]
         return super().of({n: v for n, v in known.items() if v is not None or n not in left_out})
 
     auto_offset_reset: str = string(
@@ -226,7 +226,9 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         if values["group_instance_id"] == "":
             raise ConfigError("group.instance.id must not be empty")
         protocol = values["group_protocol"] = values["group_protocol"].lower()
-        for name, remedy in ONLY_WITH["consumer" if protocol == "classic" else "classic"].items():
+        for name, remedy in PROTOCOL_CONFIGS[
+            "consumer" if protocol == "classic" else "classic"
+        ].items():
             if name in explicit:
                 raise ConfigError(
                     f"{cls.TABLE[name].name} cannot be used with group.protocol = {protocol}; "

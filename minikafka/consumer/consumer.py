@@ -132,7 +132,7 @@ class Consumer(Facade):
         self._listener = ""  # the name of the one that is running
         self._callbacks: list[Callable[[], None]] = []  # of `commit_async`, to be called
         self._is_woken = False
-        self._in_hand: list[ConsumerRecord] = []  # the records being processed
+        self._in_progress: list[ConsumerRecord] = []  # the records being processed
         super().__init__(self._node, world)
 
     # --- as a member of a group ----------------------------------------------------
@@ -336,14 +336,14 @@ class Consumer(Facade):
         timeout = self._api_timeout(timeout_ms)
         found: Pending[Found] = Pending()
 
-        def learn(now: int, answer: Found | KafkaError) -> None:
-            if isinstance(answer, KafkaError):
-                found.fail(answer)
+        def on_result(now: int, result: Found | KafkaError) -> None:
+            if isinstance(result, KafkaError):
+                found.fail(result)
             else:
-                found.succeed(answer)
+                found.succeed(result)
 
         with self._entered() as now:
-            group.committed.look_up(chosen, now + int(timeout * MS), learn)
+            group.committed.look_up(chosen, now + int(timeout * MS), on_result)
         return self._ask(found)
 
     def _api_timeout(self, timeout_ms: float | None) -> float:
@@ -358,7 +358,7 @@ class Consumer(Facade):
         Raises KafkaError with UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
         """
         name = topic_name(topic)
-        self.end_offsets([(name, 0)], timeout_ms)  # which waits until the topic is known
+        self.end_offsets([(name, 0)], timeout_ms)  # waits until the topic is known
         with self._quietly():
             known = sorted(self._node.metadata.topics[name].partitions)
         return [TopicPartition(name, partition) for partition in known]
@@ -466,7 +466,7 @@ class Consumer(Facade):
         """
         records = self._poll(milliseconds(timeout_ms))
         if self._key_deserializer is None and self._value_deserializer is None:
-            self._in_hand = records
+            self._in_progress = records
             return records
         done: list[ConsumerRecord] = []
         try:
@@ -478,7 +478,7 @@ class Consumer(Facade):
             self._return_unread(records[len(done) :])
             if not done:
                 raise
-        self._in_hand = records[: len(done)]
+        self._in_progress = records[: len(done)]
         return done
 
     def _poll(self, timeout_ms: float) -> list[ConsumerRecord]:
@@ -486,7 +486,7 @@ class Consumer(Facade):
         if self._listener:
             raise RuntimeError(f"{self._listener} must not call poll: poll is waiting for it")
         records: list[ConsumerRecord] = []
-        self._in_hand = []
+        self._in_progress = []
         deadline: int | None = None
         is_over = timeout_ms <= 0
         try:
@@ -507,7 +507,7 @@ class Consumer(Facade):
                 if group is not None and call is not None:
                     self._call_listener(group, call)
                 elif will_wait:
-                    left_ms = (max(0, deadline - now) + 0.5) / MS  # or a rounded one may be shorter
+                    left_ms = (max(0, deadline - now) + 0.5) / MS  # 0.5 prevents rounding down
                     is_over = not self._wait(self._has_news, left_ms)
                 else:
                     return records
@@ -578,7 +578,7 @@ class Consumer(Facade):
             self._return_unread(records)
             while unread:
                 record = unread.pop()
-                self._in_hand = [record]
+                self._in_progress = [record]
                 yield self._deserialized(record)
 
     # --- offsets -------------------------------------------------------------------
@@ -619,7 +619,7 @@ class Consumer(Facade):
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
         timeout = self._api_timeout(timeout_ms)
         with self._entered() as now:
-            lookup = self._node.look_up(times, now + int(timeout * MS))
+            lookup = self._node.positions.look_up(times, now + int(timeout * MS))
         return self._ask(lookup)
 
     def statistics(self) -> ConsumerStatistics:
@@ -677,7 +677,7 @@ class Consumer(Facade):
 
     def __exit__(self, kind: object, *exception: object) -> None:
         if kind is not None:
-            self._return_unread(self._in_hand)
+            self._return_unread(self._in_progress)
         self.close()
 
 

@@ -80,7 +80,7 @@ class ConsumerMembership(Membership):
         self._must_compare = False  # whether `_owned` may differ from the assignment
         self._is_new_assignment = False  # on_assign is due, even without new partitions
         self._sent: dict[str, Any] = {}  # the fields that the coordinator knows
-        self._open_request: ConsumerGroupHeartbeatRequest | None = None
+        self._request_in_flight: ConsumerGroupHeartbeatRequest | None = None
 
     def enforce_rebalance(self, reason: str) -> None:
         raise ValueError(
@@ -167,7 +167,7 @@ class ConsumerMembership(Membership):
 
     # --- heartbeats ------------------------------------------------------------------------
     def _send_requests(self, now: int) -> None:
-        if self.state not in ACTIVE or self._open_request is not None:
+        if self.state not in ACTIVE or self._request_in_flight is not None:
             return
         if self._heartbeat_at > now:
             self.node.wake_at(self._heartbeat_at)
@@ -182,7 +182,7 @@ class ConsumerMembership(Membership):
         fields = self._fields()
         changes = {name: value for name, value in fields.items() if value != self._sent.get(name)}
         self._sent = fields
-        body = self._open_request = self._request(max(self.generation, JOIN), **changes)
+        body = self._request_in_flight = self._request(max(self.generation, JOIN), **changes)
         self.coordinator.send(now, connection, body, partial(self._on_response, body))
 
     def _request(self, epoch: int, **fields: Any) -> ConsumerGroupHeartbeatRequest:
@@ -209,9 +209,9 @@ class ConsumerMembership(Membership):
         }
 
     def _on_response(self, request: ConsumerGroupHeartbeatRequest, now: int, response: Any) -> None:
-        if request is not self._open_request:
+        if request is not self._request_in_flight:
             return  # the member has left since
-        self._open_request = None
+        self._request_in_flight = None
         if isinstance(response, KafkaError):
             self._on_error(now, response.code, response.message)
             return
@@ -256,7 +256,7 @@ class ConsumerMembership(Membership):
 
     def _forget_member(self) -> None:
         super()._forget_member()
-        self._assignment = self._open_request = None
+        self._assignment = self._request_in_flight = None
         self._owned, self._sent = {}, {}
 
     def _session_config(self) -> str:

@@ -35,38 +35,28 @@ and fetches them again.
 responds at once, because fetch.max.wait.ms, fetch.min.bytes or fetch.max.bytes is 0, the next fetch
 follows after a pause. So a quiet topic costs at most a hundred requests a second.
 
-With auto.offset.reset = by_duration, the log may hold no record that is recent enough. As in Kafka,
-the machine then retries after request.timeout.ms, until there is one.
-
 Sources: `AbstractFetch`, `FetchCollector`, `SubscriptionState`, KIP-227, KIP-320, KIP-392.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from functools import partial
 from typing import Any, NoReturn
 
 from minikafka.client.arguments import TopicPartition
 from minikafka.client.connections import Connection
 from minikafka.client.metadata import LEAST_PAUSE_US, PartitionInfo
-from minikafka.client.node import ClientNode, Pending
+from minikafka.client.node import ClientNode
 from minikafka.consumer.classic_protocol import ClassicMembership
-from minikafka.consumer.commits import Found
-from minikafka.consumer.config import BY_DURATION, ConsumerConfig, duration_ms
+from minikafka.consumer.config import ConsumerConfig
 from minikafka.consumer.consumer_protocol import ConsumerMembership
 from minikafka.consumer.membership import Membership
 from minikafka.consumer.offsets import (
-    PASSING,
-    EpochEnd,
-    EpochEnds,
-    LogTruncation,
-    Lookup,
-    NoOffsetForPartition,
-    OffsetAndTimestamp,
-    OffsetsByTime,
+    TEMPORARY_ERRORS,
 )
 from minikafka.consumer.partition import NO_EPOCH, NO_REPLICA, PartitionState
+from minikafka.consumer.positions import RESET_TIMESTAMPS, Positions
 from minikafka.consumer.records import ConsumerRecord, Fetched
 from minikafka.consumer.session import (
     FULL,
@@ -78,17 +68,15 @@ from minikafka.consumer.session import (
     forgotten_topics,
 )
 from minikafka.consumer.statistics import ConsumerStatistics, Counters, PartitionStatistics
-from minikafka.node import MS, NEVER
+from minikafka.node import MS
 from minikafka.record.errors import RecordError
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchRequest
-from minikafka.wire.messages.list_offsets import EARLIEST, LATEST
 from minikafka.wire.types import ZERO_UUID
 
 FETCH_LANE = "fetch"
 LAST_VERSION_WITH_NAMES = 12  # since Fetch 13, topics are identified by id (KIP-516)
 
-RESET_TIMESTAMPS = {"earliest": EARLIEST, "latest": LATEST}
 READ_COMMITTED = 1
 
 
@@ -103,8 +91,7 @@ class FetcherNode(ClientNode):
         self.isolation_level = int(config.isolation_level == "read_committed")
         self.partitions: dict[TopicPartition, PartitionState] = {}
         self.counters = Counters()
-        self._offsets = OffsetsByTime(self, self.isolation_level, config.request_timeout_ms)
-        self._epoch_ends = EpochEnds(self)
+        self.positions = Positions(self)
         # The partitions with fetched records or an error for poll, the oldest first.
         self._ready: dict[TopicPartition, PartitionState] = {}
         self.unread: list[ConsumerRecord] = []
@@ -203,14 +190,14 @@ class FetcherNode(ClientNode):
         """
         self.state(tp).move(offset, leader_epoch)
         self._keep_unread(self.partitions.keys() - {tp})
-        self._moved(tp, offset)
+        self.emit_position(tp, offset)
 
     def seek_to(self, tp: TopicPartition, reset: str) -> None:
         """Continue from the beginning of the log ("earliest") or from its end ("latest")."""
         state = self.state(tp)
         state.move(None)
         self._keep_unread(self.partitions.keys() - {tp})
-        self._look_up_position(state, RESET_TIMESTAMPS[reset])
+        self.positions.look_up_position(state, RESET_TIMESTAMPS[reset])
 
     def _keep_unread(self, partitions: Iterable[TopicPartition]) -> None:
         if self.unread:
@@ -248,7 +235,7 @@ class FetcherNode(ClientNode):
         """
         records: list[ConsumerRecord] = []
         if self.group is not None and self.group.is_revoking():
-            return records  # or the positions would move while they are committed
+            return records  # otherwise the positions would move while they are committed
         if self.recreated:
             self._restart_recreated()
         while self.unread and len(records) < count:
@@ -278,13 +265,13 @@ class FetcherNode(ClientNode):
             state.error = error
         if fetched.position != state.position:
             state.position, state.epoch = fetched.position, fetched.epoch
-            self._moved(state.tp, fetched.position)
+            self.emit_position(state.tp, fetched.position)
         if fetched.is_empty or state.error is not None:
             state.fetched = None
             self.partitions[state.tp] = self.partitions.pop(state.tp)  # to the end of the queue
         return records
 
-    def _fail(self, state: PartitionState, error: KafkaError) -> None:
+    def fail(self, state: PartitionState, error: KafkaError) -> None:
         """Make poll raise this error when it reaches the partition."""
         state.error = error
         self._ready[state.tp] = state
@@ -296,7 +283,7 @@ class FetcherNode(ClientNode):
                 state.error = None
         raise error
 
-    def _moved(self, tp: TopicPartition, offset: int) -> None:
+    def emit_position(self, tp: TopicPartition, offset: int) -> None:
         self.emit("position", topic=tp.topic, partition=tp.partition, offset=offset)
 
     def close(self) -> None:
@@ -317,27 +304,27 @@ class FetcherNode(ClientNode):
         if self.recreated and (self.group is None or self.group.in_poll):
             self._restart_recreated()
         if self.group is not None:
-            self._look_up_committed(self.group)
+            self.positions.look_up_committed(self.group)
             self.group.work(now)
         for state in self.partitions.values():
             if state.position is None and state.lookup is None and state.error is None:
-                self._reset(now, state)
-        self._offsets.work(now)
+                self.positions.reset(now, state)
+        self.positions.offsets.work(now)
         if self.group is None or not self.group.in_listener:  # which may seek
             self._fetch(now)
-        self._epoch_ends.work(now)
+        self.positions.epoch_ends.work(now)
 
-    def _learn_metadata(self, now: int, answer: Any) -> None:
-        if self.group is not None and not isinstance(answer, KafkaError):
-            self.group.match_topics(answer.topics)
-        super()._learn_metadata(now, answer)
+    def _learn_metadata(self, now: int, response: Any) -> None:
+        if self.group is not None and not isinstance(response, KafkaError):
+            self.group.match_topics(response.topics)
+        super()._learn_metadata(now, response)
         self._find_recreated()
         if self.group is not None:
             self.group.watch_topics()
         for tp, state in self.partitions.items():
             info = self.metadata.topics.get(tp.topic)
             if info is not None and info.error is not None and not info.error.retriable:
-                self._fail(state, info.error)
+                self.fail(state, info.error)
             elif self.metadata.missing(*tp) is not None:
                 self.metadata.want_partition(*tp)
 
@@ -375,133 +362,6 @@ class FetcherNode(ClientNode):
         self._keep_unread(self.partitions.keys() - restarted)
         self._find_recreated()
 
-    # --- positions ---------------------------------------------------------------------------
-    def _look_up_committed(self, group: Membership) -> None:
-        """Look up committed offsets for new partitions, unless a seek has set their position."""
-        lookups = {}
-        for tp, state in self.partitions.items():
-            if state.is_new and state.lookup is None and state.error is None:
-                # It only marks that the partition waits for this response.
-                state.lookup = lookups[tp] = Lookup(tp, 0, lambda now, answer: None)
-        if lookups:
-            group.committed.look_up(lookups, NEVER, partial(self._learn_committed, lookups))
-
-    def _learn_committed(
-        self, lookups: Mapping[TopicPartition, Lookup], now: int, answer: Found | KafkaError
-    ) -> None:
-        for tp, lookup in lookups.items():
-            if self._is_void(lookup):
-                continue
-            state = self.partitions[tp]
-            if isinstance(answer, KafkaError):
-                state.lookup = None
-                self._fail(state, answer)
-            elif (committed := answer[tp]) is None:
-                state.move(None)
-            else:
-                state.move(committed.offset, committed.leader_epoch)
-                self._moved(tp, committed.offset)
-
-    def _reset(self, now: int, state: PartitionState) -> None:
-        """Reset the position according to auto.offset.reset."""
-        policy = self.config.auto_offset_reset
-        if policy == "none":
-            why = f"{state.tp} has no position and auto.offset.reset is none: seek first"
-            self._fail(state, NoOffsetForPartition(ErrorCode.OFFSET_OUT_OF_RANGE, why))
-        elif state.retry_at > now:
-            self.wake_at(state.retry_at)
-        elif policy.startswith(BY_DURATION):
-            age_ms = duration_ms(policy.removeprefix(BY_DURATION)) or 0
-            self._look_up_position(state, max(0, now // MS - age_ms))
-        else:
-            self._look_up_position(state, RESET_TIMESTAMPS[policy])
-
-    def _look_up_position(self, state: PartitionState, timestamp: int) -> None:
-        then = partial(self._learn_position, state)
-        state.lookup = Lookup(state.tp, timestamp, then, is_void=self._is_void)
-        self._offsets.open.append(state.lookup)
-
-    def _is_void(self, lookup: Lookup) -> bool:
-        """Whether the partition no longer waits for this response."""
-        state = self.partitions.get(lookup.tp)
-        return state is None or state.lookup is not lookup
-
-    def _learn_position(self, state: PartitionState, now: int, answer: Any) -> None:
-        state.move(None)
-        if isinstance(answer, KafkaError):
-            self._fail(state, answer)
-        elif answer.offset < 0:  # no record is recent enough yet
-            state.retry_at = now + max(self.config.request_timeout_ms * MS, LEAST_PAUSE_US)
-        else:
-            # Omit the epoch, as Kafka does, because the leader has just returned this offset.
-            state.move(answer.offset)
-            self._moved(state.tp, answer.offset)
-
-    def _check_position(self, state: PartitionState) -> None:
-        """Ask a new leader whether its log has the record before the position (KIP-320)."""
-        then = partial(self._learn_epoch_end, state)
-        state.lookup = Lookup(state.tp, state.epoch, then, is_void=self._is_void)
-        self._epoch_ends.open.append(state.lookup)
-
-    def _learn_epoch_end(
-        self, state: PartitionState, now: int, answer: EpochEnd | KafkaError
-    ) -> None:
-        state.lookup = None
-        position, leader = state.position, state.leader
-        assert position is not None
-        if isinstance(answer, KafkaError):
-            if answer.code is ErrorCode.UNSUPPORTED_VERSION:  # found by this client, in this turn
-                self.wake_at(now + 1)
-            else:
-                state.leader = None
-                self._fail(state, answer)
-            return
-        unknown = answer.end_offset < 0 or answer.leader_epoch < 0
-        if not unknown and answer.end_offset >= position:
-            self.emit("position_checked", **state.tp._asdict(), offset=position, epoch=state.epoch)
-            return
-        end = None if unknown else answer.end_offset
-        self.emit(
-            "truncation_found", **state.tp._asdict(), offset=position, epoch=state.epoch, end=end
-        )
-        if self.config.auto_offset_reset == "none":
-            state.leader = None  # so that the position is checked again, unless a seek comes first
-            why = (
-                f"{state.tp}: the log of epoch {state.epoch} ends at "
-                f"{'an unknown offset' if unknown else end}, before the position {position}"
-            )
-            self._fail(state, LogTruncation(why, end))
-        elif end is None:
-            state.move(None)
-        else:
-            state.move(end, answer.leader_epoch)
-            state.leader = leader
-            self._moved(state.tp, end)
-
-    def look_up(
-        self, times: Mapping[TopicPartition, int], deadline: int
-    ) -> Pending[dict[TopicPartition, OffsetAndTimestamp | None]]:
-        """Look up the offsets for these times (ms, EARLIEST, LATEST).
-
-        None for a partition without a record at or after that time. Fails after `deadline`.
-        """
-        lookup: Pending[dict[TopicPartition, OffsetAndTimestamp | None]] = Pending()
-        found: dict[TopicPartition, OffsetAndTimestamp | None] = {}
-
-        def learn(tp: TopicPartition, now: int, answer: Any) -> None:
-            if isinstance(answer, KafkaError):
-                lookup.fail(answer)
-                return
-            found[tp] = answer if answer.offset >= 0 else None
-            if len(found) == len(times) and not lookup.done:
-                lookup.succeed({tp: found[tp] for tp in times})
-
-        for tp, timestamp in times.items():
-            self._offsets.open.append(Lookup(tp, timestamp, partial(learn, tp), deadline))
-        if not times:
-            lookup.succeed({})
-        return lookup
-
     # --- records: Fetch ----------------------------------------
     def _fetch(self, now: int) -> None:
         wanted: dict[int, dict[TopicPartition, Wanted]] = {}
@@ -520,7 +380,7 @@ class FetcherNode(ClientNode):
             topic = self.metadata.topics[tp.topic]
             leader = topic.partitions[tp.partition]
             if leader is not state.leader and state.follow(leader):
-                self._check_position(state)
+                self.positions.check(state)
                 continue
             broker = self._source(now, state, leader)
             if broker not in self._fetching:
@@ -578,7 +438,7 @@ class FetcherNode(ClientNode):
             now,
             connection,
             self._fetch_request(session.request(wanted)),
-            partial(self._fetched, broker, session),
+            partial(self._on_fetch_response, broker, session),
             LAST_VERSION_WITH_NAMES if named else None,
         )
 
@@ -595,25 +455,27 @@ class FetcherNode(ClientNode):
             rack_id=self.config.client_rack,
         )
 
-    def _fetched(self, broker: int, session: FetchSession, now: int, answer: Any) -> None:
+    def _on_fetch_response(
+        self, broker: int, session: FetchSession, now: int, response: Any
+    ) -> None:
         sent_at = self._fetching.pop(broker)
         if self._closing:
             return
-        if isinstance(answer, KafkaError):
+        if isinstance(response, KafkaError):
             session.lost()
-            self._all_failed(session, answer)
+            self._all_failed(session, response)
             return
         size_bytes = sum(
-            len(each.records or b"") for topic in answer.responses for each in topic.partitions
+            len(each.records or b"") for topic in response.responses for each in topic.partitions
         )
-        self.counters.answered(now - sent_at, size_bytes)
+        self.counters.on_response(now - sent_at, size_bytes)
         was_full = session.epoch == FULL
-        if not session.answered(answer.error_code, answer.session_id):
+        if not session.on_response(response.error_code, response.session_id):
             if was_full:  # not a problem of the session, so the next request may fail too
                 for tp in session.partitions:
                     if tp in self.partitions:
                         self._fetch_later(now, self.partitions[tp])
-            elif answer.error_code == ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR:
+            elif response.error_code == ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR:
                 self.metadata.request_update()
             return
         if size_bytes == 0:
@@ -621,48 +483,48 @@ class FetcherNode(ClientNode):
             self._empty[broker] = count + 1, sent_at + min(count * MS, LEAST_PAUSE_US)
         else:
             self._empty.pop(broker, None)
-        for topic in answer.responses:
+        for topic in response.responses:
             name = topic.topic or self.metadata.names.get(topic.topic_id)
             if name is None:
                 self.metadata.request_update()  # the topic was deleted, and perhaps created again
                 continue
             for partition in topic.partitions:
                 tp = TopicPartition(name, partition.partition_index)
-                state, asked = self.partitions.get(tp), session.partitions.get(tp)
-                if state is None or asked is None or not state.awaits_records():
+                state, requested = self.partitions.get(tp), session.partitions.get(tp)
+                if state is None or requested is None or not state.awaits_records():
                     continue
-                if state.position == asked.offset:
-                    self._fetched_partition(now, state, topic.topic_id, partition)
+                if state.position == requested.offset:
+                    self._on_partition_response(now, state, topic.topic_id, partition)
 
     def _all_failed(self, session: FetchSession, error: KafkaError) -> None:
         for tp in session.partitions:
             if tp in self.partitions:
                 self.partitions[tp].replica = NO_REPLICA
                 if not error.retriable:
-                    self._fail(self.partitions[tp], error)
+                    self.fail(self.partitions[tp], error)
 
-    def _fetched_partition(
-        self, now: int, state: PartitionState, topic_id: bytes, answer: Any
+    def _on_partition_response(
+        self, now: int, state: PartitionState, topic_id: bytes, response: Any
     ) -> None:
-        code = ErrorCode.of(answer.error_code)
+        code = ErrorCode.of(response.error_code)
         if code is ErrorCode.NONE:
             state.topic_id = topic_id
-            state.high_watermark = answer.high_watermark
-            state.last_stable_offset = answer.last_stable_offset
-            state.log_start_offset = answer.log_start_offset
+            state.high_watermark = response.high_watermark
+            state.last_stable_offset = response.last_stable_offset
+            state.log_start_offset = response.log_start_offset
             state.attempts = 0
-            self._maybe_turn_to(now, state, answer.preferred_read_replica)
-            if answer.records:
-                self._keep(state, answer)
+            self._maybe_switch_replica(now, state, response.preferred_read_replica)
+            if response.records:
+                self._keep(state, response)
         elif code is ErrorCode.OFFSET_OUT_OF_RANGE:
             self._out_of_range(state)
-        elif code is not ErrorCode.CORRUPT_MESSAGE and (code.retriable or code in PASSING):
+        elif code is not ErrorCode.CORRUPT_MESSAGE and (code.retriable or code in TEMPORARY_ERRORS):
             self._fetch_later(now, state)
         else:
             why = f"{state.tp} at offset {state.position}: {code.description}"
-            self._fail(state, KafkaError(code, why))
+            self.fail(state, KafkaError(code, why))
 
-    def _maybe_turn_to(self, now: int, state: PartitionState, replica: int) -> None:
+    def _maybe_switch_replica(self, now: int, state: PartitionState, replica: int) -> None:
         """Read from the follower that the leader has named, as it is nearer (KIP-392).
 
         That ends after metadata.max.age.ms, or with the first error.
@@ -680,21 +542,21 @@ class FetcherNode(ClientNode):
         state.retry_at = now + self.backoff.delay_us(state.attempts, self.random)
         state.attempts += 1
 
-    def _keep(self, state: PartitionState, answer: Any) -> None:
-        position, records = state.position, answer.records
+    def _keep(self, state: PartitionState, response: Any) -> None:
+        position, records = state.position, response.records
         assert position is not None
-        aborted = answer.aborted_transactions if self.isolation_level == READ_COMMITTED else None
+        aborted = response.aborted_transactions if self.isolation_level == READ_COMMITTED else None
         ranges = [(each.first_offset, each.producer_id) for each in aborted or ()]
         try:
             fetched = Fetched(state.tp, position, records, self.config.check_crcs, ranges)
         except RecordError as error:
             why = f"{state.tp} at offset {position}: {error}"
-            self._fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
+            self.fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
             return
         if fetched.is_empty:
             # A broker always sends at least one whole batch. Without one, the position cannot move.
             why = f"{state.tp} at offset {position}: {len(records)} bytes, but no whole batch"
-            self._fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
+            self.fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
             return
         state.fetched = fetched
         self._ready[state.tp] = state
@@ -716,7 +578,7 @@ class FetcherNode(ClientNode):
             state.replica = NO_REPLICA
         elif self.config.auto_offset_reset == "none":
             why = f"{state.tp} does not hold offset {state.position}, auto.offset.reset is none"
-            self._fail(state, KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, why))
+            self.fail(state, KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, why))
         else:
             state.move(None)
 
@@ -739,5 +601,5 @@ class FetcherNode(ClientNode):
                 elif not self.is_connecting(broker, lane):
                     del self._sessions[broker]
 
-    def _session_ended(self, broker: int, now: int, answer: Any) -> None:
+    def _session_ended(self, broker: int, now: int, response: Any) -> None:
         self._sessions.pop(broker, None)

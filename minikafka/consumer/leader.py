@@ -24,14 +24,16 @@ if TYPE_CHECKING:
 
 
 class Leader:
-    """The leader's work in one generation of the group. `answer` is its JoinGroupResponse."""
+    """The leader's work in one generation of the group. `response` is its JoinGroupResponse."""
 
-    def __init__(self, node: FetcherNode, assignor: Assignor, answer: Any) -> None:
+    def __init__(self, node: FetcherNode, assignor: Assignor, response: Any) -> None:
         self._metadata = node.metadata
         self._asks_for_all_topics = node.group is not None and node.group.needs_all_topics()
         self._assignor = assignor
-        self._members = [_member(assignor, each) for each in answer.members]
-        self._skips_assignment = answer.skip_assignment  # the coordinator has it already (KIP-814)
+        self._members = [_member(assignor, each) for each in response.members]
+        self._skips_assignment = (
+            response.skip_assignment
+        )  # the coordinator has it already (KIP-814)
         self._updates = node.metadata.updates  # Metadata responses received so far
         self._counts: dict[str, int] = {}  # partitions by topic, when they were divided
         self.topics = {topic for member in self._members for topic in member.topics}
@@ -62,8 +64,8 @@ class Leader:
             info = self._metadata.topics.get(topic)
             if info is None:
                 # A response about all topics leaves out those that do not exist.
-                has_answer = self._metadata.updates > self._updates
-                if not (self._asks_for_all_topics and has_answer):
+                has_response = self._metadata.updates > self._updates
+                if not (self._asks_for_all_topics and has_response):
                     return None
             counts[topic] = 0 if info is None else len(info.partitions)
         return counts

@@ -35,7 +35,7 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
 
 CONSUMER = -1  # a follower sends its broker id instead
 
-PASSING = (
+TEMPORARY_ERRORS = (
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.KAFKA_STORAGE_ERROR,
     ErrorCode.UNKNOWN_SERVER_ERROR,
@@ -83,28 +83,36 @@ class Lookup:
     """One lookup for one partition."""
 
     __slots__ = (
-        "about", "asking", "attempts", "deadline", "is_void", "missing", "patient_until",
-        "retry_at", "then", "tp",
+        "attempts",
+        "deadline",
+        "is_in_flight",
+        "is_obsolete",
+        "missing",
+        "missing_deadline",
+        "retry_at",
+        "target",
+        "then",
+        "tp",
     )  # fmt: skip
 
     def __init__(
         self,
         tp: TopicPartition,
-        about: int,
+        target: int,
         then: Callable[[int, Any], None],
         deadline: int = NEVER,
-        is_void: Callable[[Lookup], bool] = lambda lookup: False,
+        is_obsolete: Callable[[Lookup], bool] = lambda lookup: False,
     ) -> None:
         self.tp = tp
-        self.about = about  # a time in ms, EARLIEST, LATEST; or a leader epoch
+        self.target = target  # a time in ms, EARLIEST, LATEST; or a leader epoch
         self.then = then  # called with `now`, and the response or a KafkaError
         self.deadline = deadline
-        self.is_void = is_void  # whether the response is no longer needed
-        self.asking = False
+        self.is_obsolete = is_obsolete  # whether the response is no longer needed
+        self.is_in_flight = False
         self.attempts = 0
         self.retry_at = 0
-        self.patient_until = NEVER  # a partition that is still missing then does not exist,
-        self.missing: KafkaError | None = None  # which is this error
+        self.missing_deadline = NEVER  # how long to wait for a missing partition
+        self.missing: KafkaError | None = None  # set when that time is over
 
 
 class Lookups:
@@ -118,7 +126,7 @@ class Lookups:
         """The request with these lookups."""
         raise NotImplementedError
 
-    def results(self, answer: Any) -> dict[tuple[str, int], Any]:
+    def results(self, response: Any) -> dict[tuple[str, int], Any]:
         """The partitions of a response."""
         raise NotImplementedError
 
@@ -134,10 +142,10 @@ class Lookups:
         asked: dict[int, list[Lookup]] = {}
         # A broker refuses a request that has a partition twice, so a second lookup waits until
         # the first one is answered.
-        taken = {lookup.tp for lookup in self.open if lookup.asking}
+        taken = {lookup.tp for lookup in self.open if lookup.is_in_flight}
         for lookup in self.open.copy():
             self.node.wake_at(lookup.deadline)
-            if lookup.asking or lookup.tp in taken:
+            if lookup.is_in_flight or lookup.tp in taken:
                 continue
             if lookup.retry_at > now:
                 self.node.wake_at(lookup.retry_at)
@@ -158,15 +166,15 @@ class Lookups:
 
         After that, a lookup made by the program fails. A lookup for a position keeps waiting.
         """
-        lookup.patient_until = min(lookup.patient_until, now + SPREADING_US)
-        if missing.retriable and now < lookup.patient_until:
-            self.node.wake_at(lookup.patient_until)
+        lookup.missing_deadline = min(lookup.missing_deadline, now + SPREADING_US)
+        if missing.retriable and now < lookup.missing_deadline:
+            self.node.wake_at(lookup.missing_deadline)
             return
         lookup.missing = missing
         if lookup.deadline < NEVER:
             metadata, topic = self.node.metadata, lookup.tp.topic
             if not metadata.topics[topic].partitions:
-                metadata.forget(topic)  # or the updates would never stop
+                metadata.forget(topic)  # otherwise the updates would never stop
             self.open.remove(lookup)
             lookup.then(now, missing)
 
@@ -178,7 +186,7 @@ class Lookups:
         """Drop lookups whose response is no longer needed. Fail those that have timed out."""
         kept = []
         for lookup in self.open:
-            if lookup.is_void(lookup):
+            if lookup.is_obsolete(lookup):
                 continue
             if lookup.deadline <= now:
                 code = ErrorCode.REQUEST_TIMED_OUT
@@ -190,19 +198,19 @@ class Lookups:
 
     def _ask(self, now: int, connection: Connection, lookups: list[Lookup]) -> None:
         for lookup in lookups:
-            lookup.asking = True
-        self.node.send(now, connection, self.body(lookups), partial(self._answered, lookups))
+            lookup.is_in_flight = True
+        self.node.send(now, connection, self.body(lookups), partial(self._on_response, lookups))
 
-    def _answered(self, lookups: list[Lookup], now: int, answer: Any) -> None:
-        if isinstance(answer, KafkaError):
+    def _on_response(self, lookups: list[Lookup], now: int, response: Any) -> None:
+        if isinstance(response, KafkaError):
             results: dict[tuple[str, int], Any] = {}
-            missing = answer
+            missing = response
         else:
-            results = self.results(answer)
+            results = self.results(response)
             missing = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "missing from the response")
         for lookup in lookups:
-            lookup.asking = False
-            if lookup not in self.open or lookup.is_void(lookup):
+            lookup.is_in_flight = False
+            if lookup not in self.open or lookup.is_obsolete(lookup):
                 continue
             result = results.get(lookup.tp)
             if result is None:
@@ -213,15 +221,17 @@ class Lookups:
             else:
                 self._learn(now, lookup, self.value(result))
 
-    def _learn(self, now: int, lookup: Lookup, answer: Any) -> None:
+    def _learn(self, now: int, lookup: Lookup, response: Any) -> None:
         node = self.node
-        if isinstance(answer, KafkaError) and (answer.retriable or answer.code in PASSING):
+        if isinstance(response, KafkaError) and (
+            response.retriable or response.code in TEMPORARY_ERRORS
+        ):
             node.metadata.request_update()
             lookup.retry_at = now + node.backoff.delay_us(lookup.attempts, node.random)
             lookup.attempts += 1
             return
         self.open.remove(lookup)
-        lookup.then(now, answer)
+        lookup.then(now, response)
 
 
 class OffsetsByTime(Lookups):
@@ -242,7 +252,7 @@ class OffsetsByTime(Lookups):
                 ListOffsetsPartition(
                     partition_index=index,
                     current_leader_epoch=self.leader_epoch(lookup.tp),
-                    timestamp=lookup.about,
+                    timestamp=lookup.target,
                 )
             )
         return ListOffsetsRequest(
@@ -252,10 +262,10 @@ class OffsetsByTime(Lookups):
             timeout_ms=self.timeout_ms,
         )
 
-    def results(self, answer: Any) -> dict[tuple[str, int], Any]:
+    def results(self, response: Any) -> dict[tuple[str, int], Any]:
         return {
             (topic.name, partition.partition_index): partition
-            for topic in answer.topics
+            for topic in response.topics
             for partition in topic.partitions
         }
 
@@ -276,15 +286,15 @@ class EpochEnds(Lookups):
                 OffsetForLeaderPartition(
                     partition=index,
                     current_leader_epoch=self.leader_epoch(lookup.tp),
-                    leader_epoch=lookup.about,
+                    leader_epoch=lookup.target,
                 )
             )
         return OffsetForLeaderEpochRequest(replica_id=CONSUMER, topics=list(topics.values()))
 
-    def results(self, answer: Any) -> dict[tuple[str, int], Any]:
+    def results(self, response: Any) -> dict[tuple[str, int], Any]:
         return {
             (topic.topic, partition.partition): partition
-            for topic in answer.topics
+            for topic in response.topics
             for partition in topic.partitions
         }
 

@@ -91,7 +91,7 @@ class Fetched:
             )
         except RecordError:
             if not self._batches:
-                raise  # else the next fetch begins with it
+                raise  # otherwise the next fetch begins with it
         self._check_crcs = check_crcs
         self._records: list[ConsumerRecord] = []  # of the decoded batch
         self._at = 0

@@ -68,7 +68,7 @@ class FetchSession:
         before, self.partitions = self.partitions, dict(wanted)
         if self.epoch == FULL:
             return SessionRequest(self.session_id, FULL, dict(wanted), {})
-        added = {tp: now for tp, now in wanted.items() if before.get(tp) != now}
+        added = {tp: new for tp, new in wanted.items() if before.get(tp) != new}
         # A recreated topic has a new id, so the broker treats it as a different topic.
         forgotten = {
             tp: then
@@ -77,7 +77,7 @@ class FetchSession:
         }
         return SessionRequest(self.session_id, self.epoch, added, forgotten)
 
-    def answered(self, error_code: int, session_id: int) -> bool:
+    def on_response(self, error_code: int, session_id: int) -> bool:
         """Process the header of a response. Returns whether the rest of the response is valid."""
         if error_code != ErrorCode.NONE:
             if error_code == ErrorCode.FETCH_SESSION_ID_NOT_FOUND:

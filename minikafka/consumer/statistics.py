@@ -78,7 +78,7 @@ class Counters:
         self.fetches = self.size_bytes = self.largest_bytes = self.records = 0
         self.latency_us = self.longest_us = 0
 
-    def answered(self, latency_us: int, size_bytes: int) -> None:
+    def on_response(self, latency_us: int, size_bytes: int) -> None:
         """A fetch was answered with this many bytes of records."""
         self.fetches += 1
         self.size_bytes += size_bytes

@@ -30,19 +30,14 @@ GroupMetadataManager, KIP-134 (initial delay), KIP-345 (static members), KIP-394
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from enum import Enum
-from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
-from minikafka.group.records import (
-    GroupMetadataKey,
-    GroupMetadataValue,
-    GroupRecord,
-    MemberMetadata,
-)
+from minikafka.group.classic_member import Member, Reply, protocols_of, uuid4
+from minikafka.group.records import GroupMetadataKey, GroupMetadataValue, GroupRecord
 from minikafka.node import MS
-from minikafka.timers import Timer, Timers
+from minikafka.timers import Timer
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
 from minikafka.wire.messages.heartbeat import HeartbeatRequest
 from minikafka.wire.messages.join_group import (
@@ -52,11 +47,9 @@ from minikafka.wire.messages.join_group import (
 )
 from minikafka.wire.messages.leave_group import MemberIdentity
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-from minikafka.wire.schema import Message, decode
-from minikafka.wire.types import array, string
 
 if TYPE_CHECKING:
-    from minikafka.broker.config import BrokerConfig
+    from minikafka.group.shard import Shard
 
 
 class State(Enum):
@@ -87,7 +80,7 @@ TRANSITIONS: dict[tuple[State, State], str] = {
 """All transitions. The figure, the documentation and the property tests read this table."""
 
 
-class Answers(NamedTuple):
+class ErrorCodes(NamedTuple):
     """The error codes for requests of a member of the current generation."""
 
     heartbeat: ErrorCode
@@ -95,18 +88,18 @@ class Answers(NamedTuple):
     commit: ErrorCode
 
 
-ANSWERS = {
-    State.PREPARING: Answers(
+ERROR_CODES = {
+    State.PREPARING: ErrorCodes(
         heartbeat=ErrorCode.REBALANCE_IN_PROGRESS,
         sync=ErrorCode.REBALANCE_IN_PROGRESS,
         commit=ErrorCode.NONE,  # the last chance before its partitions go to another member
     ),
-    State.COMPLETING: Answers(
+    State.COMPLETING: ErrorCodes(
         heartbeat=ErrorCode.NONE,
         sync=ErrorCode.NONE,  # as soon as the leader has sent its assignment
         commit=ErrorCode.REBALANCE_IN_PROGRESS,
     ),
-    State.STABLE: Answers(ErrorCode.NONE, ErrorCode.NONE, ErrorCode.NONE),
+    State.STABLE: ErrorCodes(ErrorCode.NONE, ErrorCode.NONE, ErrorCode.NONE),
 }
 
 NEW_MEMBER_TIMEOUT_MS = 300_000
@@ -114,33 +107,6 @@ NEW_MEMBER_TIMEOUT_MS = 300_000
 
 CONSUMER = "consumer"
 """The protocol type of consumers. Kafka Connect, for instance, has another."""
-
-Reply = Callable[[int, Any], None]
-"""Called with `now` and the response to a request, or with a KafkaError."""
-
-
-class Context(Protocol):
-    """What a group needs from its coordinator."""
-
-    timers: Timers
-    random: Random
-
-    @property
-    def config(self) -> BrokerConfig: ...
-
-    def write(self, records: Sequence[GroupRecord], now: int) -> None:
-        """Append and apply these records. On failure, changes nothing and raises KafkaError."""
-        ...
-
-    def maybe_write(self, records: Sequence[GroupRecord], now: int) -> bool:
-        """Like `write`, but logs a failure and returns whether it succeeded."""
-        ...
-
-    def answer(self, now: int, reply: Reply, result: Any) -> None:
-        """Call `reply` with the result as soon as everything written so far is committed."""
-        ...
-
-    def emit(self, kind: str, **fields: Any) -> None: ...
 
 
 class Client(NamedTuple):
@@ -152,55 +118,15 @@ class Client(NamedTuple):
     can_skip_assignment: bool = True  # as a leader (KIP-814)
 
 
-class Member:
-    """A member of a group. `protocols` are its assignors, the preferred one first, each with the
-    metadata that the leader needs."""
-
-    __slots__ = (
-        "assignment", "client_host", "client_id", "deadline", "instance_id", "is_new", "member_id",
-        "protocols", "rebalance_timeout_ms", "session_timeout_ms", "syncing", "timer",
-    )  # fmt: skip
-
-    def __init__(
-        self, member_id: str, instance_id: str | None, client_id: str, client_host: str
-    ) -> None:
-        self.member_id = member_id
-        self.instance_id = instance_id
-        self.client_id = client_id
-        self.client_host = client_host
-        self.protocols: dict[str, bytes] = {}
-        self.session_timeout_ms = self.rebalance_timeout_ms = 0
-        self.assignment = b""
-        self.syncing: Reply | None = None  # of its waiting SyncGroup
-        self.is_new = False  # its first JoinGroup is pending
-        self.deadline = 0  # µs; the session ends then, unless the member sends something
-        self.timer: Timer | None = None
-
-    def set_timeouts(self, session_ms: int, rebalance_ms: int) -> None:
-        """A negative rebalance timeout means unset: JoinGroup v0 uses one timeout for both.
-
-        Timeouts are never 0, because a timer that keeps firing at once would stop the clock.
-        """
-        self.session_timeout_ms = max(session_ms, 1)
-        self.rebalance_timeout_ms = max(session_ms if rebalance_ms < 0 else rebalance_ms, 1)
-
-    def __repr__(self) -> str:
-        return f"Member({self.member_id})"
-
-
-def protocols_of(request: JoinGroupRequest) -> dict[str, bytes]:
-    return {each.name: each.metadata for each in request.protocols}
-
-
 class ClassicGroup:
     """See the module docstring. A method that handles a request returns the response, or None if
     `reply` is called later. It raises KafkaError to refuse the request."""
 
     TYPE = "classic"
 
-    def __init__(self, group_id: str, context: Context) -> None:
+    def __init__(self, group_id: str, shard: Shard) -> None:
         self.group_id = group_id
-        self.context = context
+        self.shard = shard
         self.state = State.EMPTY
         self.state_since_ms = -1  # when the group entered its state; -1: unknown
         self.generation = 0
@@ -229,11 +155,7 @@ class ClassicGroup:
         for each in value.members:
             member = known.get(each.member_id)
             if member is None:  # it joined when another broker was the coordinator
-                member = Member(
-                    each.member_id, each.group_instance_id, each.client_id, each.client_host
-                )
-                member.protocols = {value.protocol or "": each.subscription}
-                member.set_timeouts(each.session_timeout, each.rebalance_timeout)
+                member = Member.from_record(each, value.protocol or "")
             member.assignment = each.assignment
             self.members[each.member_id] = member
         self._supporters = Counter(
@@ -245,16 +167,7 @@ class ClassicGroup:
     def generation_record(self, now: int, assignments: dict[str, bytes]) -> GroupRecord:
         """The record that describes the current generation."""
         members = [
-            MemberMetadata(
-                member_id=member.member_id,
-                group_instance_id=member.instance_id,
-                client_id=member.client_id,
-                client_host=member.client_host,
-                rebalance_timeout=member.rebalance_timeout_ms,
-                session_timeout=member.session_timeout_ms,
-                subscription=member.protocols[self.protocol or ""],
-                assignment=assignments.get(member.member_id, b""),
-            )
+            member.to_record(self.protocol or "", assignments.get(member.member_id, b""))
             for member in self.members.values()
         ]
         value = GroupMetadataValue(
@@ -287,14 +200,14 @@ class ClassicGroup:
             raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         if not member_id:
             name = client.client_id if instance_id is None else instance_id
-            member_id = f"{name}-{uuid4(self.context.random)}"
+            member_id = f"{name}-{uuid4(self.shard.random)}"
             former = self._static_member(instance_id)
             if former is not None:
                 return self._replace_static(former, member_id, request, client, now, reply)
             if instance_id is None and client.joins_twice:
                 return self._require_member_id(member_id, request, now)
         elif member_id in self.pending_joins:
-            self.context.timers.cancel(self.pending_joins.pop(member_id))
+            self.shard.timers.cancel(self.pending_joins.pop(member_id))
         else:
             member = self.member(member_id, instance_id)
             if self._is_repeated(member, request):
@@ -311,7 +224,7 @@ class ClassicGroup:
 
     def _check_size(self, member: Member | None, now: int) -> None:
         """Refuse a member if the group is full. In a rebalance, the first to join are kept."""
-        limit = self.context.config.group_max_size
+        limit = self.shard.config.group_max_size
         group = self.joining if self.state is State.PREPARING else self.members
         if len(group) >= limit and (member is None or member.member_id not in group):
             if member is not None:
@@ -344,7 +257,7 @@ class ClassicGroup:
             del self.pending_joins[member_id]
             self._maybe_complete_join(now)
 
-        self.pending_joins[member_id] = self.context.timers.at(
+        self.pending_joins[member_id] = self.shard.timers.at(
             now + request.session_timeout_ms * MS, expire
         )
         return JoinGroupResponse(error_code=ErrorCode.MEMBER_ID_REQUIRED, member_id=member_id)
@@ -356,7 +269,7 @@ class ClassicGroup:
         member.is_new = True
         self.members[member.member_id] = member
         self._has_new_members = True
-        self.context.emit("member_joined", group=self.group_id, member=member.member_id)
+        self.shard.emit("member_joined", group=self.group_id, member=member.member_id)
 
     def _update(self, member: Member, request: JoinGroupRequest, reply: Reply) -> None:
         """Store the member's metadata from a JoinGroup whose response is pending."""
@@ -410,7 +323,7 @@ class ClassicGroup:
             if client.can_skip_assignment:
                 response.skip_assignment = member_id == self.leader
                 return response
-            response.leader, response.members = leader or "", []  # or it would assign (KIP-814)
+            response.leader, response.members = leader or "", []  # so it does not assign (KIP-814)
             return response
         return None
 
@@ -426,7 +339,7 @@ class ClassicGroup:
         is_first = self.state is State.EMPTY
         self._become(State.PREPARING, now // MS)
         if is_first:  # consumers often start together: wait, or each would cause a rebalance
-            delay_ms = self.context.config.group_initial_rebalance_delay_ms
+            delay_ms = self.shard.config.group_initial_rebalance_delay_ms
             self._initial_deadline = now + max(delay_ms, self._rebalance_timeout_ms()) * MS
             self._has_new_members = False
             self._set_timer(now + delay_ms * MS, self._end_initial_delay)
@@ -441,7 +354,7 @@ class ClassicGroup:
             self._complete_join(now)
             return
         self._has_new_members = False
-        delay_ms = self.context.config.group_initial_rebalance_delay_ms
+        delay_ms = self.shard.config.group_initial_rebalance_delay_ms
         self._set_timer(min(now + delay_ms * MS, self._initial_deadline), self._end_initial_delay)
 
     def _maybe_complete_join(self, now: int) -> None:
@@ -464,7 +377,7 @@ class ClassicGroup:
         self.member_epochs = {}
         if not self.members:
             self.protocol = self.leader = None
-            self.context.maybe_write([self.generation_record(now, {})], now)
+            self.shard.maybe_write([self.generation_record(now, {})], now)
             self._become(State.EMPTY, now // MS)  # even if the record could not be written
             return
         if self.leader not in self.joining:
@@ -478,7 +391,7 @@ class ClassicGroup:
             member.is_new = False
             self._extend_session(member, now)
             if member.member_id in joining:
-                self.context.answer(now, joining[member.member_id], self._join_response(member))
+                self.shard.respond(now, joining[member.member_id], self._join_response(member))
 
     def _select_protocol(self) -> str:
         """The assignor with the most votes. Each member votes for the first in its list that all
@@ -521,8 +434,8 @@ class ClassicGroup:
         )
         if named != (self.protocol_type, self.protocol):
             raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-        if ANSWERS[self.state].sync is not ErrorCode.NONE:
-            raise KafkaError(ANSWERS[self.state].sync)
+        if ERROR_CODES[self.state].sync is not ErrorCode.NONE:
+            raise KafkaError(ERROR_CODES[self.state].sync)
         self.pending_syncs.discard(member.member_id)
         if not self.pending_syncs:
             self._set_timer(None)
@@ -542,7 +455,7 @@ class ClassicGroup:
         If the log refuses the record, the next rebalance starts. Returns whether it was written.
         """
         try:
-            self.context.write([self.generation_record(now, assignments)], now)
+            self.shard.write([self.generation_record(now, assignments)], now)
         except KafkaError as error:
             for member in self.members.values():
                 self._refuse_sync(member, error.code, now)
@@ -552,14 +465,14 @@ class ClassicGroup:
 
     def _complete_sync(self, now: int) -> None:
         """Respond to the SyncGroup requests that were waiting for the leader's assignment."""
-        self.context.emit(
+        self.shard.emit(
             "assigned", group=self.group_id, generation=self.generation, members=len(self.members)
         )
         for member in self.members.values():
             reply, member.syncing = member.syncing, None
             if reply is not None:
                 self._extend_session(member, now)
-                self.context.answer(now, reply, self._sync_response(member))
+                self.shard.respond(now, reply, self._sync_response(member))
 
     def _sync_response(self, member: Member) -> SyncGroupResponse:
         return SyncGroupResponse(
@@ -580,7 +493,7 @@ class ClassicGroup:
         member = self.member(request.member_id, request.group_instance_id)
         self._check_generation(member, request.generation_id)
         self._extend_session(member, now)
-        return ANSWERS[self.state].heartbeat
+        return ERROR_CODES[self.state].heartbeat
 
     def leave(self, leaving: Iterable[MemberIdentity], now: int) -> list[ErrorCode]:
         """Remove members. An operator can do it too, with the instance ids of static members."""
@@ -588,7 +501,7 @@ class ClassicGroup:
         for each in leaving:
             try:
                 if each.member_id in self.pending_joins:
-                    self.context.timers.cancel(self.pending_joins.pop(each.member_id))
+                    self.shard.timers.cancel(self.pending_joins.pop(each.member_id))
                 else:
                     static = None if each.member_id else self._static_member(each.group_instance_id)
                     member = static or self.member(each.member_id, each.group_instance_id)
@@ -611,8 +524,8 @@ class ClassicGroup:
             return
         member = self.member(member_id, instance_id)
         self._check_generation(member, generation)
-        if ANSWERS[self.state].commit is not ErrorCode.NONE:
-            raise KafkaError(ANSWERS[self.state].commit)
+        if ERROR_CODES[self.state].commit is not ErrorCode.NONE:
+            raise KafkaError(ERROR_CODES[self.state].commit)
         self._extend_session(member, now)
 
     def member(self, member_id: str, instance_id: str | None = None) -> Member:
@@ -649,17 +562,17 @@ class ClassicGroup:
         del self.members[member.member_id]
         self._supporters.subtract(member.protocols.keys())
         if member.timer is not None:
-            self.context.timers.cancel(member.timer)
+            self.shard.timers.cancel(member.timer)
         self._refuse_sync(member, error, now)
         reply = self.joining.pop(member.member_id, None)
         if reply is not None:
-            self.context.answer(now, reply, KafkaError(error))
-        self.context.emit("member_left", group=self.group_id, member=member.member_id, why=why)
+            self.shard.respond(now, reply, KafkaError(error))
+        self.shard.emit("member_left", group=self.group_id, member=member.member_id, why=why)
 
     def _refuse_sync(self, member: Member, error: ErrorCode, now: int) -> None:
         reply, member.syncing = member.syncing, None
         if reply is not None:
-            self.context.answer(now, reply, KafkaError(error))
+            self.shard.respond(now, reply, KafkaError(error))
 
     # --- time ---------------------------------------------------------------------------
     def _extend_session(self, member: Member, now: int, timeout_ms: int | None = None) -> None:
@@ -670,13 +583,13 @@ class ClassicGroup:
         timeout_ms = member.session_timeout_ms if timeout_ms is None else timeout_ms
         member.deadline = now + timeout_ms * MS
         if member.timer is not None and member.timer.time > member.deadline:
-            self.context.timers.cancel(member.timer)
+            self.shard.timers.cancel(member.timer)
             member.timer = None
         if member.timer is None:
             self._set_session_timer(member)
 
     def _set_session_timer(self, member: Member) -> None:
-        member.timer = self.context.timers.at(
+        member.timer = self.shard.timers.at(
             member.deadline, lambda now: self._check_session(member, now)
         )
 
@@ -696,8 +609,8 @@ class ClassicGroup:
     def _set_timer(self, time: int | None, call: Callable[[int], None] | None = None) -> None:
         """Replace the group's own timer. A group waits for one thing at a time."""
         if self._timer is not None:
-            self.context.timers.cancel(self._timer)
-        self._timer = None if time is None or call is None else self.context.timers.at(time, call)
+            self.shard.timers.cancel(self._timer)
+        self._timer = None if time is None or call is None else self.shard.timers.at(time, call)
 
     def _rebalance_timeout_ms(self) -> int:
         return max((each.rebalance_timeout_ms for each in self.members.values()), default=0)
@@ -707,7 +620,7 @@ class ClassicGroup:
         if state is self.state:
             return
         self.state = state
-        self.context.emit(
+        self.shard.emit(
             "group_state",
             group=self.group_id,
             state=state.value,
@@ -719,13 +632,13 @@ class ClassicGroup:
         """This broker has become the coordinator: restart the sessions of all members."""
         for member in self.members.values():
             self._extend_session(member, now)
-        if len(self.members) > self.context.config.group_max_size:
+        if len(self.members) > self.shard.config.group_max_size:
             self._rebalance(now)
 
     def delete(self) -> None:
         """The group was deleted, has expired, or was converted to a consumer group."""
         for timer in self.pending_joins.values():
-            self.context.timers.cancel(timer)
+            self.shard.timers.cancel(timer)
         if self.is_empty:
             self._become(State.DEAD, -1)
 
@@ -736,10 +649,10 @@ class ClassicGroup:
         """
         self._set_timer(None)
         for timer in self.pending_joins.values():
-            self.context.timers.cancel(timer)
+            self.shard.timers.cancel(timer)
         for member in self.members.values():
             if member.timer is not None:
-                self.context.timers.cancel(member.timer)
+                self.shard.timers.cancel(member.timer)
             for reply in (self.joining.get(member.member_id), member.syncing):
                 if reply is not None:
                     reply(now, error)
@@ -750,12 +663,7 @@ class ClassicGroup:
         if self.protocol_type != CONSUMER:
             return set()
         try:
-            return {
-                topic
-                for member in self.members.values()
-                for metadata in member.protocols.values()
-                for topic in decode(Subscription, 0, metadata, SUBSCRIPTION_START).topics
-            }.intersection(topics)
+            return {name for each in self.members.values() for name in each.topics()} & set(topics)
         except MalformedFrame:
             return set(topics)
 
@@ -771,20 +679,3 @@ class ClassicGroup:
         if self.state is State.STABLE and self.protocol_type == CONSUMER:
             return commit_ms  # for topics to which no member is subscribed
         return None
-
-
-class Subscription(Message, versions="0"):
-    """The beginning of a consumer's metadata, after the version. It is the same in all versions."""
-
-    topics: list[str] = array(string)
-
-
-SUBSCRIPTION_START = 2
-
-
-def uuid4(random: Random) -> str:
-    """A random UUID as text."""
-    digits = f"{random.getrandbits(128):032x}"
-    return "-".join(
-        (digits[:8], digits[8:12], "4" + digits[13:16], "a" + digits[17:20], digits[20:])
-    )

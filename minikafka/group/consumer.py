@@ -26,7 +26,8 @@ from enum import Enum
 from typing import TYPE_CHECKING
 
 from minikafka.group.assignors import ASSIGNORS, Partition, Subscriber
-from minikafka.group.classic import CONSUMER, Client, uuid4
+from minikafka.group.classic import CONSUMER, Client
+from minikafka.group.classic_member import uuid4
 from minikafka.group.config import CoordinatorConfig, group_config
 from minikafka.group.consumer_records import (
     CurrentKey,
@@ -60,7 +61,7 @@ from minikafka.wire.messages.consumer_group_heartbeat import (
 )
 
 if TYPE_CHECKING:
-    from minikafka.group.coordinator import Shard
+    from minikafka.group.shard import Shard
 
 
 class State(Enum):

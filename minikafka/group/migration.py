@@ -24,9 +24,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from minikafka.group import classic
+from minikafka.group import classic_member
 from minikafka.group.assignors import Partition
-from minikafka.group.classic import CONSUMER, ClassicGroup, Client, Reply, protocols_of, uuid4
+from minikafka.group.classic import CONSUMER, ClassicGroup, Client
+from minikafka.group.classic_member import Reply, protocols_of, uuid4
 from minikafka.group.consumer import (
     FIRST_EPOCH,
     REBALANCE,
@@ -65,7 +66,7 @@ if TYPE_CHECKING:
 
 def plan_upgrade(group: ClassicGroup, image: MetadataImage) -> list[GroupRecord]:
     """The records that turn a classic group into a consumer group. Raises KafkaError."""
-    config = group.context.config
+    config = group.shard.config
     if not group.members:
         return group.tombstones() + group_records(group.group_id)
     if not config.allows_migration("upgrade"):
@@ -198,7 +199,7 @@ class ClassicAdapter:
         self, request: JoinGroupRequest, client: Client
     ) -> tuple[MemberValue, set[Partition]]:
         """Classic members need a common assignor, because the group may become classic again."""
-        sender = classic.Member("", request.group_instance_id, client.client_id, client.host)
+        sender = classic_member.Member("", request.group_instance_id, client.client_id, client.host)
         sender.protocols = protocols_of(request)
         sender.set_timeouts(request.session_timeout_ms, request.rebalance_timeout_ms)
         others = [each for each in self.group.members.values() if each.is_classic]
@@ -264,7 +265,9 @@ class ClassicAdapter:
             self.group.stop_timers(member, REBALANCE)
 
 
-def _translate(member: classic.Member, image: MetadataImage) -> tuple[MemberValue, set[Partition]]:
+def _translate(
+    member: classic_member.Member, image: MetadataImage
+) -> tuple[MemberValue, set[Partition]]:
     """The metadata of a classic member, and the partitions that it owned when it joined.
 
     Raises MalformedFrame.
@@ -285,7 +288,7 @@ def _translate(member: classic.Member, image: MetadataImage) -> tuple[MemberValu
     return metadata, _with_ids(subscription.owned_partitions, image)
 
 
-def _assigned(member: classic.Member, image: MetadataImage) -> set[Partition]:
+def _assigned(member: classic_member.Member, image: MetadataImage) -> set[Partition]:
     if not member.assignment:
         return set()
     assignment = unpack(ConsumerProtocolAssignment, member.assignment)

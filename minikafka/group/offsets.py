@@ -25,6 +25,17 @@ TopicPartition = tuple[str, int]
 """A partition of a topic."""
 
 
+class Commit(NamedTuple):
+    """One offset in an OffsetCommit."""
+
+    topic: str
+    topic_id: bytes
+    partition: int
+    offset: int
+    leader_epoch: int
+    metadata: str
+
+
 class Committed(NamedTuple):
     """A committed offset. `record_offset` is its record's log offset; the latest record wins."""
 

@@ -10,8 +10,10 @@ Read in this order:
     segment.py      one .log file with its indexes
     epochs.py       which leader epoch began at which offset
     producers.py    the last batches of each producer, to recognise retries
+    retries.py      finds a retried batch in the log after a restart
     validate.py     the checks before an append
     recovery.py     opens a log, also after a crash
+    retention.py    deletes old segments
     log.py          the log of one partition: all of the above together
     directory.py    all logs of one broker
     dump.py         prints the files

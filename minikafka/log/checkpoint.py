@@ -140,9 +140,9 @@ def read_epochs(files: Files, path: str, emit: Emit = None) -> list[tuple[int, i
 
 def _epochs(data: bytes) -> list[tuple[int, int]]:
     entries = [(_number(epoch), _number(offset)) for epoch, offset in _entries(data, 2)]
-    for entry, behind in pairwise(entries):
-        if entry[0] >= behind[0] or entry[1] >= behind[1]:
-            raise ValueError(f"epoch and offset {behind} after {entry}")
+    for entry, following in pairwise(entries):
+        if entry[0] >= following[0] or entry[1] >= following[1]:
+            raise ValueError(f"epoch and offset {following} after {entry}")
     if not data.endswith(b"\n"):  # it is not flushed, so a power loss may have truncated it
         raise ValueError("the last line is incomplete")
     return entries

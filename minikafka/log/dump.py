@@ -17,7 +17,7 @@ where they were found, after a `!` or a `~`:
     Log starting offset: 0
     baseOffset: 0 lastOffset: 1 count: 2 … position: 0 CreateTime: 1700 size: 91 … isvalid: true
     | offset: 0 CreateTime: 1700 keySize: 1 valueSize: 5 sequence: -1 headerKeys: [] key: k …
-    ! at byte 91: 17 bytes at 91, a batch header has 61
+    ! at byte 91: only 17 bytes remain at 91, but a batch header needs 61
 
 A dump is often needed for a damaged file, so it continues as long as it can find the next batch.
 The caller passes the bytes, which may be a memory-mapped file.
@@ -304,9 +304,9 @@ def _dump_batches(data: Buffer, records: bool) -> Iterator[Row]:
 
 def _whole_batch(data: Buffer, position: int) -> BatchHeader:
     header = read_header(data, position)
-    there = len(data) - position
-    if header.size_bytes > there:
-        raise BadLength(f"{header} has {header.size_bytes} bytes, only {there} remain")
+    remaining = len(data) - position
+    if header.size_bytes > remaining:
+        raise BadLength(f"{header} has {header.size_bytes} bytes, only {remaining} remain")
     return header
 
 
@@ -393,7 +393,7 @@ def _dump_index(base_offset: int, data: Buffer, log: Buffer | None) -> Iterator[
         previous = row.offset
         if log is not None:
             yield from _compare_with_batch(at, row, log)
-    yield from _half_entry(data, OffsetIndex.ENTRY)
+    yield from _partial_entry(data, OffsetIndex.ENTRY)
 
 
 def _compare_with_batch(at: int, row: IndexRow, log: Buffer) -> Iterator[ProblemRow]:
@@ -421,7 +421,7 @@ def _dump_time_index(base_offset: int, data: Buffer, log: Buffer | None) -> Iter
                 yield ProblemRow(at, f"no batch in the log ends with offset {row.offset}")
             elif header.max_timestamp != timestamp:
                 yield ProblemRow(at, f"in the log {header} goes up to {header.max_timestamp}")
-    yield from _half_entry(data, TimeIndex.ENTRY)
+    yield from _partial_entry(data, TimeIndex.ENTRY)
 
 
 def _by_last_offset(log: Buffer) -> dict[int, BatchHeader]:
@@ -445,7 +445,7 @@ def _entries(
         yield at, values
 
 
-def _half_entry(data: Buffer, entry: Struct) -> Iterator[ProblemRow]:
+def _partial_entry(data: Buffer, entry: Struct) -> Iterator[ProblemRow]:
     rest = len(data) % entry.size
     if rest:
         yield ProblemRow(len(data) - rest, f"{rest} bytes, an entry has {entry.size}")

@@ -116,9 +116,9 @@ class LeaderEpochs:
 
     def truncate_from_start(self, start_offset: int) -> None:
         """Remove epochs that ended before `start_offset`, and let the first one begin there."""
-        gone = [entry for entry in self.entries if entry[1] <= start_offset]
-        if gone:
-            self._become([(gone[-1][0], start_offset), *self.entries[len(gone) :]])
+        earlier = [entry for entry in self.entries if entry[1] <= start_offset]
+        if earlier:
+            self._become([(earlier[-1][0], start_offset), *self.entries[len(earlier) :]])
 
     def _become(self, entries: list[tuple[int, int]]) -> None:
         if entries != self.entries:

@@ -17,10 +17,6 @@ An append is not flushed, unless `flush.messages` requires it. So this replica c
 power failure. Kafka relies on several machines for durability. See UnifiedLog and LocalLog.
 
 A follower's log takes the leader's batches as they are, with their offsets and epochs.
-
-Not done: `local.*` and `remote.*` retention (tiered storage).
-Not done: the age of a segment without timestamps counts from its opening; Kafka uses the
-modification time of the file.
 """
 
 from __future__ import annotations
@@ -47,25 +43,18 @@ from minikafka.log.names import (
 )
 from minikafka.log.producers import Producers, SentBatch
 from minikafka.log.recovery import load, rebuild_producers
+from minikafka.log.retention import apply_retention
 from minikafka.log.retries import restore_batches
 from minikafka.log.segment import FoundTime, RollLimits, Segment
 from minikafka.log.validate import (
     AppendRules,
-    Batches,
     check_append,
     check_copied,
     code_of,
-    compress_again,
-    target_codec,
+    with_topic_codec,
 )
 from minikafka.node import MS
-from minikafka.record.batch import (
-    CONTROL,
-    LOG_OVERHEAD,
-    BatchHeader,
-    set_log_append_time,
-    stamp,
-)
+from minikafka.record.batch import CONTROL, LOG_OVERHEAD, BatchHeader, set_log_append_time, stamp
 from minikafka.record.errors import RecordError
 from minikafka.record.records import decode
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -96,7 +85,7 @@ _new_appended: Callable[[type[Appended], tuple[object, ...]], Appended] = tuple.
 class FetchedData(NamedTuple):
     """Batches of one segment. `max_bytes` may cut the last one.
 
-    `first_offset` is the base offset of the first batch, which may be below the one asked for.
+    `first_offset` is the base offset of the first batch, which may be below the requested one.
     """
 
     first_offset: int
@@ -223,7 +212,7 @@ class Log:
             if self.cleaner is not None:
                 self.cleaner.checkpoint()
 
-    def _abort_cleaning(self, reason: str) -> None:
+    def abort_cleaning(self, reason: str) -> None:
         if self.cleaner is not None:
             self.cleaner.abort(self, reason)
 
@@ -299,7 +288,8 @@ class Log:
                 if repeated is not None:
                     return self._duplicate(repeated)
         if not rules.keeps_codec:
-            view, batches = self._compressed(view, batches, now_ms)
+            view = with_topic_codec(view, batches, self.config)
+            batches = check_append(view, rules, now_ms, from_client=False)
         base_offset = self.log_end_offset
         if self.recovery_point == base_offset:
             self.unflushed_since = now
@@ -391,20 +381,6 @@ class Log:
     def _duplicate(self, sent: SentBatch) -> Appended:
         first, last, time = sent.first_offset, sent.last_offset, sent.timestamp
         return Appended(first, last, time, self.log_start_offset, True, 1, 0)
-
-    def _compressed(
-        self, view: memoryview, batches: Batches, now_ms: int
-    ) -> tuple[memoryview, Batches]:
-        """The batches, compressed with the topic's codec."""
-        parts = []
-        for position, header in batches:
-            codec = target_codec(header, self.config)
-            if codec is None:
-                parts.append(bytearray(view[position : position + header.size_bytes]))
-            else:
-                parts.append(compress_again(view, position, header, codec, self.config))
-        changed = memoryview(bytearray(b"".join(parts)))
-        return changed, check_append(changed, self.rules, now_ms, from_client=False)
 
     def roll(self, now_ms: int) -> Segment:
         """Seal the active segment, start flushing it, and open a new one at the end offset."""
@@ -566,7 +542,7 @@ class Log:
     def _prepare_truncation(self, offset: int) -> None:
         """Records from `offset` on may be replaced, and the new ones will be dirty."""
         self.flushing.clear()
-        self._abort_cleaning("truncation")
+        self.abort_cleaning("truncation")
         if self.cleaned_to is not None and self.cleaned_to > offset:
             self.cleaned_to = offset
             if self.cleaner is not None:
@@ -589,65 +565,10 @@ class Log:
         return True
 
     def apply_retention(self, now: int, high_watermark: int, clock_lead_us: int = 0) -> int:
-        """Delete the oldest segments as the topic's config requires. Returns their number.
+        """Delete the oldest segments as the config requires. Returns their number. `now` in µs."""
+        return apply_retention(self, now, high_watermark, (now - clock_lead_us) // MS)
 
-        A segment is deleted if its newest record is older than `retention.ms`, if the log still has
-        `retention.bytes` without it, or if it is below the log start offset. Uncommitted records
-        are never deleted. `now` in µs.
-        """
-        below_start = bisect_right(self.base_offsets, self.log_start_offset) - 1
-        deleted = self._delete_first(below_start, high_watermark, now, "log start offset")
-        if "delete" in self.config.cleanup_policy:
-            for count_of, reason in (
-                (self._count_too_large, "retention.bytes"),
-                (self._count_too_old, "retention.ms"),
-            ):
-                deleted += self._delete_first(
-                    count_of(now - clock_lead_us), high_watermark, now, reason
-                )
-        if deleted:
-            self.producers.forget_snapshots(self.base_offsets)
-        return deleted
-
-    def _count_too_large(self, now: int) -> int:
-        """How many of the oldest segments can be deleted while keeping `retention.bytes`."""
-        if self.config.retention_bytes < 0:
-            return 0
-        excess = self.size_bytes - self.config.retention_bytes
-        for index, segment in enumerate(self.segments):
-            excess -= segment.size_bytes
-            if excess < 0:
-                return index
-        return len(self.segments)
-
-    def _count_too_old(self, now: int) -> int:
-        """How many of the oldest segments have only records older than `retention.ms`."""
-        if self.config.retention_ms < 0:
-            return 0
-        oldest_kept = now // MS - self.config.retention_ms
-        for index, segment in enumerate(self.segments):
-            newest = segment.largest[0]
-            if (
-                segment.size_bytes
-                and (newest if newest >= 0 else segment.created_ms) >= oldest_kept
-            ):
-                return index
-        return len(self.segments)
-
-    def _delete_first(self, count: int, high_watermark: int, now: int, reason: str) -> int:
-        """Delete up to `count` of the oldest segments, but only fully replicated ones."""
-        for deleted in range(count):
-            is_last = len(self.segments) == 1
-            if self._next_base(0) > high_watermark or (is_last and self.size_bytes == 0):
-                return deleted
-            self._abort_cleaning(reason)
-            if is_last:
-                self.roll(now // MS)
-            self.advance_log_start_offset(self.base_offsets[1], reason)
-            self.remove_segment(0, reason, now)
-        return count
-
-    def _next_base(self, index: int) -> int:
+    def segment_end(self, index: int) -> int:
         """The offset after the last one of a segment."""
         if index + 1 < len(self.base_offsets):
             return self.base_offsets[index + 1]
@@ -745,7 +666,7 @@ class Log:
 
     def abandon(self) -> None:
         """Close the files without flushing them."""
-        self._abort_cleaning("log closed")
+        self.abort_cleaning("log closed")
         for segment in self.segments:
             segment.close()
 
@@ -753,7 +674,7 @@ class Log:
         segments = tuple(
             SegmentStatistics(
                 segment.base_offset,
-                self._next_base(index),
+                self.segment_end(index),
                 segment.size_bytes,
                 len(segment.offset_index),
                 len(segment.time_index),

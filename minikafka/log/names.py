@@ -84,16 +84,18 @@ def parse_partition(name: str) -> TopicPartition | None:
 def holds_log(files: Files, name: str) -> bool:
     """Whether this is a directory that contains any log files."""
     checkpoints = (LEADER_EPOCHS, PARTITION_METADATA)
-    inside = _inside(files, name) or []
+    inside = _list_directory(files, name) or []
     return any(_AT_OFFSET.fullmatch(each) or each in checkpoints for each in inside)
 
 
 def is_deleted(files: Files, name: str) -> bool:
     """Whether this is the directory of a partition that was deleted (`LocalLog`)."""
-    return _DELETED_DIRECTORY.fullmatch(name) is not None and _inside(files, name) is not None
+    return (
+        _DELETED_DIRECTORY.fullmatch(name) is not None and _list_directory(files, name) is not None
+    )
 
 
-def _inside(files: Files, name: str) -> list[str] | None:
+def _list_directory(files: Files, name: str) -> list[str] | None:
     """The names in a directory; None if `name` is not a directory."""
     try:
         return files.list(name)

@@ -80,7 +80,7 @@ def load(log: Log, now: int, clean: bool, epochs_are_good: bool, point_is_known:
         log.add_segment(log.log_start_offset, now // MS)
     log.log_end_offset = _load_tail(log)
     if log.log_end_offset < log.log_start_offset:
-        _settle_start(log, now, clean)
+        _repair_start_offset(log, now, clean)
     log.log_start_offset = max(log.log_start_offset, log.base_offsets[0])
     log.recovery_point = (
         log.log_end_offset if clean else min(log.recovery_point, log.log_end_offset)
@@ -112,7 +112,7 @@ def _is_orphan(name: str, names: set[str]) -> bool:
     return any(each is not None and file_name(each) + LOG_SUFFIX not in names for each in offsets)
 
 
-def _settle_start(log: Log, now: int, clean: bool) -> None:
+def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
     """Handle a checkpointed start offset that is beyond the end of the log.
 
     This can happen after a crash, if DeleteRecords had deleted unflushed records. The log then
@@ -158,8 +158,8 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
     damage = None
     unflushed = log.segments_from(log.recovery_point)
     trusted = log.segments[: len(log.segments) - len(unflushed)]
-    for segment, behind in zip_longest(unflushed, unflushed[1:]):
-        end = behind.base_offset if behind else None
+    for segment, following in zip_longest(unflushed, unflushed[1:]):
+        end = following.base_offset if following else None
         scan = _check_segment(log, segment, end, floor)
         damage = scan.damage
         is_short = floor is not None and end is not None and scan.next_offset < end > floor
@@ -196,11 +196,11 @@ def _check_segment(
     """
     batches = _below(segment.checked(), end)
     if floor is not None:
-        batches = _in_a_row(batches, segment.base_offset, floor)
-    scan = segment.reindex(_noting_epochs(batches, log.epochs))
+        batches = _without_gaps(batches, segment.base_offset, floor)
+    scan = segment.reindex(_recording_epochs(batches, log.epochs))
     if scan.damage is not None:
         if was_closed:
-            _keep(log, segment.log, scan.valid_bytes)
+            _save_tail(log, segment.log, scan.valid_bytes)
         segment.log.truncate(scan.valid_bytes)
         segment.flush()
     return scan
@@ -209,7 +209,7 @@ def _check_segment(
 READ_BYTES = 1 << 20
 
 
-def _keep(log: Log, file: File, position: int) -> None:
+def _save_tail(log: Log, file: File, position: int) -> None:
     """Copy the bytes from `position` on to a file that the broker never removes."""
     copy = log.files.open(f"{file.path}.cut-from-{position}")
     copy.truncate(0)
@@ -230,29 +230,29 @@ def _below(
         yield position, header
 
 
-def _in_a_row(
+def _without_gaps(
     batches: Iterator[tuple[int, BatchHeader]], offset: int, floor: int
 ) -> Iterator[tuple[int, BatchHeader]]:
     """Yield the batches. Raises CorruptBatch at the first gap that ends above `floor`."""
     for position, header in batches:
         if offset < header.base_offset > floor:
-            raise BadDelta(f"{header} where offset {offset} comes next")
+            raise BadDelta(f"expected offset {offset}, found {header}")
         offset = header.next_offset
         yield position, header
 
 
-def _noting_epochs(
+def _recording_epochs(
     batches: Iterator[tuple[int, BatchHeader]], epochs: LeaderEpochs
 ) -> Iterator[tuple[int, BatchHeader]]:
     """Yield the batches and store their epochs, as the checkpoint may be older than the log."""
-    news = False
+    has_changed = False
     try:
         for position, header in batches:
             if header.partition_leader_epoch > epochs.latest:
-                news |= epochs.note(header.partition_leader_epoch, header.base_offset)
+                has_changed |= epochs.note(header.partition_leader_epoch, header.base_offset)
             yield position, header
     finally:
-        if news:
+        if has_changed:
             epochs.save()
 
 
@@ -296,8 +296,8 @@ def _load_epochs(log: Log, are_good: bool) -> None:
         log.epochs.entries.clear()
         log.epochs.latest = -1
         for segment in log.segments:
-            with _surviving_damage(log, segment):
-                for _ in _noting_epochs(segment.headers(), log.epochs):
+            with _reporting_damage(log, segment):
+                for _ in _recording_epochs(segment.headers(), log.epochs):
                     pass
     log.epochs.truncate_from_end(log.log_end_offset)
     log.epochs.truncate_from_start(log.log_start_offset)
@@ -316,7 +316,7 @@ def rebuild_producers(log: Log, now: int) -> None:
     for segment in log.segments_from(start_offset):
         if segment.base_offset > start_offset:
             log.producers.take_snapshot(segment.base_offset)
-        with _surviving_damage(log, segment):
+        with _reporting_damage(log, segment):
             _replay(log, segment, max(start_offset, segment.base_offset))
 
 
@@ -337,7 +337,7 @@ def _replay(log: Log, segment: Segment, offset: int) -> None:
 
 
 @contextmanager
-def _surviving_damage(log: Log, segment: Segment) -> Iterator[None]:
+def _reporting_damage(log: Log, segment: Segment) -> Iterator[None]:
     """Read a segment up to the first batch that cannot be read.
 
     Flushed data can be damaged, too. Reading it fails, but the rest of the log stays available.

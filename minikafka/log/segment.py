@@ -49,7 +49,7 @@ HOP_BYTES = 8192
 CHECK_BYTES = 1 << 20
 """The size of a read when every byte is checked."""
 
-NOTHING_NEW = (0, -1, 0, 0)
+NO_BATCH = (0, -1, 0, 0)
 
 _HOP = Struct(">qi4xb6xi")  # base offset, batch length, magic, last offset delta
 ANY_OFFSET = 1 << 63
@@ -141,7 +141,7 @@ class Segment:
         self._first_timestamp: int | None = None
         # The offsets and location of the last appended batch. Readers at the end of the log ask for
         # this batch, and need no search.
-        self._newest = NOTHING_NEW
+        self._newest = NO_BATCH
         is_empty = self.log.size_bytes == 0
         self._largest = (NO_TIMESTAMP, self.base_offset) if is_empty else None
 
@@ -437,7 +437,7 @@ class Segment:
             end = at + header.size_bytes
         if end != self.size_bytes:
             raise BadLength(f"{self}: {self.size_bytes - end} bytes after the last whole batch")
-        self._largest, self._newest = None, NOTHING_NEW
+        self._largest, self._newest = None, NO_BATCH
         self.bytes_since_entry = end - indexed
         return next_offset
 
@@ -467,7 +467,7 @@ class Segment:
 
     def reindex(self, batches: Iterable[tuple[int, BatchHeader]]) -> Scan:
         """Rebuild the indexes from these batches of the segment, up to the first damage."""
-        self._newest = NOTHING_NEW
+        self._newest = NO_BATCH
         self.offset_index.cut(0)
         self.time_index.cut(0)
         largest = (NO_TIMESTAMP, self.base_offset)
@@ -496,7 +496,7 @@ class Segment:
 
     def _check_order(self, header: BatchHeader, next_offset: int) -> None:
         if header.base_offset < next_offset:
-            raise BadDelta(f"{header} in {self} where offset {next_offset} comes next")
+            raise BadDelta(f"{self}: expected offset {next_offset} or later, found {header}")
         if header.last_offset - self.base_offset > MAX_RELATIVE_OFFSET:
             raise BadDelta(f"{header} is too far from the start of {self}")
 
@@ -510,7 +510,7 @@ class Segment:
             self.offset_index.truncate_to(offset)
             self.time_index.truncate_to(offset)
             self.log.truncate(place.position)
-            self._newest = NOTHING_NEW
+            self._newest = NO_BATCH
             self.flush()
         if self.size_bytes == 0:
             self._first_timestamp = None

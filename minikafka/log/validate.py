@@ -61,13 +61,13 @@ Batches = list[tuple[int, BatchHeader]]
 """Position and header of each batch of an append."""
 
 CREATE_TIME = "CreateTime"
-REASON_TO_LOOK = CODEC_MASK | LOG_APPEND_TIME
-ALWAYS_BYTES, MOST_TIMES = 16 << 20, 100
+INSPECTED_ATTRIBUTES = CODEC_MASK | LOG_APPEND_TIME
+MIN_LIMIT_BYTES, MAX_EXPANSION = 16 << 20, 100
 """A batch may decompress to this many bytes, or to this many times its size. Without a limit, a few
 kilobytes could become 100 MB and delay all other clients.
 """
 
-MOST_WRONG = 10_000
+MAX_RECORD_ERRORS = 10_000
 """An error names at most this many records of a batch."""
 
 INVALID_RECORD = ErrorCode.INVALID_RECORD
@@ -95,8 +95,13 @@ class AppendRules:
     """The configs that an append needs, computed once because this is faster."""
 
     __slots__ = (
-        "config", "flush_messages", "is_create_time", "keeps_codec", "looks_inside",
-        "max_ahead_ms", "max_bytes",
+        "config",
+        "flush_messages",
+        "inspects_records",
+        "is_create_time",
+        "keeps_codec",
+        "max_ahead_ms",
+        "max_bytes",
     )  # fmt: skip
 
     def __init__(self, config: LogConfig) -> None:
@@ -104,7 +109,7 @@ class AppendRules:
         self.max_bytes = min(config.max_message_bytes, config.roll_bytes)
         self.is_create_time = config.message_timestamp_type == CREATE_TIME
         self.max_ahead_ms = config.message_timestamp_after_max_ms
-        self.looks_inside = config.compact or (
+        self.inspects_records = config.compact or (
             self.is_create_time and config.message_timestamp_before_max_ms != UNLIMITED
         )
         self.keeps_codec = config.compression_type == "producer"
@@ -131,8 +136,8 @@ def check_append(view: memoryview, rules: AppendRules, now: int, from_client: bo
             if from_client:
                 reason = _check_client_batch(header)
                 is_ahead = rules.is_create_time and header.max_timestamp > now + rules.max_ahead_ms
-                if reason or is_ahead or rules.looks_inside:
-                    header = _look_inside(view, position, header, rules, now, is_ahead)
+                if reason or is_ahead or rules.inspects_records:
+                    header = _inspect_records(view, position, header, rules, now, is_ahead)
             found.append((position, header))
             position += size_bytes
     except RecordError as error:
@@ -159,7 +164,7 @@ def check_copied(view: memoryview) -> Batches:
                 break
             check_crc(view, position, header)
             if header.base_offset < next_offset:
-                raise CorruptBatch(f"{header} where offset {next_offset} comes next")
+                raise CorruptBatch(f"expected offset {next_offset} or later, found {header}")
             next_offset = header.next_offset
             found.append((position, header))
             position += header.size_bytes
@@ -194,21 +199,21 @@ def refuse_size(size_bytes: int, config: LogConfig) -> NoReturn:
 def _check_client_batch(header: BatchHeader) -> int:
     """Refuse a base offset other than 0, a control batch, and a producer id without a sequence.
 
-    Returns the bits of the attributes that require `_look_inside`.
+    Returns the bits of the attributes that require `_inspect_records`.
     """
     attributes = header.attributes
     if header.base_offset != 0:
-        wrong = f"base offset {header.base_offset}, a producer sends 0"
+        wrong = f"base offset {header.base_offset} is invalid; a producer must send 0"
     elif attributes & CONTROL:
         wrong = "only brokers write control batches"
     elif header.producer_id >= 0 and header.base_sequence < 0:
         wrong = f"producer {header.producer_id} without a sequence number"
     else:
-        return attributes & REASON_TO_LOOK
+        return attributes & INSPECTED_ATTRIBUTES
     raise KafkaError(INVALID_RECORD, f"{header}: {wrong}")
 
 
-def _look_inside(
+def _inspect_records(
     view: memoryview,
     position: int,
     header: BatchHeader,
@@ -222,10 +227,10 @@ def _look_inside(
     """
     claims = header.attributes & LOG_APPEND_TIME != 0
     limit = limit_bytes(header)
-    if not (is_ahead or claims or rules.looks_inside):
+    if not (is_ahead or claims or rules.inspects_records):
         if rules.keeps_codec or target_codec(header, rules.config) is None:
             decompressed(view, position, header, limit)
-        return header  # else compress_again does it
+        return header  # otherwise `compress_again` checks the records
     has_key, times = keys_and_times(decompressed(view, position, header, limit), header)
     _check_records(has_key, times, claims, rules, now)
     largest = max(NO_TIMESTAMP, max(times))
@@ -236,7 +241,7 @@ def _look_inside(
 
 def limit_bytes(header: BatchHeader) -> int:
     """The largest allowed size of a client's batch after decompression."""
-    return min(DECOMPRESSED_LIMIT_BYTES, max(ALWAYS_BYTES, MOST_TIMES * header.size_bytes))
+    return min(DECOMPRESSED_LIMIT_BYTES, max(MIN_LIMIT_BYTES, MAX_EXPANSION * header.size_bytes))
 
 
 def _check_records(
@@ -254,7 +259,7 @@ def _check_records(
     code = INVALID_RECORD
     wrong: list[tuple[int, str]] = []
     for index, (time, has_one) in enumerate(zip(times, has_key, strict=True)):
-        if len(wrong) == MOST_WRONG:
+        if len(wrong) == MAX_RECORD_ERRORS:
             break
         if needs_key and not has_one:
             wrong.append((index, "Compacted topic cannot accept message without key"))
@@ -267,6 +272,18 @@ def _check_records(
             wrong.append((index, "Producer should not set timestamp type to LogAppendTime"))
     if wrong:
         raise RecordsRefused(code, wrong)
+
+
+def with_topic_codec(view: memoryview, found: Batches, config: LogConfig) -> memoryview:
+    """A copy of the batches, compressed with the topic's codec."""
+    copy = bytearray()
+    for position, header in found:
+        codec = target_codec(header, config)
+        if codec is None:
+            copy += view[position : position + header.size_bytes]
+        else:
+            copy += compress_again(view, position, header, codec, config)
+    return memoryview(copy)
 
 
 def target_codec(header: BatchHeader, config: LogConfig) -> Compression | None:

@@ -115,7 +115,7 @@ class BatchHeader:
 
     @property
     def last_sequence(self) -> int:
-        """Sequence number of the last record, or -1. After 2**31 - 1 comes 0."""
+        """Sequence number of the last record, or -1. It wraps to 0 after 2**31 - 1."""
         if self.base_sequence < 0:
             return -1
         return (self.base_sequence + self.last_offset_delta) & 0x7FFFFFFF
@@ -184,8 +184,8 @@ def read_header(buffer: Buffer, position: int = 0) -> BatchHeader:
         ) = _HEADER.unpack_from(buffer, position)
     except struct.error:
         raise BadLength(
-            f"{max(0, len(buffer) - position)} bytes at {position}, "
-            f"a batch header has {HEADER_BYTES}"
+            f"only {max(0, len(buffer) - position)} bytes remain at {position}, "
+            f"but a batch header needs {HEADER_BYTES}"
         ) from None
     if header.magic != MAGIC:
         raise BadMagic(f"magic {header.magic} at byte {position + 16}, expected {MAGIC}")
@@ -216,7 +216,7 @@ def batches(buffer: Buffer) -> Iterator[tuple[int, BatchHeader]]:
 def check_crc(buffer: Buffer, position: int, header: BatchHeader) -> None:
     """Raise BadLength if the batch is incomplete, and BadCrc if its checksum is wrong.
 
-    Batches in a log are checked no further: compaction may have removed records, so the count and
+    Stored batches get no other checks: compaction may have removed records, so the count and
     the deltas in the header may differ.
     """
     end = position + header.batch_length + LOG_OVERHEAD
@@ -227,7 +227,7 @@ def check_crc(buffer: Buffer, position: int, header: BatchHeader) -> None:
     view = buffer if type(buffer) is memoryview else memoryview(buffer)
     crc = crc32c(view[position + _AT_ATTRIBUTES : end])
     if crc != header.crc:
-        raise BadCrc(f"{header} has CRC {header.crc:#010x}, its bytes have {crc:#010x}")
+        raise BadCrc(f"{header} has CRC {header.crc:#010x}, but the computed CRC is {crc:#010x}")
 
 
 def verify(buffer: Buffer, position: int, header: BatchHeader) -> None:
@@ -239,7 +239,7 @@ def verify(buffer: Buffer, position: int, header: BatchHeader) -> None:
     check_crc(buffer, position, header)
     count = header.record_count
     if count <= 0:
-        raise BadCount(f"{header} says that it has {count} records")
+        raise BadCount(f"{header} has an invalid record count: {count}")
     if header.last_offset_delta != count - 1:
         raise BadDelta(
             f"{header} has {count} records and last offset delta {header.last_offset_delta}"

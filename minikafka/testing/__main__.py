@@ -23,7 +23,7 @@ from minikafka.client.arguments import (
     topic_name,
     whole_number,
 )
-from minikafka.group import classic, consumer
+from minikafka.group import classic_member, consumer
 from minikafka.runtime.serve import broker_driver
 from minikafka.runtime.tcp import Driver
 from minikafka.testing import ERRORS, STOP
@@ -204,8 +204,8 @@ def _drivers(count: int, configs: Mapping[str, object], data: str) -> list[Drive
     return [broker_driver(config, data, None, None, FaultyBroker)]
 
 
-def _client_id(member: classic.Member | consumer.Member) -> str:
-    return (member if isinstance(member, classic.Member) else member.metadata).client_id
+def _client_id(member: classic_member.Member | consumer.Member) -> str:
+    return (member if isinstance(member, classic_member.Member) else member.metadata).client_id
 
 
 def _error_code(error: object) -> ErrorCode:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from minikafka.admin import Admin, NewTopic, groups
-from minikafka.admin.admin import _creatable
+from minikafka.admin.arguments import creatable
 from minikafka.admin.machine import ANY_BROKER, CONTROLLER, AdminConfig, AdminNode, Group, Place
 from minikafka.client.arguments import TopicPartition
 from minikafka.client.node import Pending
@@ -104,7 +104,7 @@ def test_what_does_not_pass_is_an_answer(code: ErrorCode) -> None:
 
 def test_a_topic_that_was_just_made_is_asked_about_again() -> None:
     b = AdminBench(Cluster())
-    b.node.made(b.now, ["new"])
+    b.node.mark_new(b.now, ["new"])
     unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     question = b.ask(
         DescribeConfigsRequest(resources=[]), read=refusing(unknown, unknown), topics=("new",)
@@ -142,7 +142,7 @@ def test_records_are_deleted_where_the_leader_is_now() -> None:
 @pytest.mark.parametrize(("newest", "sent"), [(7, (-1, -1)), (4, (-1, -1)), (3, (1, 1))])
 def test_an_old_broker_that_has_no_defaults_gets_ones(newest: int, sent: tuple[int, int]) -> None:
     b = AdminBench(Cluster(newest={CreateTopicsRequest: newest}))
-    b.ask(CreateTopicsRequest([_creatable(NewTopic("x"))]), CONTROLLER)
+    b.ask(CreateTopicsRequest([creatable(NewTopic("x"))]), CONTROLLER)
     request = b.take_one(CreateTopicsRequest)
     (topic,) = request.body.topics
     assert (topic.num_partitions, topic.replication_factor) == sent

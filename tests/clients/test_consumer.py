@@ -127,7 +127,7 @@ def test_a_fetch_says_what_the_configs_say() -> None:
 def test_fetches_have_a_connection_of_their_own() -> None:
     b = ready(T0)
     fetch = b.take_one(FetchRequest)
-    b.node.look_up({T0: LATEST}, b.now + 1_000 * MS)
+    b.node.positions.look_up({T0: LATEST}, b.now + 1_000 * MS)
     b.connect()
     question = b.take_one(ListOffsetsRequest)
     assert question.channel.server == fetch.channel.server
@@ -356,7 +356,7 @@ def test_a_broker_that_cannot_fetch_our_way_is_reported() -> None:
 
 
 def look_up(b: ConsumerBench, times: dict[TopicPartition, int]) -> Pending:
-    question = b.node.look_up(times, b.now + 10_000 * MS)
+    question = b.node.positions.look_up(times, b.now + 10_000 * MS)
     b.connect()
     return question
 

@@ -9,9 +9,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.group import coordinator
 from minikafka.group.classic import State
-from minikafka.group.coordinator import Commit
+from minikafka.group.offsets import Commit
 from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.wire.errors import ErrorCode
@@ -131,7 +130,7 @@ def test_the_work_for_a_member_does_not_grow_with_the_group() -> None:
 def test_the_offsets_of_a_topic_that_is_deleted_during_loading_are_deleted(
     broker: Conversation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(coordinator, "SLICE_BYTES", 1)
+    monkeypatch.setattr("minikafka.group.shard.SLICE_BYTES", 1)
     assert [commit(broker, "g", offset) for offset in (7, 8)] == [ErrorCode.NONE] * 2
     broker.stop()
     broker.start()

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from minikafka.broker.config import BrokerConfig
-from minikafka.group import coordinator
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.describe_groups import DescribedGroup
 from minikafka.wire.messages.join_group import JoinGroupResponse
@@ -235,7 +234,9 @@ def test_the_phases_of_the_classic_protocol() -> None:
 
 
 def test_the_life_of_committed_offsets(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(coordinator, "SLICE_BYTES", 1)  # so that loading takes several turns
+    monkeypatch.setattr(
+        "minikafka.group.shard.SLICE_BYTES", 1
+    )  # so that loading takes several turns
     story = Story(
         offsets_retention_minutes=1,
         offsets_retention_check_interval_ms=10_000,

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.broker import Broker
-from minikafka.group import coordinator
 from minikafka.group.coordinator import java_hash
 from minikafka.quorum.controller import NewTopic
 from minikafka.wire.errors import ErrorCode
@@ -118,7 +117,7 @@ def test_more_partitions_do_not_move_the_groups_of_a_running_broker(tmp_path: Pa
 def test_members_stay_while_their_group_is_being_loaded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(coordinator, "SLICE_BYTES", 1)
+    monkeypatch.setattr("minikafka.group.shard.SLICE_BYTES", 1)
     broker = Conversation(tmp_path, offsets_topic_num_partitions=1)
     broker.create("t")
     broker.ask(FindCoordinatorRequest(key="g"), 2)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from minikafka.group.classic import ANSWERS, TRANSITIONS, State
+from minikafka.group.classic import ERROR_CODES, TRANSITIONS, State
 from minikafka.viz.figures import consumer_group_figures, group_states
 from minikafka.viz.static import svg
 
@@ -38,4 +38,4 @@ def test_the_figures_of_the_consumer_protocol_are_drawn_from_its_tables() -> Non
 
 
 def test_requests_of_members_have_an_answer_in_each_state_with_members() -> None:
-    assert ANSWERS.keys() == set(State) - {State.EMPTY, State.DEAD}
+    assert ERROR_CODES.keys() == set(State) - {State.EMPTY, State.DEAD}

@@ -11,7 +11,8 @@ from typing import Any
 from minikafka.broker.config import BrokerConfig
 from minikafka.group.classic import Client
 from minikafka.group.consumer import ConsumerGroup
-from minikafka.group.coordinator import TOPIC, Commit, GroupCoordinator, Shard
+from minikafka.group.coordinator import TOPIC, GroupCoordinator
+from minikafka.group.offsets import Commit
 from minikafka.group.records import (
     GroupRecord,
     OffsetCommitKey,
@@ -19,6 +20,7 @@ from minikafka.group.records import (
     decode_record,
     encode_record,
 )
+from minikafka.group.shard import Shard
 from minikafka.log.config import LogConfig
 from minikafka.log.files import Bytes
 from minikafka.log.log import Appended, Log

@@ -202,7 +202,7 @@ def test_index_that_does_not_fit_its_log() -> None:
         "! at byte 16: offset 7 comes after 7",
         "! at byte 16: the log has no batch at position 90: magic -45 at byte 106, expected 2",
         "! at byte 24: the log has no batch at position 1000: "
-        "0 bytes at 1000, a batch header has 61",
+        "only 0 bytes remain at 1000, but a batch header needs 61",
         "! at byte 32: 3 bytes, an entry has 8",
     ]
 

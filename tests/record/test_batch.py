@@ -368,7 +368,7 @@ def test_bad_crc(where: int, change: int) -> None:
     damaged = bytearray(GOOD)
     damaged[where] ^= change
     for act in (verify, decode):
-        with pytest.raises(BadCrc, match=r"has CRC 0x.*, its bytes have 0x"):
+        with pytest.raises(BadCrc, match=r"has CRC 0x.*, but the computed CRC is 0x"):
             act(damaged, 0, read_header(damaged))
 
 

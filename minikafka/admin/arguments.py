@@ -1,0 +1,159 @@
+"""Checks the arguments of `Admin`, so that a mistake raises an error before a request is sent."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from minikafka.admin.answers import (
+    ConfigResource,
+)
+from minikafka.client.arguments import (
+    INT32_MAX,
+    mapping,
+    several,
+    topic_name,
+    utf8,
+    whole_number,
+)
+from minikafka.wire.compiler import MAX_STRING_BYTES
+from minikafka.wire.messages.create_topics import (
+    CreatableTopic,
+    CreatableTopicConfig,
+)
+
+INT16_MAX = (1 << 15) - 1
+DEFAULT = -1  # the broker uses its default
+RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
+
+
+@dataclass(frozen=True, slots=True, init=False)
+class NewTopic:
+    """A topic to be created. Partitions and replicas are left to the broker unless given.
+
+    `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
+    """
+
+    name: str
+    partitions: int = DEFAULT
+    replication_factor: int = DEFAULT
+    configs: Mapping[str, str | float | bool] = field(default_factory=dict)
+
+    def __init__(
+        self,
+        name: str,
+        partitions: int | None = None,
+        replication_factor: int | None = None,
+        configs: Mapping[str, str | float | bool] | None = None,
+        *,
+        num_partitions: int | None = None,
+        topic_configs: Mapping[str, str | float | bool] | None = None,
+        config: Mapping[str, str | float | bool] | None = None,
+    ) -> None:
+        count = _only_one(partitions=partitions, num_partitions=num_partitions)
+        given = _only_one(configs=configs, topic_configs=topic_configs, config=config)
+        given = {} if given is None else mapping("configs", given, "{'retention.ms': 60000}")
+        for key, value in given.items():
+            config_text(key, value)
+        for attribute, value in (
+            ("name", topic_name(name)),
+            ("partitions", _count("partitions", count, INT32_MAX)),
+            ("replication_factor", _count("replication_factor", replication_factor, INT16_MAX)),
+            ("configs", given),
+        ):
+            object.__setattr__(self, attribute, value)
+
+
+def _only_one(**given: Any) -> Any:
+    """The value of an argument that has several names."""
+    values = {name: value for name, value in given.items() if value is not None}
+    if len(values) > 1:
+        raise TypeError(f"{' and '.join(values)} are aliases: give one of them")
+    return next(iter(values.values()), None)
+
+
+def _count(what: str, given: int | None, largest: int) -> int:
+    if given in (None, DEFAULT):
+        return DEFAULT
+    return whole_number(what, given, largest, least=1)
+
+
+def creatable(topic: NewTopic | str) -> CreatableTopic:
+    if isinstance(topic, str):
+        topic = NewTopic(topic)
+    if not isinstance(topic, NewTopic):
+        raise TypeError(f"each topic must be a NewTopic, not {topic!r}")
+    return CreatableTopic(
+        name=topic.name,
+        num_partitions=topic.partitions,
+        replication_factor=topic.replication_factor,
+        assignments=[],
+        configs=[
+            CreatableTopicConfig(name=name, value=config_text(name, value))
+            for name, value in topic.configs.items()
+        ],
+    )
+
+
+def config_text(name: str, value: object) -> str:
+    """A config's value as text for a request. Booleans are in lower case."""
+    if not isinstance(name, str):
+        raise TypeError(f"a config's name must be a str, not {name!r}")
+    if isinstance(value, bool):
+        return str(value).lower()
+    if not isinstance(value, (str, int, float)):
+        raise TypeError(f"{name} must be a str or a number, not {type(value).__name__}")
+    size = len(utf8(name, name + str(value)))
+    if size > MAX_STRING_BYTES:
+        raise ValueError(f"{name} takes {size} bytes with its value, {MAX_STRING_BYTES} at most")
+    return str(value)
+
+
+def checked_group_ids(given: object) -> list[str]:
+    """One id or several. The broker checks whether they are valid."""
+    ids = several("group_ids", given, str)
+    for id in ids:
+        if not isinstance(id, str):
+            raise TypeError(f"a group's id must be a str, not {id!r}")
+        if len(utf8("a group's id", id)) > MAX_STRING_BYTES:
+            raise ValueError(f"a group's id has at most {MAX_STRING_BYTES} bytes")
+    return list(dict.fromkeys(ids))
+
+
+def checked_group_id(given: object) -> str:
+    if not isinstance(given, str):
+        raise TypeError(f"group_id must be one group's id, not {given!r}")
+    return checked_group_ids(given)[0]
+
+
+def quota_value(key: str, value: object) -> float:
+    try:
+        return float(value)  # type: ignore[arg-type]
+    except (TypeError, ValueError):
+        raise TypeError(f"{key} must be a number, not {value!r}") from None
+
+
+def quota_entity(kind: object, name: object) -> tuple[str, str | None]:
+    """One part of a quota entity. The broker checks whether its type exists."""
+    if not isinstance(kind, str) or not isinstance(name, str | None):
+        raise TypeError(f"quotas are for types and names, such as 'user', not {kind!r}, {name!r}")
+    utf8(f"{kind} {name}", kind + (name or ""))
+    return kind, name
+
+
+def config_resource(given: object) -> ConfigResource:
+    if not isinstance(given, (tuple, list)) or len(given) != 2:
+        raise TypeError(f"a config resource must be a pair (kind, name), not {given!r}")
+    kind, name = given[0], str(given[1])
+    if kind not in RESOURCE_TYPES:
+        raise ValueError(f"{kind} has no configs; topic, group, broker and logger do")
+    if kind == "topic":
+        topic_name(given[1])
+    elif kind == "group":
+        checked_group_id(given[1])
+    elif kind == "logger" and not name:
+        raise ValueError("loggers belong to one broker: give its id")
+    elif name and (not name.isdecimal() or int(name) > INT32_MAX):
+        raise ValueError(f"the name of a broker is its id, a number, not {name!r}")
+    return ConfigResource(kind, name)

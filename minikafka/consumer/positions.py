@@ -1,0 +1,177 @@
+"""Finds the position of a partition, and checks it when the leader changes.
+
+      a new partition   ─► OffsetFetch            the committed offset of the group
+      no position       ─► ListOffsets            as auto.offset.reset or a seek requires
+      a new leader      ─► OffsetForLeaderEpoch   whether its log has the position (KIP-320)
+
+With auto.offset.reset = by_duration, the log may hold no record that is recent enough. As in Kafka,
+the machine then retries after request.timeout.ms, until there is one.
+
+Sources: `OffsetFetcher`, `SubscriptionState`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from minikafka.client.arguments import TopicPartition
+from minikafka.client.metadata import LEAST_PAUSE_US
+from minikafka.client.node import Pending
+from minikafka.consumer.commits import Found
+from minikafka.consumer.config import BY_DURATION, duration_ms
+from minikafka.consumer.membership import Membership
+from minikafka.consumer.offsets import (
+    EpochEnd,
+    EpochEnds,
+    LogTruncation,
+    Lookup,
+    NoOffsetForPartition,
+    OffsetAndTimestamp,
+    OffsetsByTime,
+)
+from minikafka.consumer.partition import PartitionState
+from minikafka.node import MS, NEVER
+from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.messages.list_offsets import EARLIEST, LATEST
+
+if TYPE_CHECKING:
+    from minikafka.consumer.fetcher import FetcherNode
+
+RESET_TIMESTAMPS = {"earliest": EARLIEST, "latest": LATEST}
+
+
+class Positions:
+    """The offset lookups of one consumer."""
+
+    def __init__(self, node: FetcherNode) -> None:
+        self.node = node
+        self.offsets = OffsetsByTime(node, node.isolation_level, node.config.request_timeout_ms)
+        self.epoch_ends = EpochEnds(node)
+
+    def look_up_committed(self, group: Membership) -> None:
+        """Look up committed offsets for new partitions, unless a seek has set their position."""
+        lookups = {}
+        for tp, state in self.node.partitions.items():
+            if state.is_new and state.lookup is None and state.error is None:
+                # It only marks that the partition waits for this response.
+                state.lookup = lookups[tp] = Lookup(tp, 0, lambda now, result: None)
+        if lookups:
+            group.committed.look_up(lookups, NEVER, partial(self._on_committed, lookups))
+
+    def _on_committed(
+        self, lookups: Mapping[TopicPartition, Lookup], now: int, result: Found | KafkaError
+    ) -> None:
+        for tp, lookup in lookups.items():
+            if self._is_obsolete(lookup):
+                continue
+            state = self.node.partitions[tp]
+            if isinstance(result, KafkaError):
+                state.lookup = None
+                self.node.fail(state, result)
+            elif (committed := result[tp]) is None:
+                state.move(None)
+            else:
+                state.move(committed.offset, committed.leader_epoch)
+                self.node.emit_position(tp, committed.offset)
+
+    def reset(self, now: int, state: PartitionState) -> None:
+        """Reset the position according to auto.offset.reset."""
+        policy = self.node.config.auto_offset_reset
+        if policy == "none":
+            why = f"{state.tp} has no position and auto.offset.reset is none: seek first"
+            self.node.fail(state, NoOffsetForPartition(ErrorCode.OFFSET_OUT_OF_RANGE, why))
+        elif state.retry_at > now:
+            self.node.wake_at(state.retry_at)
+        elif policy.startswith(BY_DURATION):
+            age_ms = duration_ms(policy.removeprefix(BY_DURATION)) or 0
+            self.look_up_position(state, max(0, now // MS - age_ms))
+        else:
+            self.look_up_position(state, RESET_TIMESTAMPS[policy])
+
+    def look_up_position(self, state: PartitionState, timestamp: int) -> None:
+        then = partial(self._on_position, state)
+        state.lookup = Lookup(state.tp, timestamp, then, is_obsolete=self._is_obsolete)
+        self.offsets.open.append(state.lookup)
+
+    def _is_obsolete(self, lookup: Lookup) -> bool:
+        """Whether the partition no longer waits for this response."""
+        state = self.node.partitions.get(lookup.tp)
+        return state is None or state.lookup is not lookup
+
+    def _on_position(self, state: PartitionState, now: int, result: Any) -> None:
+        state.move(None)
+        if isinstance(result, KafkaError):
+            self.node.fail(state, result)
+        elif result.offset < 0:  # no record is recent enough yet
+            state.retry_at = now + max(self.node.config.request_timeout_ms * MS, LEAST_PAUSE_US)
+        else:
+            # Omit the epoch, as Kafka does, because the leader has just returned this offset.
+            state.move(result.offset)
+            self.node.emit_position(state.tp, result.offset)
+
+    def check(self, state: PartitionState) -> None:
+        """Ask a new leader whether its log has the record before the position (KIP-320)."""
+        then = partial(self._on_epoch_end, state)
+        state.lookup = Lookup(state.tp, state.epoch, then, is_obsolete=self._is_obsolete)
+        self.epoch_ends.open.append(state.lookup)
+
+    def _on_epoch_end(self, state: PartitionState, now: int, result: EpochEnd | KafkaError) -> None:
+        state.lookup = None
+        position, leader = state.position, state.leader
+        assert position is not None
+        if isinstance(result, KafkaError):
+            if result.code is ErrorCode.UNSUPPORTED_VERSION:  # found by this client, in this turn
+                self.node.wake_at(now + 1)
+            else:
+                state.leader = None
+                self.node.fail(state, result)
+            return
+        unknown = result.end_offset < 0 or result.leader_epoch < 0
+        if not unknown and result.end_offset >= position:
+            self.node.emit(
+                "position_checked", **state.tp._asdict(), offset=position, epoch=state.epoch
+            )
+            return
+        end = None if unknown else result.end_offset
+        self.node.emit(
+            "truncation_found", **state.tp._asdict(), offset=position, epoch=state.epoch, end=end
+        )
+        if self.node.config.auto_offset_reset == "none":
+            state.leader = None  # so that the position is checked again, unless a seek comes first
+            why = (
+                f"{state.tp}: the log of epoch {state.epoch} ends at "
+                f"{'an unknown offset' if unknown else end}, before the position {position}"
+            )
+            self.node.fail(state, LogTruncation(why, end))
+        elif end is None:
+            state.move(None)
+        else:
+            state.move(end, result.leader_epoch)
+            state.leader = leader
+            self.node.emit_position(state.tp, end)
+
+    def look_up(
+        self, times: Mapping[TopicPartition, int], deadline: int
+    ) -> Pending[dict[TopicPartition, OffsetAndTimestamp | None]]:
+        """Look up the offsets for these times (ms, EARLIEST, LATEST).
+
+        None for a partition without a record at or after that time. Fails after `deadline`.
+        """
+        lookup: Pending[dict[TopicPartition, OffsetAndTimestamp | None]] = Pending()
+        found: dict[TopicPartition, OffsetAndTimestamp | None] = {}
+
+        def on_result(tp: TopicPartition, now: int, result: Any) -> None:
+            if isinstance(result, KafkaError):
+                lookup.fail(result)
+                return
+            found[tp] = result if result.offset >= 0 else None
+            if len(found) == len(times) and not lookup.done:
+                lookup.succeed({tp: found[tp] for tp in times})
+
+        for tp, timestamp in times.items():
+            self.offsets.open.append(Lookup(tp, timestamp, partial(on_result, tp), deadline))
+        if not times:
+            lookup.succeed({})
+        return lookup

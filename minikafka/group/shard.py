@@ -1,0 +1,563 @@
+"""The groups and the committed offsets of one partition of `__consumer_offsets`.
+
+      request ─► an operation on a group ─► response
+                   │ write                    ▲ waits until everything is committed
+                   ▼                          │
+                  log ─► _apply ─► groups, offsets
+                   │        ▲
+                   └─ load ─┘  on a broker that has just become the leader
+
+Groups and offsets are derived from the log alone. Sessions and waiting requests are only in memory,
+and are lost when the leader changes.
+
+An operation sees records that the log's other replicas may not have yet. So every response waits
+until they have them, even an OffsetFetch response. See Kafka's GroupCoordinatorShard.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from minikafka.group.classic import CONSUMER, ClassicGroup, Client, State
+from minikafka.group.classic_member import Reply
+from minikafka.group.consumer import JOIN, ConsumerGroup, Member, check_heartbeat, group_records
+from minikafka.group.consumer_records import GroupEpochKey
+from minikafka.group.migration import ClassicAdapter, plan_downgrade, plan_upgrade
+from minikafka.group.offsets import Commit, Offsets, TopicPartition
+from minikafka.group.records import (
+    GroupMetadataKey,
+    GroupMetadataValue,
+    GroupRecord,
+    OffsetCommitKey,
+    OffsetCommitValue,
+    UnknownType,
+    decode_record,
+    encode_record,
+)
+from minikafka.node import MS
+from minikafka.record.batch import batches
+from minikafka.record.builder import BatchBuilder
+from minikafka.record.control import ControlType, decode_control_key
+from minikafka.record.errors import RecordError
+from minikafka.record.records import decode
+from minikafka.replica.decisions import Decisions
+from minikafka.replica.partition import ACKS_ALL, Partition
+from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
+from minikafka.wire.messages.consumer_group_heartbeat import (
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
+)
+from minikafka.wire.messages.describe_groups import DescribedGroup, DescribedGroupMember
+from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupResponse
+from minikafka.wire.messages.list_groups import ListedGroup
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest
+from minikafka.wire.messages.offset_fetch import (
+    OffsetFetchRequestGroup,
+    OffsetFetchRequestTopics,
+    OffsetFetchResponseGroup,
+    OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopics,
+)
+from minikafka.wire.types import ZERO_UUID
+
+if TYPE_CHECKING:
+    from minikafka.broker.config import BrokerConfig
+    from minikafka.group.coordinator import GroupCoordinator
+
+SLICE_BYTES = 32 << 10
+"""The amount loaded per turn: about 300 records, which take a few milliseconds."""
+
+BATCH_RECORDS = 1000
+"""The limit per batch for writes that need not be atomic."""
+
+LAST_MS = (1 << 63) - 1
+"""The latest time that a record can hold."""
+
+Group = ClassicGroup | ConsumerGroup
+
+CLIENT_ERRORS = {
+    ErrorCode.REQUEST_TIMED_OUT: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.KAFKA_STORAGE_ERROR: ErrorCode.NOT_COORDINATOR,
+    ErrorCode.MESSAGE_TOO_LARGE: ErrorCode.UNKNOWN_SERVER_ERROR,
+    ErrorCode.RECORD_LIST_TOO_LARGE: ErrorCode.UNKNOWN_SERVER_ERROR,
+}
+"""Maps log errors to the errors that group clients receive."""
+
+
+class ShardLog:
+    """A partition of `__consumer_offsets` as a DecisionLog."""
+
+    def __init__(self, partition: Partition, changed: Callable[[Partition], None]) -> None:
+        self.partition = partition
+        self.changed = changed
+
+    @property
+    def log_end_offset(self) -> int:
+        return self.partition.log.log_end_offset
+
+    @property
+    def high_watermark(self) -> int:
+        return self.partition.high_watermark
+
+    def append(self, records: Sequence[GroupRecord], now: int) -> int:
+        batch = BatchBuilder(base_sequence=0)  # not -1: as Apache Kafka writes them
+        try:
+            for record in records:
+                batch.append(now // MS, *encode_record(record))
+        except ValueError as error:
+            raise KafkaError(ErrorCode.INVALID_REQUEST, str(error)) from None
+        appended = self.partition.append(batch.build(), now, ACKS_ALL, from_client=False)
+        self.changed(self.partition)
+        return appended.base_offset
+
+
+class Shard:
+    """Groups use their shard to write records, to respond and to set timers."""
+
+    def __init__(self, coordinator: GroupCoordinator, log: ShardLog) -> None:
+        self.coordinator = coordinator
+        self.timers, self.random = coordinator.timers, coordinator.random
+        self.image = coordinator.image
+        self.log = log
+        self.decisions: Decisions[GroupRecord] = Decisions(log, self.timers, self._apply)
+        self.groups: dict[str, Group] = {}
+        self.offsets = Offsets()
+        self.is_loaded = False
+        self._position = log.partition.log.log_start_offset  # of the next record to load
+        self._step = 1  # how far to skip if the log is damaged
+        self._deleted_topics: list[str] = []  # while the log was being loaded
+
+    @property
+    def config(self) -> BrokerConfig:
+        return self.coordinator.config
+
+    def emit(self, kind: str, **fields: Any) -> None:
+        if self.is_loaded:  # replayed records emit no events
+            self.coordinator.emit(kind, **fields)
+
+    # --- the log ------------------------------------------------------------------------
+    def write(self, records: Sequence[GroupRecord], now: int) -> None:
+        """Append and apply these records. On failure, changes nothing and raises KafkaError."""
+        refused: list[KafkaError] = []
+        if records:
+            self.decisions.propose(
+                records, now, lambda now, error: refused.append(error) if error else None
+            )
+        if refused:
+            raise refused[0]
+
+    def write_many(self, records: Sequence[GroupRecord], now: int) -> None:
+        """Like `write`, but uses several batches, because the batch size is limited.
+
+        If this raises KafkaError, the batches already written remain.
+        """
+        for first in range(0, len(records), BATCH_RECORDS):
+            self.write(records[first : first + BATCH_RECORDS], now)
+
+    def maybe_write(self, records: Sequence[GroupRecord], now: int) -> bool:
+        """Like `write_many`, but logs a failure and returns whether it succeeded."""
+        try:
+            self.write_many(records, now)
+        except KafkaError as error:
+            self.emit("group_records_not_written", reason=str(error))
+            return False
+        return True
+
+    def respond(self, now: int, reply: Reply, result: Any) -> None:
+        """Call `reply` with the result as soon as everything written so far is committed."""
+
+        def then(now: int, error: KafkaError | None) -> None:
+            response = result if error is None else error
+            if isinstance(response, KafkaError) and response.code in CLIENT_ERRORS:
+                response = KafkaError(CLIENT_ERRORS[response.code], response.message)
+            reply(now, response)
+
+        self.decisions.propose([], now, then, now + self.config.offsets_commit_timeout_ms * MS)
+
+    def _apply(self, record: GroupRecord, offset: int) -> None:
+        """Apply a log record to a group or an offset. Nothing else changes them."""
+        key, value = record.key, record.value
+        if isinstance(key, OffsetCommitKey):
+            self.offsets.apply(record, offset)
+            if value is not None and key.group not in self.groups:
+                self.groups[key.group] = ClassicGroup(key.group, self)
+            return
+        group = self.groups.get(key.group)
+        kind = ClassicGroup if isinstance(key, GroupMetadataKey) else ConsumerGroup
+        if group is None or type(group) is not kind:
+            if value is None:
+                return  # compaction has removed the records that this tombstone deletes
+            group = self.groups[key.group] = kind(key.group, self)
+        if value is None and isinstance(key, GroupMetadataKey | GroupEpochKey):
+            self.groups.pop(key.group).delete()
+        elif isinstance(group, ClassicGroup):
+            group.apply(value)
+        else:
+            group.apply(record)
+
+    def load(self, now: int) -> None:
+        """Apply the next slice of the log. After the last one, requests are served.
+
+        If the log is damaged, search for the next batch with a doubling step size. This takes few
+        steps, even across a gap of a million offsets.
+        """
+        begin = self._position
+        if begin < self.log.log_end_offset:
+            error: Exception = RecordError("there is no whole batch")
+            try:
+                self._load_slice()
+            except (RecordError, KafkaError) as damage:
+                error = damage
+            if self._position > begin:
+                self._step = 1
+            else:
+                self._skip(begin, error)
+                self._position += self._step
+                self._step *= 2
+        if self._position >= self.log.log_end_offset:
+            self.is_loaded = True
+            for group in list(self.groups.values()):
+                group.on_loaded(now)
+            for topic in self._deleted_topics:
+                self.delete_topic_offsets(topic, now)
+            self.expire(now)
+
+    def _load_slice(self) -> None:
+        """Raises RecordError or KafkaError if the header of a batch is damaged."""
+        found = self.log.partition.log.read(self._position, SLICE_BYTES).records
+        data = found if isinstance(found, bytes) else found.read()
+        for position, header in batches(data):
+            self._position = max(header.next_offset, self._position)
+            try:
+                records = decode(data, position, header)
+            except RecordError as error:
+                self._skip(header.base_offset, error)
+                continue
+            for each in records:
+                if header.is_control:
+                    kind = decode_control_key(each.key)
+                    if kind in (ControlType.COMMIT, ControlType.ABORT):
+                        is_committed = kind is ControlType.COMMIT
+                        self.offsets.end_transaction(header.producer_id, is_committed)
+                    continue
+                try:
+                    record = decode_record(each.key, each.value, header.producer_id)
+                except (UnknownType, MalformedFrame) as error:
+                    self._skip(each.offset, error)
+                    continue
+                self._apply(record, each.offset)
+
+    def _skip(self, offset: int, error: Exception) -> None:
+        """Ignore a record that cannot be read. The earlier record with the same key stays valid."""
+        partition = self.log.partition.index
+        reason = f"type {error}" if isinstance(error, UnknownType) else str(error)
+        self.coordinator.emit(
+            "group_record_skipped", partition=partition, offset=offset, reason=reason
+        )
+
+    # --- groups ---------------------------------------------------------------------------
+    def group(self, group_id: str) -> Group:
+        """Raises KafkaError GROUP_ID_NOT_FOUND."""
+        group = self.groups.get(group_id)
+        if group is None:
+            raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} not found.")
+        return group
+
+    def classic_group(self, group_id: str) -> ClassicGroup:
+        """Raises KafkaError GROUP_ID_NOT_FOUND, also for a consumer group."""
+        group = self.group(group_id)
+        if not isinstance(group, ClassicGroup):
+            raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is a consumer group.")
+        return group
+
+    def consumer_group(self, group_id: str) -> ConsumerGroup:
+        """Raises KafkaError GROUP_ID_NOT_FOUND, also for a classic group."""
+        group = self.group(group_id)
+        if not isinstance(group, ConsumerGroup):
+            raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is a classic group.")
+        return group
+
+    def member_group(self, group_id: str) -> ClassicGroup | ClassicAdapter:
+        """The group of a request that only members of the classic protocol send.
+
+        Raises KafkaError UNKNOWN_MEMBER_ID if there is no such group, or INVALID_GROUP_ID.
+        """
+        if not group_id:
+            raise KafkaError(ErrorCode.INVALID_GROUP_ID)
+        group = self.groups.get(group_id)
+        if group is None:
+            raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
+        return group if isinstance(group, ClassicGroup) else ClassicAdapter(group)
+
+    def join(
+        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply
+    ) -> JoinGroupResponse | None:
+        """Handle a JoinGroup. The first member creates the group."""
+        config, group_id = self.config, request.group_id
+        shortest, longest = config.group_min_session_timeout_ms, config.group_max_session_timeout_ms
+        if group_id and not shortest <= request.session_timeout_ms <= longest:
+            raise KafkaError(ErrorCode.INVALID_SESSION_TIMEOUT)
+        old = self.groups.get(group_id)
+        if group_id and (old is None or (isinstance(old, ConsumerGroup) and old.is_empty)):
+            if request.member_id:
+                raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
+            if not (request.protocol_type and request.protocols):
+                raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+            value = GroupMetadataValue(
+                protocol=None, leader=None, current_state_timestamp=now // MS
+            )
+            tombstones = [] if old is None else old.tombstones()
+            self.write([*tombstones, GroupRecord(GroupMetadataKey(group_id), value)], now)
+        return self.member_group(group_id).join(request, client, now, reply)
+
+    def consumer_heartbeat(
+        self, request: ConsumerGroupHeartbeatRequest, client: Client, now: int
+    ) -> ConsumerGroupHeartbeatResponse:
+        """Handle a ConsumerGroupHeartbeat. The first member creates or upgrades the group."""
+        check_heartbeat(request, self.config)
+        group_id, joins = request.group_id, request.member_epoch == JOIN
+        old = self.groups.get(group_id)
+        if old is None and joins:
+            self.write(group_records(group_id), now)
+        elif isinstance(old, ClassicGroup):
+            if not joins:  # its removal has downgraded the group; this error lets it join again
+                raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
+            self._convert(old, plan_upgrade(old, self.image), now)
+        return self.consumer_group(group_id).heartbeat(request, client, now)
+
+    def maybe_downgrade(self, group: ConsumerGroup, leaving: Member, why: str, now: int) -> bool:
+        """Convert the group and remove this member, if only classic members would remain."""
+        records = plan_downgrade(group, leaving, now)
+        if not records:
+            return False
+        epochs = {member_id: each.current.epoch for member_id, each in group.members.items()}
+        try:
+            self._convert(group, records, now)
+        except KafkaError as error:  # a classic group is one record, which can be too large
+            self.emit("group_records_not_written", reason=str(error))
+            return False
+        classic = self.classic_group(group.group_id)
+        classic.member_epochs = epochs
+        classic.expel(classic.members[leaving.member_id], why, now)
+        return True
+
+    def _convert(self, old: Group, records: Sequence[GroupRecord], now: int) -> None:
+        """Replace a group with one of the other protocol. Waiting members have to rejoin."""
+        self.write(records, now)
+        new = self.groups[old.group_id]
+        new.on_loaded(now)
+        self.emit("group_converted", group=new.group_id, type=new.TYPE, state=new.state.value)
+        old.close(now, KafkaError(ErrorCode.REBALANCE_IN_PROGRESS))
+
+    def describe(self, group_id: str) -> DescribedGroup:
+        group = self.classic_group(group_id)
+        is_stable = group.state is State.STABLE
+        return DescribedGroup(
+            group_id=group_id,
+            group_state=group.state.value,
+            protocol_type=group.protocol_type,
+            protocol_data=(is_stable and group.protocol) or "",
+            members=[
+                DescribedGroupMember(
+                    member_id=member.member_id,
+                    group_instance_id=member.instance_id,
+                    client_id=member.client_id,
+                    client_host=member.client_host,
+                    member_metadata=member.protocols[group.protocol or ""] if is_stable else b"",
+                    member_assignment=member.assignment,
+                )
+                for member in group.members.values()
+            ],
+        )
+
+    def listed(self) -> list[ListedGroup]:
+        return [
+            ListedGroup(
+                group_id=group.group_id,
+                protocol_type=group.protocol_type,
+                group_state=group.state.value,
+                group_type=group.TYPE,
+            )
+            for group in self.groups.values()
+        ]
+
+    def delete(self, group_id: str, now: int) -> ErrorCode:
+        """Delete a group without members, and its offsets."""
+        group = self.group(group_id)
+        if not group.is_empty:
+            raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
+        self.write_many([*self.offsets.plan_removal(group_id), *group.tombstones()], now)
+        return ErrorCode.NONE
+
+    # --- offsets --------------------------------------------------------------------------
+    def commit(
+        self,
+        request: OffsetCommitRequest,
+        commits: Sequence[Commit],
+        now: int,
+        knows_epochs: bool = True,
+    ) -> Sequence[ErrorCode]:
+        """Store these offsets. Returns an error code for each.
+
+        `knows_epochs`: whether the version of the request supports the consumer protocol.
+        """
+        group_id, generation = request.group_id, request.generation_id_or_member_epoch
+        if group_id in self.groups or generation >= 0:
+            group = self.group(group_id)
+            if isinstance(group, ClassicGroup):
+                group.check_commit(request.member_id, request.group_instance_id, generation, now)
+            else:
+                partitions = ((each.topic_id, each.partition) for each in commits)
+                group.check_commit(request.member_id, generation, partitions, knows_epochs)
+        retention_ms, now_ms = request.retention_time_ms, now // MS
+        limit = 2 * self.config.offset_metadata_max_bytes  # Kafka counts UTF-16 units, not bytes
+        results, records = [], []
+        for each in commits:
+            if each.metadata and len(each.metadata.encode("utf-16-le")) > limit:
+                results.append(ErrorCode.OFFSET_METADATA_TOO_LARGE)
+                continue
+            results.append(ErrorCode.NONE)
+            value = OffsetCommitValue(
+                offset=each.offset,
+                leader_epoch=each.leader_epoch,
+                metadata=each.metadata,
+                commit_timestamp=now_ms,
+                expire_timestamp=-1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS),
+                topic_id=each.topic_id,
+            )
+            records.append(
+                GroupRecord(OffsetCommitKey(group_id, each.topic, each.partition), value)
+            )
+        self.write(records, now)
+        for record in records:
+            self.emit(
+                "committed",
+                group=group_id,
+                topic=record.key.topic,
+                partition=record.key.partition,
+                offset=record.value.offset,
+            )
+        return results
+
+    def fetch(
+        self, request: OffsetFetchRequestGroup, require_stable: bool
+    ) -> OffsetFetchResponseGroup:
+        """The committed offsets of these topics, or of all. An offset that is missing is -1."""
+        group = self.groups.get(request.group_id)
+        if isinstance(group, ConsumerGroup):
+            group.check_fetch(request.member_id, request.member_epoch)
+        committed = self.offsets.of(request.group_id)
+        unstable = self.offsets.pending(request.group_id) if require_stable else ()
+        wanted = request.topics
+        if wanted is None:
+            indexes: dict[str, list[int]] = {}
+            for (topic, partition), offset in committed.items():
+                if not self._is_of_deleted_topic(offset.value):
+                    indexes.setdefault(topic, []).append(partition)
+            wanted = [
+                OffsetFetchRequestTopics(name=name, partition_indexes=each)
+                for name, each in indexes.items()
+            ]
+
+        def found(tp: TopicPartition) -> OffsetFetchResponsePartitions:
+            response = OffsetFetchResponsePartitions(
+                partition_index=tp[1], committed_offset=-1, metadata=""
+            )
+            if tp in unstable:
+                response.error_code = ErrorCode.UNSTABLE_OFFSET_COMMIT
+            elif tp in committed and not self._is_of_deleted_topic(committed[tp].value):
+                value = committed[tp].value
+                response.committed_offset = value.offset
+                response.committed_leader_epoch = value.leader_epoch
+                response.metadata = value.metadata
+            return response
+
+        topics = [
+            OffsetFetchResponseTopics(
+                name=topic.name,
+                topic_id=topic.topic_id,
+                partitions=[found((topic.name, index)) for index in topic.partition_indexes],
+            )
+            for topic in wanted
+        ]
+        return OffsetFetchResponseGroup(group_id=request.group_id, topics=topics)
+
+    def delete_offsets(
+        self, group_id: str, partitions: Iterable[TopicPartition], now: int
+    ) -> list[ErrorCode]:
+        """Delete the offsets of these partitions, unless the group is subscribed to their topic."""
+        group = self.group(group_id)
+        if not group.is_empty and group.protocol_type != CONSUMER:
+            raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
+        wanted = dict.fromkeys(partitions)
+        in_use = group.subscribed(topic for topic, _ in wanted)
+        self.write_many(
+            list(
+                self.offsets.plan_removal(group_id, lambda tp: tp in wanted and tp[0] not in in_use)
+            ),
+            now,
+        )
+        subscribed = ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+        return [subscribed if topic in in_use else ErrorCode.NONE for topic, _ in wanted]
+
+    def delete_topic_offsets(self, topic: str, now: int) -> None:
+        """Delete the offsets of a deleted topic: a later topic of this name is a different one."""
+        if not self.is_loaded:
+            self._deleted_topics.append(topic)
+            return
+        records = [
+            record
+            for group_id in self.offsets
+            for record in self.offsets.plan_removal(group_id, lambda tp: tp[0] == topic)
+        ]
+        self.maybe_write(records, now)
+
+    def expire(self, now: int) -> None:
+        """Delete expired offsets, offsets of deleted topics, and empty groups without offsets."""
+        records: list[GroupRecord] = []
+        for group_id, group in self.groups.items():
+            committed = self.offsets.of(group_id)
+            in_use = group.subscribed(topic for topic, _ in committed)
+            pending = self.offsets.pending(group_id)
+            old = {
+                tp
+                for tp, offset in committed.items()
+                if tp not in pending
+                and (
+                    self._is_of_deleted_topic(offset.value)
+                    or (tp[0] not in in_use and self._is_old(group, offset.value, now // MS))
+                )
+            }
+            records += self.offsets.plan_removal(group_id, old.__contains__)
+            if group.is_empty and not pending and len(old) == len(committed):
+                records += group.tombstones()
+        self.maybe_write(records, now)
+        interval_ms = self.config.offsets_retention_check_interval_ms
+        self._expiry = self.timers.at(now + interval_ms * MS, self.expire)
+
+    def _is_of_deleted_topic(self, value: OffsetCommitValue) -> bool:
+        """An offset outlives its topic if no coordinator could write a tombstone at that time.
+
+        An unknown id never belongs to a new topic: the metadata log creates the topic before it
+        makes this broker the next coordinator. Records in old formats have no id.
+        """
+        return value.topic_id != ZERO_UUID and value.topic_id not in self.image.topics_by_id
+
+    def _is_old(self, group: Group, value: OffsetCommitValue, now_ms: int) -> bool:
+        since_ms = group.unused_since_ms(value.commit_timestamp)
+        if since_ms is None:
+            return False
+        if value.expire_timestamp >= 0:  # set by OffsetCommit v2 to v4
+            return now_ms >= value.expire_timestamp
+        return now_ms - since_ms >= self.config.offsets_retention_minutes * 60_000
+
+    def close(self, now: int, error: KafkaError) -> None:
+        """This broker does not lead the partition any more."""
+        if self.is_loaded:
+            self.timers.cancel(self._expiry)
+        self.decisions.resign(now, error)
+        for group in self.groups.values():
+            group.close(now, error)
