@@ -15,6 +15,7 @@ from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
+from minikafka.wire.messages.describe_groups import DescribeGroupsRequest
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
@@ -258,3 +259,8 @@ def test_offsets_with_their_own_retention_time_stay_while_the_group_may_need_the
     world.leave(member_id, lambda result: None)
     world.pass_time(2000)
     assert not world.shard.offsets.of(GROUP)
+
+
+def test_a_dead_group_has_authorized_operations_as_in_kafka(broker: Conversation) -> None:
+    (group,) = broker.ask(DescribeGroupsRequest(["nobody"], True), 5).groups
+    assert (group.group_state, group.authorized_operations) == ("Dead", 0b1101_0100_1000)
