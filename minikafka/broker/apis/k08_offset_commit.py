@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from minikafka.group.coordinator import Commit
+from minikafka.group.offsets import Commit
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.offset_commit import (

@@ -40,6 +40,8 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         group = DescribedGroup(group_id=group_id, group_state=State.DEAD.value)
         if request.version >= NO_GROUP_VERSION:
             group.error_code, group.error_message = result.code, result.message
+        elif body.include_authorized_operations:
+            group.authorized_operations = GROUP_OPERATIONS
         return group
 
     def reply(now: int, results: list[DescribedGroup | KafkaError]) -> None:
