@@ -159,8 +159,10 @@ class Member(Broker):
     def poll(self, now: int) -> int:
         while True:
             due = super().poll(now) if self._is_open else self.timers.fire(now)
+            timer_count = self.timers.created_count
             due = min(due, self.quorum_peers.poll(now), self.broker_peers.poll(now))
-            if not self._changed:
+            # The callback of a failed request may have set a timer, which `due` does not include.
+            if not self._changed and self.timers.created_count == timer_count:
                 return due
 
     # --- the quorum (raft.Context) ---

@@ -5,6 +5,7 @@ import pytest
 import minikafka as mk
 from minikafka.log import log
 from minikafka.log.checkpoint import HIGH_WATERMARKS, read_offsets
+from minikafka.quorum.follower import FETCHES
 
 T0 = ("t", 0)
 
@@ -180,3 +181,28 @@ def test_offsets_do_not_expire_early_after_the_clock_was_set_back(lead_ms, count
     admin.alter_consumer_group_offsets("g", {T0: 0})
     sim.run(70_000)
     assert len(admin.list_consumer_group_offsets("g")) == count
+
+
+@pytest.mark.parametrize("cut_ms", [3_000, 15_000])
+def test_a_broker_that_starts_while_it_is_cut_off_joins_later(cut_ms):
+    cluster = Cluster()
+    first = cluster.brokers[0]
+    cluster.step(cluster.admin.close, first.kill)
+    cluster.sim.cut(first.name, cluster.controller.name)
+    first.restart()
+    cluster.sim.run(cut_ms)
+    cluster.sim.heal()
+    assert cluster.sim.run_until(lambda: not cluster.image.brokers[1].fenced, 3_000)
+
+
+def test_a_starting_broker_retries_a_fetch_that_has_timed_out():
+    cluster = Cluster()
+    sim, first = cluster.sim, cluster.brokers[0]
+    cluster.step(cluster.admin.close, first.kill)
+    first.restart()
+    connection = first.node.quorum_peers.connections.connection("controller-4:9093", FETCHES)
+    sim.run_until(lambda: connection.versions is not None)
+    sim.cut(first.name, cluster.controller.name)
+    sim.run(3_000)
+    sim.heal()
+    assert sim.run_until(lambda: not cluster.image.brokers[1].fenced, 3_000)
