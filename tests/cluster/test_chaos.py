@@ -207,7 +207,7 @@ ANSWERS_ARE_LOST = """
         ),
         ("NothingTwice", "log.log.Producers", KnowsNoProducers, 2, ANSWERS_ARE_LOST),
         ("OrderPerKey", "producer.sender.partition_of_key", take_turns, 2, KILL),
-        ("CommittedOffsetsAreKept", "group.coordinator.Offsets", KeepsTheFirst, 2, KILL),
+        ("CommittedOffsetsAreKept", "group.shard.Offsets", KeepsTheFirst, 2, KILL),
     ],
 )
 def test_an_invariant_catches(
