@@ -22,7 +22,6 @@ import argparse
 import base64
 import json
 import os
-import shutil
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -32,6 +31,7 @@ from editions import Edition, TranslationError, editions
 from nbclient import NotebookClient
 
 from minikafka.viz.chromium import chromium, executable, png_of_svg, with_palette
+from minikafka.viz.static import themed
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
@@ -63,8 +63,9 @@ def main(arguments: list[str] | None = None) -> int:
         sys.exit(str(error))
     for source in stale:
         print(f"{_target(source).relative_to(ROOT)} is out of date: run `make notebooks`")
-    if not options.check:  # the first picture of the course; a wheel does not contain figures/
-        shutil.copy(ROOT / "figures/theatre.svg", NOTEBOOKS / "failover.svg")
+    if not options.check:  # the animated picture of the openings (minikafka/lab/opening.py)
+        animation = (ROOT / "figures/theatre.svg").read_text(encoding="utf-8")
+        (NOTEBOOKS / "failover.svg").write_text(themed(animation), encoding="utf-8")
     return 1 if stale else 0
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from minikafka.lab.copies import CONTENTS, bring
+from minikafka.lab.copies import CONTENTS, copy_chapters
 
 PACKAGE = Path(__file__).parent.parent
 NEEDED = ("jupyterlab", "anywidget", "confluent_kafka", "plotly", "quickjs")
@@ -38,13 +38,13 @@ def lab(notebooks: Path, reset: bool, arguments: tuple[str, ...]) -> None:
         )
     try:
         folder = notebooks.expanduser().resolve()
-        sentences = bring(folder, reset=reset)
+        messages = copy_chapters(folder, reset=reset)
     except (OSError, RuntimeError) as error:  # RuntimeError: the user has no home directory
         raise click.ClickException(
             f"the chapters cannot be copied: {error}. Name another folder with --notebooks"
         ) from error
-    for sentence in [*sentences, f"The chapters are in {folder}."]:
-        click.echo(sentence)
+    for message in [*messages, f"The chapters are in {folder}."]:
+        click.echo(message)
     _open(folder, arguments)
 
 

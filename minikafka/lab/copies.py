@@ -1,7 +1,7 @@
 """The reader's own copies of the chapters, in a writable folder.
 
-    bring(folder)                chapters that are missing, and newer versions of unchanged ones
-    bring(folder, reset=True)    the original version of every chapter
+    copy_chapters(folder)                missing chapters, and newer versions of unchanged ones
+    copy_chapters(folder, reset=True)    the original version of every chapter
 
     ~/minikafka-course/05_the_fetcher.ipynb         the chapter
     ~/minikafka-course/05_the_fetcher-mine.ipynb    the reader's version of it, kept by a reset
@@ -9,17 +9,26 @@
 
 A chapter counts as edited when its cells differ. Outputs are ignored, because JupyterLab stores new
 ones whenever somebody runs a notebook.
+
+JupyterLab shows stored scripts and SVG only in a trusted notebook. The opening needs the first, and
+the dark theme needs the second. So each new copy is signed with the reader's Jupyter key. Only text
+from the package is signed, never a file that was found in the folder.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
+import sqlite3
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
+from typing import Any
+
+from minikafka.lab.opening import add_recording, without_animation
 
 CONTENTS = "index.ipynb"
-CAME = ".came.json"
+CHECKSUMS = ".came.json"
 
 HERE = Path(__file__).parent
 
@@ -30,7 +39,7 @@ def originals() -> Path:
     return inside if inside.is_dir() else HERE.parent.parent / "notebooks"
 
 
-def bring(folder: Path, *, reset: bool = False) -> list[str]:
+def copy_chapters(folder: Path, *, reset: bool = False) -> list[str]:
     """Fill the folder with chapters. Nothing that the reader has changed is overwritten.
 
     Returns messages for the reader. Raises OSError.
@@ -39,33 +48,50 @@ def bring(folder: Path, *, reset: bool = False) -> list[str]:
         return []
     folder.mkdir(parents=True, exist_ok=True)
     copied = _read_checksums(folder)
-    messages, now = [], {}
+    messages, checksums, warning = [], {}, ""
     for original in sorted(originals().glob("*.ipynb")):
-        name, new = original.name, _checksum(original)
-        mine = folder / name
-        here = _checksum(mine) if mine.exists() else ""
-        is_changed = here not in ("", new, copied.get(name))
-        now[name] = new
-        if is_changed and not reset:
-            now[name] = copied.get(name, new)
-            if new != now[name]:
+        name, target = original.name, folder / original.name
+        notebook = json.loads(original.read_bytes())
+        for cell in notebook["cells"]:
+            cell["source"] = without_animation(cell)
+        checksums[name] = new = _checksum(json.dumps(notebook).encode())
+        current = _checksum(target.read_bytes()) if target.exists() else ""
+        is_edited = current not in ("", new, copied.get(name))
+        if is_edited and not reset:
+            checksums[name] = copied.get(name, new)
+            if new != checksums[name]:
                 messages.append(
                     f"{name} has a newer version, but you have edited your copy. "
                     "`minikafka lab --reset` copies the new version and renames yours."
                 )
             continue
-        if is_changed:
-            kept = next(each for each in _backup_names(mine) if not each.exists())
-            mine.replace(kept)
-            messages.append(f"{name} was reset. Your version is now {kept.name}.")
-        if reset or here != new:
-            _copy(original, mine)
-    for picture in originals().glob("*.svg"):
-        if not (folder / picture.name).exists():
-            _copy(picture, folder / picture.name)
-    if now != copied:
-        (folder / CAME).write_text(json.dumps(now, indent=1) + "\n", encoding="utf-8")
-    return messages
+        if is_edited:
+            backup = next(each for each in _backup_names(target) if not each.exists())
+            target.replace(backup)
+            messages.append(f"{name} was reset. Your version is now {backup.name}.")
+        if reset or current != new:
+            add_recording(notebook["cells"])
+            text = json.dumps(notebook, indent=1)
+            try:
+                _sign(text)
+            except (OSError, sqlite3.Error) as error:
+                warning = (
+                    f"Signing failed, so pictures play only after you run their cells: {error}"
+                )
+            _write(target, text.encode())
+    if checksums != copied:
+        _write(folder / CHECKSUMS, json.dumps(checksums, indent=1).encode())
+    return [*messages, warning] if warning else messages
+
+
+def _sign(text: str) -> None:
+    """Make Jupyter trust a notebook with exactly this content, as `jupyter trust` does."""
+    from nbformat.sign import NotebookNotary
+    from nbformat.v4 import reads
+
+    notary: Any = NotebookNotary()  # type: ignore[no-untyped-call]
+    with closing(notary.store):
+        notary.sign(reads(text))
 
 
 def _backup_names(path: Path) -> Iterator[Path]:
@@ -76,24 +102,23 @@ def _backup_names(path: Path) -> Iterator[Path]:
         number += 1
 
 
-def _copy(original: Path, target: Path) -> None:
-    """Copy atomically, because a half-written chapter would look like an edited one."""
-    aside = target.with_suffix(".part")
-    aside.write_bytes(original.read_bytes())
-    aside.replace(target)
+def _write(target: Path, data: bytes) -> None:
+    """Write atomically, because a half-written chapter would look like an edited one."""
+    temporary = target.with_suffix(".part")
+    temporary.write_bytes(data)
+    temporary.replace(target)
 
 
 def _read_checksums(folder: Path) -> dict[str, str]:
     try:
-        found = json.loads((folder / CAME).read_text(encoding="utf-8"))
+        found = json.loads((folder / CHECKSUMS).read_text(encoding="utf-8"))
     except (FileNotFoundError, ValueError):
         return {}
     return found if isinstance(found, dict) else {}
 
 
-def _checksum(notebook: Path) -> str:
+def _checksum(data: bytes) -> str:
     """The checksum of the cells, or of the whole file if it is not a valid notebook."""
-    data = notebook.read_bytes()
     try:
         cells = [(cell["cell_type"], "".join(cell["source"])) for cell in json.loads(data)["cells"]]
         data = json.dumps(cells).encode()

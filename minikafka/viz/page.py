@@ -10,9 +10,12 @@ import json
 from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from zlib import crc32
 
 if TYPE_CHECKING:
     from anywidget import AnyWidget
+
+    from minikafka.viz.widgets.base import Widget
 
 MOUNT = (Path(__file__).parent / "widgets" / "mount.js").read_text(encoding="utf-8")
 
@@ -42,6 +45,23 @@ window.minikafka = await mount({module}, state, document.getElementById("widget"
 </html>
 """
 
+# JupyterLab runs the script before or after it attaches the output. A custom element starts in both
+# cases, and stops when the output is removed.
+_RECORDING = """<{tag} style="display:block"><p>{invitation}</p></{tag}>
+<script type="module">
+{mount}
+if (!customElements.get("{tag}")) customElements.define("{tag}", class extends HTMLElement {{
+  connectedCallback() {{
+    this.parentNode.classList.remove("jp-RenderedHTMLCommon"); // JupyterLab's styles for prose
+    this.replaceChildren(Object.assign(document.createElement("style"), {{ textContent: {css} }}));
+    this.view = mount({module}, {state}, this.appendChild(document.createElement("div")));
+    this.view.then(() => autoplay(this));
+  }}
+  disconnectedCallback() {{ this.view.then(view => view.remove()); }}
+}});
+</script>
+"""
+
 
 def page(
     widget: AnyWidget, *, title: str = "minikafka", scheme: str | None = None, size: str = ""
@@ -60,6 +80,17 @@ def page(
         module=in_script(str(widget._esm)),
         mount=MOUNT,
     )
+
+
+def recording(widget: Widget) -> str:
+    """The widget as an HTML output that plays without a kernel, in a trusted notebook."""
+    parts = {
+        "css": in_script(str(widget._css)),
+        "module": in_script(str(widget._esm)),
+        "state": in_script(own_state(widget.get_state())),
+    }
+    tag = f"mk-recording-{crc32(''.join(parts.values()).encode()):08x}"
+    return _RECORDING.format(tag=tag, invitation=escape(widget.invitation), mount=MOUNT, **parts)
 
 
 def own_state(state: dict[str, Any]) -> dict[str, Any]:

@@ -25,7 +25,8 @@ Theatre("failover", acts=["5000k3"], at_ms=4_000, title="A broker dies. Are orde
 # them. One server dies, and the orders keep flowing.
 #
 # **Make your first change.** `5000k3` means "at 5,000 ms, kill server 3". Change it to `5000k1`,
-# and press `Shift`+`Enter`. (On the website, press **Run this chapter here** first.)
+# press `Ctrl`+`Enter` to run the cell, and play the picture. (On the website, press **Run this
+# chapter here** first.) In a notebook, `Shift`+`Enter` runs a cell and moves to the next.
 #
 # You do not need to understand the whole picture yet. It is built on one idea: **programs append
 # records to a log, other programs read them in order, and a written record never changes.** This

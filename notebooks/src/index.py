@@ -21,11 +21,11 @@ from minikafka.viz import Theatre
 Theatre("failover", acts=["5000k3"], at_ms=4_000, title="A broker dies. Are orders lost?")
 
 # %% [markdown]
-# A shop writes orders to three Kafka servers, which are called *brokers*. After five seconds,
-# broker 3 dies, and another broker takes over its work.
+# A shop writes orders to three Kafka servers, which are called *brokers*. One broker dies, and
+# another takes over its work. You can pause the picture, and drag its slider.
 #
 # **Break it yourself.** On the website, press **Run this chapter here**. In a notebook, select the
-# cell above and press `Shift`+`Enter`. Then click a broker, and choose **kill**.
+# cell above and press `Ctrl`+`Enter`. Then click a broker, and choose **kill**.
 #
 # This is minikafka: Apache Kafka in Python, small enough to read. The same code runs on real
 # sockets and in a simulator, where you can stop time. ([한국어](index.ko.ipynb))

@@ -100,6 +100,11 @@ def test_make_lab_opens_the_contents_page_and_nothing_in_front_of_it(
         page.get_by_role("heading", name="Kafka, understood by running it").wait_for(timeout=60_000)
         page.get_by_text("Python 3 (ipykernel) | Idle").wait_for(timeout=60_000)
         assert page.locator(".Toastify__toast").count() == 0
+        # The opening plays, and the reader controls it, before any cell has run.
+        theatre = page.locator(".mk-theatre")
+        theatre.locator(".mk-clock", has_text=re.compile(r"^(?!4\.000)\d")).wait_for(timeout=60_000)
+        theatre.press("Home")
+        theatre.get_by_text("The run begins").wait_for(timeout=60_000)
         # From the list of chapters; the page's last line leads there, too.
         page.get_by_role("link", name="00 · The whole game in ten minutes").first.click()
         page.get_by_role("heading", name="Start a broker").wait_for(timeout=60_000)

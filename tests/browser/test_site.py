@@ -107,13 +107,12 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
             "([node, n]) => +node.dataset.moment < n", arg=[strip.element_handle(), last]
         )
         strip.press("Home")
+        page.evaluate(TWO_FRAMES)
+        track = strip.locator(".mk-track input").element_handle()
+        start = track.input_value()
         strip.press(" ")
-        page.wait_for_function(  # a run without events has only a start and an end
-            "([node, n]) => +node.dataset.moment >= n",
-            arg=[strip.element_handle(), min(2, last)],
-            timeout=180_000,
-        )
-        strip.press(" ")
+        page.wait_for_function("([track, start]) => +track.value > +start", arg=[track, start])
+        strip.press("End")
     for model in page.locator(STEPPED).all():
         node, before = model.element_handle(), model.inner_html()
         model.locator(".mk-step").click()

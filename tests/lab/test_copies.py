@@ -3,24 +3,41 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+import nbformat
 import pytest
 from click.testing import CliRunner
+from nbformat.sign import NotebookNotary
 
 from minikafka.cli import lab as cli
 from minikafka.lab import copies
-from minikafka.lab.copies import bring
+from minikafka.lab.copies import copy_chapters
 
 
 def write(path: Path, *code: str, output: str = "") -> None:
-    cells = [{"cell_type": "code", "source": [each], "outputs": [output]} for each in code]
-    path.write_text(json.dumps({"cells": cells}))
+    outputs = [nbformat.v4.new_output("stream", text=output)]
+    cells = [nbformat.v4.new_code_cell(each, outputs=outputs) for each in code]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), path)
 
 
 def code(path: Path) -> list[str]:
-    return [cell["source"][0] for cell in json.loads(path.read_text())["cells"]]
+    return ["".join(cell["source"]) for cell in json.loads(path.read_text())["cells"]]
+
+
+def trusted(folder: Path) -> set[str]:
+    notary = NotebookNotary()
+    with closing(notary.store):
+        notebooks = {path.stem: nbformat.read(path, 4) for path in folder.glob("*.ipynb")}
+        return {name for name, notebook in notebooks.items() if notary.check_signature(notebook)}
+
+
+@pytest.fixture(autouse=True)
+def private_signatures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("JUPYTER_DATA_DIR", "JUPYTER_CONFIG_DIR"):
+        monkeypatch.setenv(name, str(tmp_path / name))
 
 
 @pytest.fixture
@@ -36,34 +53,34 @@ def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_missing_chapters_are_copied_and_changed_ones_stay(course: Path, tmp_path: Path) -> None:
     mine = tmp_path / "new" / "mine"
-    assert bring(mine) == []
+    assert copy_chapters(mine) == []
     write(mine / "a.ipynb", "my own")
     (mine / "b.ipynb").unlink()
-    assert bring(mine) == []
+    assert copy_chapters(mine) == []
     assert (code(mine / "a.ipynb"), code(mine / "b.ipynb")) == (["my own"], ["2"])
 
 
 def test_a_newer_version_replaces_only_what_was_not_changed(course: Path, tmp_path: Path) -> None:
     """A chapter that was only run is not changed."""
     mine = tmp_path / "mine"
-    bring(mine)
+    copy_chapters(mine)
     write(mine / "a.ipynb", "my own")
     write(mine / "b.ipynb", "2", output="run")
     write(course / "a.ipynb", "newer 1")
     write(course / "b.ipynb", "newer 2")
     for _ in range(2):  # said each time, until the reader decides
-        (said,) = bring(mine)
+        (said,) = copy_chapters(mine)
         assert said.startswith("a.ipynb has a newer version")
     assert (code(mine / "a.ipynb"), code(mine / "b.ipynb")) == (["my own"], ["newer 2"])
 
 
 def test_a_reset_keeps_what_was_changed_beside_the_fresh_copy(course: Path, tmp_path: Path) -> None:
     mine = tmp_path / "mine"
-    bring(mine)
+    copy_chapters(mine)
     write(mine / "b.ipynb", "2", output="run")
     for own in ("first", "second"):
         write(mine / "a.ipynb", own)
-        (said,) = bring(mine, reset=True)
+        (said,) = copy_chapters(mine, reset=True)
     assert said == "a.ipynb was reset. Your version is now a-mine-2.ipynb."
     found = {path.name: code(path) for path in mine.glob("*.ipynb")}
     assert found == {
@@ -78,11 +95,11 @@ def test_a_reset_keeps_what_was_changed_beside_the_fresh_copy(course: Path, tmp_
 @pytest.mark.parametrize("damaged", ["", "{", "[]", '{"cells": 3}', '{"cells": [{}]}', "\xff"])
 def test_a_damaged_chapter_counts_as_changed(course: Path, tmp_path: Path, damaged: str) -> None:
     mine = tmp_path / "mine"
-    bring(mine)
+    copy_chapters(mine)
     (mine / "a.ipynb").write_bytes(damaged.encode("latin-1"))
-    bring(mine)
+    copy_chapters(mine)
     assert (mine / "a.ipynb").read_bytes() == damaged.encode("latin-1")
-    bring(mine, reset=True)
+    copy_chapters(mine, reset=True)
     assert code(mine / "a.ipynb") == ["1"]
     assert (mine / "a-mine.ipynb").read_bytes() == damaged.encode("latin-1")
 
@@ -90,22 +107,53 @@ def test_a_damaged_chapter_counts_as_changed(course: Path, tmp_path: Path, damag
 @pytest.mark.parametrize("damaged", ["", "[]", '{"a.ipynb": 3}', "\xff"])
 def test_without_the_checksums_nothing_is_lost(course: Path, tmp_path: Path, damaged: str) -> None:
     mine = tmp_path / "mine"
-    bring(mine)
+    copy_chapters(mine)
     write(mine / "a.ipynb", "my own")
-    (mine / copies.CAME).write_bytes(damaged.encode("latin-1"))
-    bring(mine)
+    (mine / copies.CHECKSUMS).write_bytes(damaged.encode("latin-1"))
+    copy_chapters(mine)
     assert code(mine / "a.ipynb") == ["my own"]
 
 
-def test_the_pictures_of_the_chapters_are_copied(course: Path, tmp_path: Path) -> None:
-    (course / "a.svg").write_text("<svg/>")
-    bring(tmp_path / "mine")
-    assert (tmp_path / "mine/a.svg").read_text() == "<svg/>"
+def test_only_fresh_copies_are_signed(course: Path, tmp_path: Path) -> None:
+    mine = tmp_path / "mine"
+    copy_chapters(mine)
+    assert trusted(mine) == {"a", "b"}
+    write(mine / "a.ipynb", "edited")
+    write(mine / "b.ipynb", "2", output="the original cells with another output")
+    write(mine / "downloaded.ipynb", "3")
+    copy_chapters(mine)
+    assert trusted(mine) == set()
+    copy_chapters(mine, reset=True)
+    assert trusted(mine) == {"a", "b"}
+
+
+def test_chapters_are_copied_even_if_signing_fails(course: Path, tmp_path: Path) -> None:
+    (tmp_path / "JUPYTER_DATA_DIR/notebook_secret").mkdir(parents=True)
+    (message,) = copy_chapters(tmp_path / "mine")
+    assert message.startswith("Signing failed") and "notebook_secret" in message
+    assert code(tmp_path / "mine/b.ipynb") == ["2"]
+
+
+def test_an_opening_gets_a_recording_and_does_not_count_as_edited(
+    course: Path, tmp_path: Path
+) -> None:
+    v4, tagged = nbformat.v4, {"metadata": {"tags": ["opening"]}}
+    source = "from minikafka.viz import Pipelines\nPipelines(title='</script>')"
+    cells = [
+        v4.new_markdown_cell("# Title\n\n![An animation](a.svg)", **tagged),
+        v4.new_code_cell(source, outputs=[v4.new_output("display_data")], **tagged),
+    ]
+    nbformat.write(v4.new_notebook(cells=cells), course / "a.ipynb")
+    mine = tmp_path / "mine"
+    assert copy_chapters(mine) == copy_chapters(mine, reset=True) == []
+    title, widget = nbformat.read(mine / "a.ipynb", 4).cells
+    assert title.source == "# Title"
+    assert widget.outputs[0].data["text/html"].count("</script>") == 1
 
 
 def test_the_folder_of_the_originals_is_left_alone(course: Path) -> None:
     before = sorted(course.iterdir())
-    assert bring(course, reset=True) == [] and sorted(course.iterdir()) == before
+    assert copy_chapters(course, reset=True) == [] and sorted(course.iterdir()) == before
 
 
 # --- the command ---------------------------------------------------------------------

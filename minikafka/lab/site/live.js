@@ -82,7 +82,7 @@ class Cell {
     this.isLive = true;
     await this.replaceOutputs(() => Promise.all(outputs.map(output => drawOutput(output, this.outputs, kernel)
       .catch(error => drawOutput({ error: `${error}` }, this.outputs)))));
-    if (this.root.matches(".opening")) playOpening();
+    if (this.root.matches(".opening")) autoplay(this.root);
   }
 
   // The stored outputs belong to the original code, so an edited cell shows none.

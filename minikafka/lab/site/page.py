@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from minikafka.lab.opening import is_opening, without_animation
 from minikafka.lab.site.markup import code, markdown, plain
 from minikafka.viz import theme
 from minikafka.viz.page import MOUNT, in_script, own_state
@@ -68,7 +69,6 @@ _AS_SCRIPT = "(globalThis.modules ??= {{}})[document.currentScript.getAttribute(
 _EXERCISE = re.compile(r"\bcheck\(\s*\"")
 _OUTCOME = re.compile(r"\breveal\(\s*\"([^\"]+)\"")
 _MARK = ".site-of-minikafka"
-_PICTURE = re.compile(r"!\[[^]]*\]\([^)]*\)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,21 +184,15 @@ class _Page:
     sources: list[str] = field(default_factory=list)
 
     def cell(self, cell: Cell) -> str:
-        """Cells with the tag "opening" begin a page with something that moves.
-
-        In a notebook that is an animated picture, because no widget runs before its cell does. A
-        page leaves the picture out, shows the widget above its code, and plays it.
-        """
-        is_opening = "opening" in cell.metadata.get("tags", ())
+        """A cell as HTML. The widget of an opening (lab/opening.py) comes before its code."""
         if cell.cell_type == "markdown":
-            text = _PICTURE.sub("", cell.source) if is_opening else cell.source
-            return f'<div class="prose">{markdown(text, self.site.link)}</div>'
+            return f'<div class="prose">{markdown(without_animation(cell), self.site.link)}</div>'
         # The browser stores a reader's edit under this key, which survives changes to other cells.
         identity = f"{self.place.file} {self.sources.count(cell.source)} {cell.source}"
         key = hashlib.sha256(identity.encode()).hexdigest()[:12]
         self.sources.append(cell.source)
         source = f'<pre class="code" tabindex="0"><code>{code(cell.source)}</code></pre>'
-        if is_opening:
+        if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
         return f'<div class="cell" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
 

@@ -36,10 +36,6 @@ function drawPlot(node, json = node.json) {
   return Plotly.react(node, figure.data, figure.layout, { responsive: true, displaylogo: false });
 }
 
-function playOpening() {
-  if (!matchMedia("(prefers-reduced-motion: reduce)").matches) document.querySelector(".opening .mk-play")?.click();
-}
-
 function setProjector(isOn) {
   document.documentElement.dataset.size = isOn ? "projector" : "";
   document.getElementById("projector").ariaPressed = `${isOn}`;
@@ -66,6 +62,6 @@ document.getElementById("clear").onclick = clearProgress;
 setProjector(Boolean(load("projector")));
 if (WORKER) new Chapter(); // first, because it copies the outputs before they are drawn
 drawStored(document).then(widgets => {
-  playOpening();
+  autoplay(document.querySelector(".opening"));
   globalThis.minikafka = { widgets };
 });

@@ -35,3 +35,8 @@ async function mount(source, state, el, model = createModel(state)) {
   const widget = await importedWidgets.get(source);
   return { model, widget, remove: await widget.default.render({ model, el }) };
 }
+
+// Press play in the widget inside `root`, unless the reader prefers reduced motion.
+function autoplay(root) {
+  if (!matchMedia("(prefers-reduced-motion: reduce)").matches) root?.querySelector('.mk-play[aria-label="Play"]')?.click();
+}
