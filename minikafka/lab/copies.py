@@ -91,7 +91,7 @@ def _sign(text: str) -> None:
 
     notary: Any = NotebookNotary()  # type: ignore[no-untyped-call]
     with closing(notary.store):
-        notary.sign(reads(text))
+        notary.sign(reads(text))  # type: ignore[no-untyped-call]
 
 
 def _backup_names(path: Path) -> Iterator[Path]:

@@ -1,7 +1,7 @@
 """The chapters of the course, in order, and the reader's progress through them.
 
     contents()      the chapters, with a link to each and what it teaches
-    Progress()      exercises accepted, predictions made, and what is next
+    Progress()      exercises accepted, predictions made, and the next step
 
 `CHAPTERS` is the only list; the contents page, `make site` and the tests read it. Its numbers and
 titles match the notebooks, and a chapter's exercises are those that have a check.
@@ -18,13 +18,13 @@ from minikafka.lab.exercises import EXERCISES
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """One notebook. `about` describes it, and `able` completes the sentence "you can …"."""
+    """One notebook. `about` describes it, and `skills` completes the sentence "you can …"."""
 
     number: str
     file: str
     title: str
     about: str
-    able: str
+    skills: str
 
     @property
     def exercises(self) -> list[str]:
@@ -139,7 +139,7 @@ class _Contents:
     def _repr_markdown_(self) -> str:
         return "\n\n".join(
             f"**[{chapter.number} · {chapter.title}]({chapter.file})**  \n{chapter.about}  \n"
-            f"*Afterwards you can* {chapter.able}"
+            f"*Afterwards you can* {chapter.skills}"
             for chapter in CHAPTERS
         )
 

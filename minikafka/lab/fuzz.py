@@ -1,6 +1,6 @@
 """A fuzzer: it generates malformed frames, and checks how a broker handles them.
 
-      honest      a message of random API, version and content, well formed
+      valid       a message of random API, version and content, well formed
       mangled     flipped bits; missing, repeated or inserted bytes; wrong lengths
       nonsense    a header that names the wrong API or version
 
@@ -99,7 +99,7 @@ def cases(seed: int) -> Iterator[Case]:
     while True:
         request = REQUESTS[random.choice(KEYS)]
         version = random.randint(*request.VERSIONS)
-        body = honest(random, request, version)
+        body = valid_message(random, request, version)
         channel = Channel("fuzz", "broker")
         try:
             parts = encode_request(Request(channel, body, version, number & 0xFFFF, "fuzz"))
@@ -108,22 +108,22 @@ def cases(seed: int) -> Iterator[Case]:
         frame = b"".join(bytes(part) for part in parts)  # type: ignore[arg-type]
         for how in (None, *random.choices(MANGLERS, k=8)):
             changed = frame if how is None else how(random, frame)
-            name = "honest" if how is None else how.__name__
+            name = "valid" if how is None else how.__name__
             yield Case(number, request.NAME, version, name, changed)
             number += 1
 
 
-# --- honest messages ------------------------------------------------------------------
-def honest(random: Random, cls: type[Struct], version: int) -> Any:
+# --- valid messages ------------------------------------------------------------------
+def valid_message(random: Random, cls: type[Struct], version: int) -> Any:
     """A message with a value in each field that the version has."""
-    made = cls()
+    message = cls()
     for field in cls.FIELDS:
         if version in field.versions and not (version in field.tagged and random.random() < 0.7):
-            nothing = version in field.nullable and random.random() < 0.2
+            is_null = version in field.nullable and random.random() < 0.2
             likely = LIKELY.get(f"{cls.__name__}.{field.name}", LIKELY.get(field.name))
-            value = None if nothing else _value(random, field.kind, field.name, version, likely)
-            setattr(made, field.name, value)
-    return made
+            value = None if is_null else _value(random, field.kind, field.name, version, likely)
+            setattr(message, field.name, value)
+    return message
 
 
 def _value(
@@ -134,7 +134,7 @@ def _value(
         return random.choice(likely)
     match kind:
         case StructKind():
-            return honest(random, kind.cls, version)
+            return valid_message(random, kind.cls, version)
         case ArrayKind():
             count = random.choice((0, 1, 1, 1, 2, 3))
             return [_value(random, kind.element, name, version, likely) for _ in range(count)]
@@ -192,13 +192,13 @@ def flip(random: Random, frame: bytes) -> bytes:
     return bytes(changed)
 
 
-def lose(random: Random, frame: bytes) -> bytes:
+def remove(random: Random, frame: bytes) -> bytes:
     """Remove some bytes, and correct the size."""
     start = random.randrange(SIZE_BYTES, len(frame))
     return sized(frame[SIZE_BYTES:start] + frame[start + random.choice((1, 2, 4, 30)) :])
 
 
-def put_in(random: Random, frame: bytes) -> bytes:
+def insert(random: Random, frame: bytes) -> bytes:
     """Insert some bytes."""
     start = random.randrange(SIZE_BYTES, len(frame))
     more = random.choice((random.randbytes(4), b"\xff\xff\xff\xff\x07", b"\x7f\xff\xff\xff", b"\0"))
@@ -208,10 +208,10 @@ def put_in(random: Random, frame: bytes) -> bytes:
 def overwrite(random: Random, frame: bytes) -> bytes:
     """Overwrite some bytes with an extreme length or number."""
     start = random.randrange(SIZE_BYTES, len(frame))
-    lie = random.choice(
+    extreme = random.choice(
         (b"\xff\xff\xff\xff", b"\x7f\xff\xff\xff", b"\x80\0\0\0", b"\xff\xff", b"\x7f\xff", b"\0\0")
     )
-    return sized((frame[:start] + lie + frame[start + len(lie) :])[SIZE_BYTES:])
+    return sized((frame[:start] + extreme + frame[start + len(extreme) :])[SIZE_BYTES:])
 
 
 def cut(random: Random, frame: bytes) -> bytes:
@@ -226,14 +226,14 @@ def double(random: Random, frame: bytes) -> bytes:
     return sized(frame[SIZE_BYTES:end] + frame[start:])
 
 
-def misname(random: Random, frame: bytes) -> bytes:
+def wrong_api(random: Random, frame: bytes) -> bytes:
     """Change the API key or the version, and keep the body."""
     key = random.choice((*API_KEYS, -1, 999)).to_bytes(2, "big", signed=True)
     version = random.choice((0, 1, 2, 5, 9, 20, -1, 0x7FFF)).to_bytes(2, "big", signed=True)
     return frame[:4] + random.choice((key, frame[4:6])) + version + frame[8:]
 
 
-def missize(random: Random, frame: bytes) -> bytes:
+def wrong_size(random: Random, frame: bytes) -> bytes:
     """Write a wrong size, so that the next frame begins at the wrong byte."""
     size = random.choice((0, 1, 7, len(frame), len(frame) + 3, -1, 1 << 30, 0x7FFFFFFF))
     return size.to_bytes(4, "big", signed=True) + frame[SIZE_BYTES:]
@@ -243,7 +243,17 @@ def sized(frame: bytes) -> bytes:
     return len(frame).to_bytes(SIZE_BYTES, "big") + frame
 
 
-MANGLERS: Sequence[Mangler] = (flip, flip, lose, put_in, overwrite, cut, double, misname, missize)
+MANGLERS: Sequence[Mangler] = (
+    flip,
+    flip,
+    remove,
+    insert,
+    overwrite,
+    cut,
+    double,
+    wrong_api,
+    wrong_size,
+)
 
 
 # --- in this process ------------------------------------------------------------------
@@ -269,7 +279,7 @@ class Trial:
             if name not in self.broker.image.topics:
                 self._turn(Channel("setup", "broker"), _creation(name))
 
-    def hand_over(self, frame: bytes) -> Exception | None:
+    def deliver(self, frame: bytes) -> Exception | None:
         """Pass a frame to the broker. Returns the unexpected exception, if any."""
         channel = Channel("fuzz", "broker")
         size = int.from_bytes(frame[:SIZE_BYTES], "big", signed=True)
@@ -307,7 +317,7 @@ def _creation(name: str) -> Request:
     return Request(Channel("setup", "broker"), CreateTopicsRequest(topics=[topic]), 7, 0, None)
 
 
-FRESH_EVERY = 2_000
+CASES_PER_BROKER = 2_000
 
 
 class Found(NamedTuple):
@@ -319,10 +329,10 @@ def find(seed: int, count: int, advance: Callable[[int], None] = lambda _: None)
     """Pass `count` cases to an in-memory broker. Returns those that raise unexpectedly."""
     trial, found = Trial(), []
     for case in islice(cases(seed), count):
-        error = trial.hand_over(case.frame)
+        error = trial.deliver(case.frame)
         if error is not None:
             found.append(Found(case, error))
-        if error is not None or case.number % FRESH_EVERY == 0:
+        if error is not None or case.number % CASES_PER_BROKER == 0:
             trial = Trial()  # discard broken state and accumulated partitions
         elif case.number % 50 == 0:
             trial.create_topics()

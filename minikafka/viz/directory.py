@@ -16,7 +16,7 @@ Above a known recovery point, a gap between two valid batches also counts as dam
 topic is compacted. (Apache Kafka never treats a gap as damage.) The files do not say whether a
 topic is compacted, so we assume it for internal topics and those in the cleaner's checkpoint.
 
-At most `MOST_BATCHES` headers are read: first those of the searched file, then those of the newest
+At most `MAX_BATCHES` headers are read: first those of the searched file, then those of the newest
 files. The picture marks the parts that were not read.
 
 Not done: `.txnindex` files are listed and not read.
@@ -58,9 +58,9 @@ from minikafka.record.errors import BadMagic, RecordError
 from minikafka.record.records import decode
 from minikafka.wire.anatomy import BATCH_HEADER
 
-MOST_BATCHES = 10_000
-MOST_ENTRIES = 300_000
-MOST_RECORDS = 5_000
+MAX_BATCHES = 10_000
+MAX_ENTRIES = 300_000
+MAX_RECORDS = 5_000
 ENTRIES_AT_ONCE = 8_192
 CLEANED = "cleaner-offset-checkpoint"
 """This file records how far each partition has been compacted."""
@@ -72,7 +72,7 @@ SMALL_BYTES = 1 << 16
 """A checkpoint or a snapshot that is larger than this is not read."""
 
 
-class Opened(Protocol):
+class ReadableFile(Protocol):
     """A file that is open for reading."""
 
     @property
@@ -81,10 +81,10 @@ class Opened(Protocol):
     def read(self, position: int, count: int) -> bytes: ...
 
 
-class Looking(Protocol):
+class ReadableFiles(Protocol):
     """The read-only part of `Files` (log/files.py)."""
 
-    def open(self, path: str) -> Opened: ...
+    def open(self, path: str) -> ReadableFile: ...
     def exists(self, path: str) -> bool: ...
     def list(self, path: str = "") -> list[str]: ...
     def read(self, path: str) -> bytes: ...
@@ -196,7 +196,7 @@ class ListedFile:
     name: str
     size_bytes: int
     base_offset: int
-    says: str
+    summary: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,7 +248,7 @@ class Directory:
 
 def read(
     path: str | os.PathLike[str],
-    files: Looking | None = None,
+    files: ReadableFiles | None = None,
     *,
     offset: int | None = None,
     timestamp_ms: int | None = None,
@@ -274,7 +274,7 @@ class _Reader:
     """Reads one directory, within the limits on batches, entries and records."""
 
     def __init__(
-        self, files: Looking, path: str, offset: int | None, timestamp_ms: int | None
+        self, files: ReadableFiles, path: str, offset: int | None, timestamp_ms: int | None
     ) -> None:
         self.files = files
         self.path = path
@@ -282,9 +282,9 @@ class _Reader:
         self.topic = parse_partition(path.rpartition("/")[2])
         self.offset = offset
         self.timestamp_ms = timestamp_ms
-        self.batches_left = MOST_BATCHES
-        self.entries_left = MOST_ENTRIES
-        self.records_left = MOST_RECORDS
+        self.batches_left = MAX_BATCHES
+        self.entries_left = MAX_ENTRIES
+        self.records_left = MAX_RECORDS
 
     def directory(self) -> Directory:
         found = (offset_of(name, LOG_SUFFIX) for name in self.names)
@@ -297,7 +297,7 @@ class _Reader:
             end = bases[at + 1] if at + 1 < len(bases) else None
             self._read_segment(segments[at], end)
         point = self._checkpoint(RECOVERY_POINTS).get(self.topic) if self.topic else None
-        was_closed = self.files.exists(self._beside(CLEAN_SHUTDOWN))
+        was_closed = self.files.exists(self._sibling_path(CLEAN_SHUTDOWN))
         checked_from = max(0, bisect_right(bases, point or 0) - 1)
         if was_closed:
             checked_from = max(0, len(bases) - 1)
@@ -321,8 +321,8 @@ class _Reader:
         )
 
     def _log_start(self, bases: list[int]) -> int:
-        said = self._checkpoint(LOG_START_OFFSETS).get(self.topic, 0) if self.topic else 0
-        return max(said, bases[0] if bases else 0)
+        stored = self._checkpoint(LOG_START_OFFSETS).get(self.topic, 0) if self.topic else 0
+        return max(stored, bases[0] if bases else 0)
 
     def _is_compacted(self) -> bool:
         topic = self.topic and self.topic[0]
@@ -364,7 +364,7 @@ class _Reader:
     def _has(self, base: int, suffix: str) -> bool:
         return file_name(base) + suffix in self.names
 
-    def _open(self, base: int, suffix: str) -> Opened:
+    def _open(self, base: int, suffix: str) -> ReadableFile:
         return self.files.open(f"{self.path}/{file_name(base)}{suffix}")
 
     def _last_time_entry(self, segment: SegmentFiles) -> int | None:
@@ -381,7 +381,7 @@ class _Reader:
         self._read_batches(segment, log, begin, end)
         self._read_records(segment, log)
 
-    def _fits(self, segment: SegmentFiles, log: Opened) -> bool:
+    def _fits(self, segment: SegmentFiles, log: ReadableFile) -> bool:
         """Whether all batches of a segment can be read, or all up to the first damage."""
         position = 0
         for _ in range(self.batches_left):
@@ -403,7 +403,7 @@ class _Reader:
         return position if _is_entry_of(log, segment.log_bytes, offset, position) else 0
 
     def _entries(
-        self, segment: SegmentFiles, file: Opened, entry: Struct, relative: int
+        self, segment: SegmentFiles, file: ReadableFile, entry: Struct, relative: int
     ) -> list[tuple[int, int]]:
         """The entries of an index. A running Kafka pads its index files with zeros."""
         found: list[tuple[int, int]] = []
@@ -421,7 +421,7 @@ class _Reader:
         return [] if found == [(0, 0)] and count > 1 else found
 
     def _read_batches(
-        self, segment: SegmentFiles, log: Opened, position: int, end: int | None
+        self, segment: SegmentFiles, log: ReadableFile, position: int, end: int | None
     ) -> None:
         """Read and check the batches from `position` on. `end` is the next segment's base."""
         segment.begin = segment.end = position
@@ -449,7 +449,7 @@ class _Reader:
         if segment.damage is None:
             segment.damage = Damage(position, reason)
 
-    def _read_records(self, segment: SegmentFiles, log: Opened) -> None:
+    def _read_records(self, segment: SegmentFiles, log: ReadableFile) -> None:
         """Decode records up to the limit, beginning with the batch where the search starts."""
         positions = [*accumulate((h.size_bytes for h in segment.batches), initial=segment.begin)]
         first = bisect_right(positions, self._start(segment)) - 1
@@ -487,22 +487,22 @@ class _Reader:
 
     # -- the other files ----------------------------------------------------------------------
 
-    def _beside(self, name: str) -> str:
+    def _sibling_path(self, name: str) -> str:
         """The path of a file in the partition's parent directory."""
         above = self.path.rpartition("/")[0]
         return f"{above}/{name}" if above else name
 
     def _checkpoint(self, name: str) -> dict[tuple[str, int], int]:
-        return read_offsets(self.files, self._beside(name))  # type: ignore[arg-type]  # only reads
+        return read_offsets(self.files, self._sibling_path(name))  # type: ignore[arg-type]  # only reads
 
     def _listed(self, name: str) -> ListedFile:
         file = self.files.open(f"{self.path}/{name}")
         suffixes = (LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX, SNAPSHOT_SUFFIX, ".txnindex")
         bases = [offset_of(name, suffix) for suffix in suffixes]
         base = next((each for each in bases if each is not None), -1)
-        return ListedFile(name, file.size_bytes, base, self._says(name, file.size_bytes))
+        return ListedFile(name, file.size_bytes, base, self._summary(name, file.size_bytes))
 
-    def _says(self, name: str, size_bytes: int) -> str:
+    def _summary(self, name: str, size_bytes: int) -> str:
         """Describe the content of a small file, or the origin of a leftover file."""
         if is_leftover(name):
             return "left over; the next start removes it"
@@ -516,7 +516,7 @@ class _Reader:
             lines = self._content(name).decode(errors="replace").splitlines()
             return next((line for line in lines if "id" in line), "")
         if name == LEADER_EPOCHS or name.endswith(SNAPSHOT_SUFFIX):
-            rows = [_in_short(row) for row in dump(name, self._content(name))]
+            rows = [_describe_row(row) for row in dump(name, self._content(name))]
             more = f", and {len(rows) - 2} more" if len(rows) > 2 else ""
             return (", ".join(rows[:2]) or "nothing") + more
         return ""
@@ -528,7 +528,7 @@ class _Reader:
 # -- helpers ------------------------------------------------------------------------------
 
 
-def _header(log: Opened, position: int, size: int) -> tuple[str, BatchHeader | None]:
+def _header(log: ReadableFile, position: int, size: int) -> tuple[str, BatchHeader | None]:
     """Return ("", header) for a whole batch at `position`, or else (reason, None)."""
     left = size - position
     if left < HEADER_BYTES:
@@ -564,7 +564,7 @@ def _wrong_crc(data: bytes, header: BatchHeader) -> str:
     return ""
 
 
-def _is_entry_of(log: Opened, limit: int, offset: int, position: int) -> bool:
+def _is_entry_of(log: ReadableFile, limit: int, offset: int, position: int) -> bool:
     """Whether an index entry points to the batch that may hold `offset`, or to an earlier one."""
     if not 0 <= position < limit:
         return False
@@ -606,7 +606,7 @@ def _gap(segment: SegmentFiles, end: int | None, floor: int) -> Damage | None:
     return None
 
 
-def _in_short(row: Row) -> str:
+def _describe_row(row: Row) -> str:
     match row:
         case EpochRow(epoch, start_offset):
             return f"epoch {epoch} from {start_offset}"

@@ -18,9 +18,9 @@ from minikafka.wire.anatomy import Piece, dissect_request, dissect_response
 from minikafka.wire.connection import SIZE_BYTES, encode_request, encode_response, frame_size
 from minikafka.wire.types import joined
 
-MOST_BYTES = 4_000
+MAX_BYTES = 4_000
 """The bytes of larger messages are left out."""
-MOST_IN_ALL = 3_000_000
+MAX_TOTAL_BYTES = 3_000_000
 """The maximum total size of a story's frames, in characters."""
 
 Frame = dict[str, Any]
@@ -32,14 +32,14 @@ class Frames:
     def __init__(self) -> None:
         self.layouts: list[list[tuple[str, int, str]]] = []
         self._numbers: dict[tuple[tuple[str, int, str], ...], int] = {}
-        self._left = MOST_IN_ALL
+        self._left = MAX_TOTAL_BYTES
 
     def of(self, message: Request | Response) -> tuple[int, Frame | None]:
         """Return a message's size, and its packed frame or None if that is left out."""
         is_request = isinstance(message, Request)
         parts = encode_request(message) if is_request else encode_response(message)  # type: ignore[arg-type]
         size = sum(len(part) for part in parts)
-        if size > MOST_BYTES or self._left <= 0:
+        if size > MAX_BYTES or self._left <= 0:
             return size, None
         frame = joined(parts)
         if frame_size(frame) + SIZE_BYTES != len(

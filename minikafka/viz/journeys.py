@@ -31,7 +31,7 @@ from typing import Any
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.trace import NO_CAUSE, Event, Trace, message_to_json
-from minikafka.viz.frames import MOST_BYTES, Frame, Frames
+from minikafka.viz.frames import MAX_BYTES, Frame, Frames
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 
@@ -46,9 +46,9 @@ IDLE_FETCH = "idle Fetch by followers"
 """A follower's fetch that times out without new records."""
 METADATA_ID = bytes(15) + b"\1"
 """Kafka's fixed topic id of the metadata log."""
-PULSE = (IDLE_FETCH, QUORUM_FETCH, "BrokerHeartbeat")
+PERIODIC = (IDLE_FETCH, QUORUM_FETCH, "BrokerHeartbeat")
 """Periodic messages within a cluster. They are hidden by default."""
-MOST_NUMBERS = 3
+MAX_NUMBERS = 3
 """The maximum number of offsets in an arrow's label, which has one per partition."""
 ROLES = {"Produce": "producer", "Fetch": "consumer"}
 """The role of a node that sends these requests. A node that sends both is a client."""
@@ -125,9 +125,9 @@ class Journeys:
     end: int = 0
     causes: list[int] = field(default_factory=list)
     layouts: list[list[tuple[str, int, str]]] = field(default_factory=list)
-    most_bytes: int = MOST_BYTES
+    most_bytes: int = MAX_BYTES
     chatter: list[str] = field(default_factory=lambda: sorted(CHATTER))
-    pulse: list[str] = field(default_factory=list)  # the kinds in PULSE that occur
+    pulse: list[str] = field(default_factory=list)  # the kinds in PERIODIC that occur
 
     @property
     def hidden(self) -> list[str]:
@@ -189,8 +189,8 @@ class _StoryBuilder:
                 break
             self._take(ident, event)
         story.end = self._stop - self._start
-        for open_ones in self._open.values():
-            for wait in open_ones:
+        for open_batches in self._open.values():
+            for wait in open_batches:
                 wait.until = story.end
         story.waits = [wait for wait in story.waits if wait.until >= 0]
         story.layouts = self._frames.layouts
@@ -198,7 +198,7 @@ class _StoryBuilder:
             if message.exchange in self._idle:
                 message.api = IDLE_FETCH
         used = {message.api for message in story.messages}
-        story.pulse = [api for api in PULSE if api in used]
+        story.pulse = [api for api in PERIODIC if api in used]
         _arrange(story)
 
     def _take(self, ident: int, event: Event) -> None:
@@ -299,9 +299,9 @@ class _StoryBuilder:
         self, key: tuple[Any, ...], event: Event, ident: int, more: str = "", api: str = ""
     ) -> None:
         """End the oldest wait of this kind."""
-        open_ones = self._open.get(key)
-        if open_ones:
-            wait = open_ones.pop(0)
+        open_batches = self._open.get(key)
+        if open_batches:
+            wait = open_batches.pop(0)
             wait.until = event.time - self._start
             wait.events.append(ident)
             wait.title += more
@@ -309,11 +309,11 @@ class _StoryBuilder:
 
     def end_all(self, event: Event) -> None:
         """End all waits of a node that has crashed."""
-        for key, open_ones in self._open.items():
+        for key, open_batches in self._open.items():
             if key[0] == event.node:
-                for wait in open_ones:
+                for wait in open_batches:
                     wait.until = event.time - self._start
-                open_ones.clear()
+                open_batches.clear()
 
     def mark(self, ident: int, event: Event, row: str, title: str, kind: str, idea: str) -> None:
         at = event.time - self._start
@@ -428,7 +428,7 @@ def words_of(message: Request | Response) -> tuple[str, str]:
         return _outcome("ack", answers, "base offset", [each.base_offset for each in answers])
     if name == "FetchRequest":
         asked = [each for topic in body.topics for each in topic.partitions]
-        return "Fetch", _some("from", [each.fetch_offset for each in asked]) or "same offsets"
+        return "Fetch", _short_list("from", [each.fetch_offset for each in asked]) or "same offsets"
     if name == "FetchResponse":
         found = [each for topic in body.responses for each in topic.partitions]
         size = sum(len(each.records or b"") for each in found)
@@ -436,20 +436,20 @@ def words_of(message: Request | Response) -> tuple[str, str]:
             return "throttled", f"wait {body.throttle_time_ms:,} ms"
         used = [each for each in found if each.records] or found
         return _outcome(f"{size:,} B", found, "HW", [each.high_watermark for each in used])
-    return _words_in_a_cluster(name, body) or (
+    return _describe_cluster_message(name, body) or (
         api_of(message),
         "response" if isinstance(message, Response) else "",
     )
 
 
-def _words_in_a_cluster(name: str, body: Any) -> tuple[str, str] | None:
+def _describe_cluster_message(name: str, body: Any) -> tuple[str, str] | None:
     """The label of a vote or an ISR change; None for other messages."""
     if name not in ("VoteRequest", "VoteResponse", "AlterPartitionRequest"):
         return None
     parts = [each for topic in body.topics for each in topic.partitions]
     if name == "AlterPartitionRequest":
         isrs = [sorted(state.broker_id for state in each.new_isr_with_epochs) for each in parts]
-        return "AlterPartition", _some("ISR", [" ".join(map(str, isr)) for isr in isrs])
+        return "AlterPartition", _short_list("ISR", [" ".join(map(str, isr)) for isr in isrs])
     if not parts:
         return None
     if name == "VoteResponse":
@@ -461,12 +461,12 @@ def _outcome(title: str, parts: list[Any], words: str, numbers: list[int]) -> tu
     """The first error of a response, or else one number per partition."""
     codes = [ErrorCode.of(each.error_code) for each in parts]
     failed = [code.name for code in codes if code is not ErrorCode.NONE]
-    return title, failed[0] if failed else _some(words, numbers)
+    return title, failed[0] if failed else _short_list(words, numbers)
 
 
-def _some(words: str, numbers: Sequence[int | str]) -> str:
-    more = ", …" if len(numbers) > MOST_NUMBERS else ""
-    return f"{words} {', '.join(map(str, numbers[:MOST_NUMBERS]))}{more}" if numbers else ""
+def _short_list(words: str, numbers: Sequence[int | str]) -> str:
+    more = ", …" if len(numbers) > MAX_NUMBERS else ""
+    return f"{words} {', '.join(map(str, numbers[:MAX_NUMBERS]))}{more}" if numbers else ""
 
 
 Fields = dict[str, Any]
@@ -495,7 +495,7 @@ def _batch_retried(self: _StoryBuilder, ident: int, event: Event, what: Fields) 
     self.mark(ident, event, "life", f"failed: {what['error']}", "retried", "lost")
 
 
-def _batch_over(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
+def _batch_finished(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     key = (event.node, "in flight", what["topic"], what["partition"], what["records"])
     self.finish(key, event, ident)
 
@@ -512,7 +512,7 @@ def _completed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> N
     self.finish((event.node, what["channel"]), event, ident, f" · {why}", api)
 
 
-def _of_a_log(
+def _log_event_handler(
     row: str, title: str, kind: str, idea: str
 ) -> Callable[[_StoryBuilder, int, Event, Fields], None]:
     """Make a handler that marks an event of a log. It ignores internal topics."""
@@ -536,7 +536,7 @@ def _crashed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> Non
 
 def _isr_changed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     title = f"ISR {' '.join(map(str, sorted(what['isr'])))}"
-    _of_a_log("life", title, "isr_changed", "rule")(self, ident, event, what)
+    _log_event_handler("life", title, "isr_changed", "rule")(self, ident, event, what)
 
 
 def _quorum_role(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
@@ -556,24 +556,24 @@ _HANDLERS: dict[str, Callable[[_StoryBuilder, int, Event, Fields], None]] = {
     "batch_opened": _batch_opened,
     "batch_closed": _batch_closed,
     "batch_retried": _batch_retried,
-    "batch_split": _batch_over,
-    "batch_acknowledged": _batch_over,
-    "batch_failed": _batch_over,
+    "batch_split": _batch_finished,
+    "batch_acknowledged": _batch_finished,
+    "batch_failed": _batch_finished,
     "parked": _parked,
     "completed": _completed,
-    "append": _of_a_log("log", "LEO {end}", "append", "write"),
-    "high_watermark": _of_a_log("log", "HW {offset}", "high_watermark", "commit"),
-    "position": _of_a_log("position", "next {offset}", "position", "read"),
+    "append": _log_event_handler("log", "LEO {end}", "append", "write"),
+    "high_watermark": _log_event_handler("log", "HW {offset}", "high_watermark", "commit"),
+    "position": _log_event_handler("position", "next {offset}", "position", "read"),
     "crashed": _crashed,
     "killed": _crashed,
     "paused": _named("paused", "is paused", "lost"),
     "resumed": _named("resumed", "resumes", "rule"),
     "cut": _named("cut", "cut off from {to}", "lost"),
     "healed": _named("healed", "reaches {to} again", "rule"),
-    "leads": _of_a_log("life", "leads, epoch {leader_epoch}", "leads", "rule"),
+    "leads": _log_event_handler("life", "leads, epoch {leader_epoch}", "leads", "rule"),
     "isr_changed": _isr_changed,
     "quorum_role": _quorum_role,
-    "recovered": _of_a_log("life", "recovers to {offset}", "recovered", "lost"),
+    "recovered": _log_event_handler("life", "recovers to {offset}", "recovered", "lost"),
     "throttled": _named("throttled", "throttled: {throttle_time_ms} ms", "rule"),
-    "truncate": _of_a_log("life", "cut to {offset}", "truncate", "lost"),
+    "truncate": _log_event_handler("life", "cut to {offset}", "truncate", "lost"),
 }

@@ -67,7 +67,7 @@ def rounded(rate: dict[str, Any]) -> dict[str, int]:
 
 def chart(table: dict[str, Any], width: float) -> Picture:
     """The table as a picture: a band for each broker and codec, a row for each record size."""
-    picture = Picture(width, label=spoken(table))
+    picture = Picture(width, label=describe(table))
     _head(picture, table)
     scales = {way: axis(table, way, *place) for way, place in plots(width).items()}
     lengths, y = unique(table, "length"), TOP
@@ -106,7 +106,7 @@ def axis(table: dict[str, Any], way: str, left: float, right: float) -> LogScale
 
 def _head(picture: Picture, table: dict[str, Any]) -> None:
     """Title, setting and legend."""
-    picture.text(0, 15, "How many records a second does each library move?", size=17, bold=1)
+    picture.text(0, 15, "How many records per second does each library move?", size=17, bold=1)
     versions = {OURS: "our broker", APACHE: f"Apache Kafka {KAFKA_VERSION}"}
     brokers = " and ".join(versions[name] for name in unique(table, "broker"))
     setting = f"from Python to one topic and back, acks=all; {brokers} in one run"
@@ -126,7 +126,7 @@ def _head(picture: Picture, table: dict[str, Any]) -> None:
 
 def _ticks(picture: Picture, scale: LogScale, way: str) -> None:
     """The name of a plot, and its powers of ten."""
-    picture.text(scale.left, TOP - 30, f"{way}, records a second", "ink", bold=1)
+    picture.text(scale.left, TOP - 30, f"{way}, records per second", "ink", bold=1)
     for tick in scale.ticks():
         if f"{tick:g}".startswith("1"):
             label = f"{tick / 1e6:g}M" if tick >= 1e6 else f"{tick / 1e3:g}k"
@@ -176,14 +176,14 @@ def _sign(picture: Picture, library: str, x: float, y: float, colour: str) -> No
             picture.polygon([(x - r, y), (x, y - r), (x + r, y), (x, y + r)], **hollow)
 
 
-def spoken(table: dict[str, Any]) -> str:
+def describe(table: dict[str, Any]) -> str:
     """The chart's text alternative, in thousands of records per second."""
-    said = []
+    sentences = []
     for row in table["rows"]:
         rates = (f"{n} {r['best'] / 1000:.3g}" for n, r in row["records_a_second"].items())
         where = f"{BROKERS[row['broker']]}, {in_words(row['codec'])}, {size(row['length'])}"
-        said.append(f"{row['way']}, {where}: {', '.join(rates)}")
-    return f"Thousands of records a second, in the best round. {'; '.join(said)}"
+        sentences.append(f"{row['way']}, {where}: {', '.join(rates)}")
+    return f"Thousands of records per second, in the best round. {'; '.join(sentences)}"
 
 
 if __name__ == "__main__":

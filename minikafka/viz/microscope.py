@@ -121,14 +121,14 @@ def _values(size_bytes: int, seed: int) -> tuple[bytes, ...]:
     for number in range(61):
         line = ""
         while len(line) < size_bytes:
-            who, what = random.choice(WHO), random.choice(WHAT)
+            who, what = random.choice(CUSTOMERS), random.choice(PRODUCTS)
             line += f'{{"n":{random.randrange(10**6)},"who":"{who}","what":"{what}","at":{number}}}'
         found.append(line[:size_bytes].encode())
     return tuple(found)
 
 
-WHO = ("alice", "bob", "carol", "dave", "erin", "frank", "grace", "heidi")
-WHAT = ("tea", "coffee", "scone", "soup", "juice", "milk", "bread", "an apple")
+CUSTOMERS = ("alice", "bob", "carol", "dave", "erin", "frank", "grace", "heidi")
+PRODUCTS = ("tea", "coffee", "scone", "soup", "juice", "milk", "bread", "an apple")
 
 
 @dataclass(slots=True)
@@ -275,7 +275,7 @@ def _lateness(arrivals: Sequence[int], taken: Sequence[int]) -> list[int]:
 # ---- the run ---------------------------------------------------------------------------------
 
 
-class _Watched(Simulator):
+class _ObservedSimulator(Simulator):
     """A simulator that also remembers when each message left its machine."""
 
     def __init__(self, seed: int, settings: Settings) -> None:
@@ -298,7 +298,7 @@ class _Program:
         self._is_idle = True
         self.polls: list[tuple[int, int, int]] = []  # time, first offset, end (exclusive)
 
-    def hear(self, _: int, event: Event) -> None:
+    def on_event(self, _: int, event: Event) -> None:
         """Hand fetched records to the program if it is waiting in poll."""
         if event.kind == "fetched" and self._is_idle:
             self._is_idle = False
@@ -315,7 +315,7 @@ class _Program:
 def look(settings: Mapping[str, Any], arrivals: Arrivals, seed: int = 7) -> Run:
     """Run one configuration, from the first arrival until everything has been polled."""
     chosen = settings_of(settings)
-    sim = _Watched(seed, chosen)
+    sim = _ObservedSimulator(seed, chosen)
     sim.broker(**({"log_flush_interval_messages": 1} if chosen["fsync_ms"] else {}))
     sim.admin().create_topics([NewTopic(TOPIC)])
     fetching = {name: chosen[name] for name in FETCHING}
@@ -334,7 +334,7 @@ def look(settings: Mapping[str, Any], arrivals: Arrivals, seed: int = 7) -> Run:
 
     begun, first_event = sim.now, len(sim.trace or ())
     assert sim.trace is not None
-    sim.trace.listeners.append(program.hear)
+    sim.trace.listeners.append(program.on_event)
     times, flushes, taken = arrivals.times(seed), sorted(arrivals.flush_ms), []
     for i, at in enumerate(times):
         while flushes and flushes[0] * MS <= at:
@@ -366,10 +366,10 @@ def _until(sim: Simulator, at: int) -> None:
 class _Reading:
     """Builds a run from a trace by following each message from sender to receiver."""
 
-    def __init__(self, run: Run, sim: _Watched, begun: int, base: int) -> None:
+    def __init__(self, run: Run, sim: _ObservedSimulator, begun: int, base: int) -> None:
         self.run, self.sim, self.begun, self.base = run, sim, begun, base
         self.unsent: list[Batch] = []
-        self.unheard: list[Batch] = []
+        self.without_response: list[Batch] = []
         self.moving: dict[int, Batch | Fetch] = {}  # by the event of the message that carries it
         self.asked: dict[int, Fetch] = {}  # fetches without a response, by correlation id
 
@@ -406,7 +406,7 @@ class _Reading:
                 batch.count, batch.size_bytes = what["records"], what["size_bytes"]
                 self.unsent.append(batch)
             case "batch_acknowledged":
-                self.unheard.pop(0).acknowledged = now
+                self.without_response.pop(0).acknowledged = now
             case "batch_split":
                 raise ValueError("a batch was split, which the microscope cannot show")
 
@@ -419,7 +419,7 @@ class _Reading:
                 batch = self.unsent.pop(0)
                 batch.sent, batch.left = event.time - self.begun, left
                 batch.wire_bytes = message_bytes(message)
-                self.unheard.append(batch)
+                self.without_response.append(batch)
                 self.moving[ident] = batch
             case "ProduceResponse":
                 if isinstance(heard := self.moving.get(event.cause), Batch):
@@ -467,11 +467,11 @@ def _name_slots(batches: Sequence[Batch], settings: Settings) -> None:
     for i, batch in enumerate(batches):
         due = batch.opened + settings["linger_ms"] * MS
         is_late = batch.why in ("linger", "request") and (batch.closed or 0) > due
-        if is_late and sum(_is_out(before, due) for before in batches[:i]) >= limit:
+        if is_late and sum(_is_in_flight(before, due) for before in batches[:i]) >= limit:
             batch.why = "slot"
 
 
-def _is_out(batch: Batch, at: int) -> bool:
+def _is_in_flight(batch: Batch, at: int) -> bool:
     """Whether a batch holds an in-flight slot at this time. It takes the slot at `sent`."""
     sent, acknowledged = batch.sent, batch.acknowledged
     return sent is not None and acknowledged is not None and sent <= at < acknowledged

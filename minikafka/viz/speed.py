@@ -26,7 +26,7 @@ from minikafka.viz.charts import LogScale, store
 from minikafka.viz.shapes import Picture
 
 NAME = "speed"
-AGAINST_ITSELF = 0.88, 1.12
+NOISE_RANGE = 0.88, 1.12
 """Ratios between two runs of Apache Kafka, by the best of six rounds."""
 
 GROUPS = (
@@ -112,14 +112,14 @@ def _head(picture: Picture, table: dict[str, Any]) -> None:
     picture.text(17, 64, f"best of {plan['rounds']} rounds", "ink-2")
     _median(picture, 150, 60)
     picture.text(160, 64, "median", "ink-2")
-    low, high = AGAINST_ITSELF
+    low, high = NOISE_RANGE
     picture.rect(236, 52, 15, 16, fill="cell")
     picture.text(259, 64, f"Apache Kafka against itself: {low} to {high}", "ink-2")
 
 
 def _ground(picture: Picture, scale: LogScale, bottom: float) -> None:
     """Draw the no-difference band, the ticks, and the column names."""
-    left, right = (scale.x(ratio) for ratio in AGAINST_ITSELF)
+    left, right = (scale.x(ratio) for ratio in NOISE_RANGE)
     picture.rect(left, TOP, right - left, bottom - TOP, fill="cell")
     for tick in scale.ticks():
         x = scale.x(tick)
@@ -165,10 +165,10 @@ def _numbers(
 def in_words(ratios: dict[str, dict[str, float]]) -> str:
     """The chart's text alternative."""
     drawn = [measure for _, measures in GROUPS for measure in measures]
-    said = [
+    sentences = [
         f"{MEASURES[m]} {short(ratios[m]['best'])} ({short(ratios[m]['median'])})" for m in drawn
     ]
-    return f"Times better than Apache Kafka, best (median): {'; '.join(said)}"
+    return f"Times better than Apache Kafka, best (median): {'; '.join(sentences)}"
 
 
 if __name__ == "__main__":

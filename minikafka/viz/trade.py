@@ -1,6 +1,6 @@
 """Charts the effect of batch.size and linger.ms, from a stored benchmark.
 
-      records a second          median latency, ms
+      records per second          median latency, ms
     500k            ■─■ ○      20            ■───■ linger.ms 20       ■ measured
                  ■              5        ■───■───■ 5                  ○ predicted by the simulator
     10k      ■                  1    ■───■───■───■ 1
@@ -31,7 +31,7 @@ from minikafka.viz.shapes import Picture
 NAME = "trade"
 NAMES = {OURS: "minikafka", APACHE: f"Apache Kafka {KAFKA_VERSION}"}
 DRAWN = "records_per_s", "p50_ms", "p99_ms"
-AIM = 0.25
+TARGET_ERROR = 0.25
 
 TOP, ROW, HEAD, FOOT = 74, 250, 44, 40
 LEFT, RIGHT, MARK = 46, 36, 7
@@ -83,10 +83,12 @@ def chart(table: dict[str, Any], width: float) -> Picture:
 
 def _head(picture: Picture, table: dict[str, Any]) -> None:
     plan = table["plan"]
-    picture.text(0, 15, "What batch.size and linger.ms buy and cost", size=17, bold=1)
+    picture.text(
+        0, 15, "How batch.size and linger.ms affect throughput and latency", size=17, bold=1
+    )
     setting = (
         f"{plan['record_bytes']} B records: as fast as one Python program can send, and "
-        f"{plan['per_s']:,} a second for the latencies; {table['machine']['cpus']} CPUs"
+        f"{plan['per_s']:,} per second for the latencies; {table['machine']['cpus']} CPUs"
     )
     picture.text(0, 36, setting, "ink-2")
     measured_mark(picture, 6, 54)
@@ -94,7 +96,7 @@ def _head(picture: Picture, table: dict[str, Any]) -> None:
     predicted_mark(picture, 232, 54)
     picture.text(244, 58, "predicted by the simulator", "ink-2")
     picture.line(420, 47, 420, 61, stroke="cell", stroke_width=5)
-    picture.text(430, 58, f"within {AIM:.0%} of what was measured", "ink-2")
+    picture.text(430, 58, f"within {TARGET_ERROR:.0%} of the measurement", "ink-2")
 
 
 def _plot(
@@ -123,7 +125,10 @@ def _plot(
     lines = [[c for c in broker["cells"] if c["linger_ms"] == ms] for ms in LINGER_MS]
     for cells in lines:
         for x, cell in zip(places, cells, strict=True):
-            low, high = (scale.x(cell["measured"][measure] * (1 + part)) for part in (-AIM, AIM))
+            low, high = (
+                scale.x(cell["measured"][measure] * (1 + part))
+                for part in (-TARGET_ERROR, TARGET_ERROR)
+            )
             picture.line(x, low, x, high, stroke="cell", stroke_width=5)
     for cells in lines:
         _line(picture, places, [scale.x(cell["measured"][measure]) for cell in cells])
@@ -156,12 +161,12 @@ def predicted_mark(picture: Picture, x: float, y: float) -> None:
 
 def in_words(table: dict[str, Any]) -> str:
     """The chart's text alternative."""
-    said = []
+    sentences = []
     for name, broker in table["brokers"].items():
         errors = broker["median_error"]
         off = ", ".join(f"{MEASURES[m]} {errors[m]:.0%}" for m in DRAWN)
-        said.append(f"{NAMES[name]}: median error of the simulator: {off}")
-    return "; ".join(said)
+        sentences.append(f"{NAMES[name]}: median error of the simulator: {off}")
+    return "; ".join(sentences)
 
 
 if __name__ == "__main__":

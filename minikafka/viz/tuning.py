@@ -24,9 +24,10 @@ from minikafka.viz.shapes import Picture
 from minikafka.viz.trade import NAMES, measured_mark, predicted_mark
 
 NAME = "tuning"
-TOP, ROW, HEAD, FOOT = 74, 236, 62, 40
+TOP, ROW, HEAD, FOOT = 74, 276, 62, 48
 LEFT, RIGHT = 44, 18
 KINDS = "predicted", "measured"
+VERDICTS = {True: "confirmed", False: "not confirmed"}
 
 
 def cut(results: dict[str, Any]) -> dict[str, Any]:
@@ -71,19 +72,20 @@ def chart(table: dict[str, Any], width: float) -> Picture:
     picture.text(354, 58, "chosen in the simulator", "ink-2")
     picture.line(530, 46, 530, 62, stroke="lost", stroke_width=2)
     picture.text(538, 58, "the limit", "ink-2")
+    picture.text(620, 58, "labels: linger.ms", "ink-2")
     wide = width / len(GOALS)
     for row, (name, goals) in enumerate(brokers.items()):
         top = TOP + row * ROW
-        picture.text(0, top + 14, NAMES[name], size=14, bold=1)
-        for column, told in enumerate(goals):
+        picture.text(0, top + 15, NAMES[name], size=14, bold=1)
+        for column, result in enumerate(goals):
             every = [other[column] for other in brokers.values()]
-            _plot(picture, told, every, column, (column * wide, top, wide))
+            _plot(picture, result, every, column, (column * wide, top, wide))
     return picture
 
 
 def _plot(
     picture: Picture,
-    told: dict[str, Any],
+    result: dict[str, Any],
     every: list[dict[str, Any]],
     column: int,
     place: tuple[float, float, float],
@@ -93,20 +95,20 @@ def _plot(
     first, last, bottom = left + LEFT, left + wide - RIGHT, top + ROW - FOOT
     across = _scale(every, goal.limited, first, last)
     up = _scale(every, goal.wish, bottom, top + HEAD)
-    head, tail = told["goal"].split(", ", 1)
+    head, tail = result["goal"].split(", ", 1)
     picture.text(first - 8, top + 32, head, size=12)
     picture.text(first - 8, top + 47, tail, "ink-2")
-    picture.text(last, top + 32, "held" if told["held"] else "did not hold", text_anchor="end")
+    picture.text(last, top + 32, VERDICTS[result["held"]], text_anchor="end")
     for tick in up.ticks():
         picture.line(first, up.x(tick), last, up.x(tick), stroke="line")
         picture.text(first - 6, up.x(tick) + 4, f"{tick:g}", "ink-3", 11, text_anchor="end")
-    for tick in across.ticks():
+    for tick in sorted({*across.ticks(), goal.limit}):
         picture.text(across.x(tick), bottom + 15, f"{tick:g}", "ink-3", 11, text_anchor="middle")
-    names = f"{MEASURES[goal.limited]} →   ↑ {MEASURES[goal.wish]}"
+    names = f"x: {MEASURES[goal.limited]} · y: {MEASURES[goal.wish]}"
     picture.text((first + last) / 2, bottom + 31, names, "ink-3", 11, text_anchor="middle")
     x = across.x(goal.limit)
     picture.line(x, top + HEAD - 6, x, bottom, stroke="lost", stroke_width=2)
-    for i, row in enumerate(told["rows"]):
+    for i, row in enumerate(result["rows"]):
         before, after = (
             (across.x(row[kind][goal.limited]), up.x(row[kind][goal.wish])) for kind in KINDS
         )
@@ -116,10 +118,13 @@ def _plot(
         if i == 0:
             _chosen_mark(picture, *after)
         if (row["batch_size"], row["linger_ms"]) == DEFAULTS:
-            away = -12 if before[1] > after[1] else 21  # from the ring
-            picture.text(after[0], after[1] + away, "defaults", "ink-2", 11, text_anchor="middle")
-        else:
-            picture.text(after[0] + 11, after[1] + 4, f"{row['linger_ms']} ms", "ink-2", 11)
+            below = max(before[1], after[1]) + 21
+            picture.text(
+                min(after[0], x - 28), below, "defaults", "ink-2", 11, text_anchor="middle"
+            )
+        else:  # above the mark, and on its side of the limit
+            label_x = after[0] + 6 if after[0] > x else min(after[0], x - 18)
+            picture.text(label_x, after[1] - 11, str(row["linger_ms"]), "ink-2", 11)
 
 
 def _chosen_mark(picture: Picture, x: float, y: float) -> None:
@@ -128,20 +133,20 @@ def _chosen_mark(picture: Picture, x: float, y: float) -> None:
 
 def _scale(every: list[dict[str, Any]], measure: str, left: float, right: float) -> LogScale:
     """Cover the results of all brokers, so that their plots can be compared."""
-    values = [row[k][measure] for told in every for row in told["rows"] for k in KINDS]
+    values = [row[k][measure] for result in every for row in result["rows"] for k in KINDS]
     return LogScale(min(values) / 1.2, max(values) * 1.35, left, right)
 
 
 def in_words(table: dict[str, Any]) -> str:
     """The chart's text alternative."""
-    said = []
+    sentences = []
     for name, goals in table["brokers"].items():
-        for told in goals:
-            chosen = told["rows"][0]
+        for result in goals:
+            chosen = result["rows"][0]
             setting = f"batch.size {chosen['batch_size']}, linger.ms {chosen['linger_ms']}"
-            held = "held" if told["held"] else "did not hold"
-            said.append(f"{NAMES[name]}: {told['goal']}: {setting} {held}")
-    return "; ".join(said)
+            held = VERDICTS[result["held"]]
+            sentences.append(f"{NAMES[name]}: {result['goal']}: {setting} {held}")
+    return "; ".join(sentences)
 
 
 if __name__ == "__main__":

@@ -189,14 +189,14 @@ from minikafka.viz.plots import Chart
 from minikafka.viz.theme import LIGHT
 
 many = [b"customer-%d" % n for n in range(1_000)]
-alike = [partition_of_key(name, 6) for name in many]
-with_a_star = alike + [partition_of_key(b"star", 6)] * len(many)
+uniform = [partition_of_key(name, 6) for name in many]
+skewed = uniform + [partition_of_key(b"star", 6)] * len(many)
 Chart(
     [
         go.Bar(name=name, x=list(range(6)), y=[where.count(p) for p in range(6)],
                marker={"color": LIGHT["write"], "pattern": {"shape": shape}})
-        for name, where, shape in (("1,000 customers, one order each", alike, ""),
-                                   ("plus one customer with 1,000 orders", with_a_star, "/"))
+        for name, where, shape in (("1,000 customers, one order each", uniform, ""),
+                                   ("plus one customer with 1,000 orders", skewed, "/"))
     ],
     layout={"title": "How evenly does a hash spread keys?", "barmode": "group",
             "xaxis": {"title": "partition", "dtick": 1}, "yaxis": {"title": "records"},
@@ -248,15 +248,15 @@ guests = [b"bob", b"carol", b"alice", b"frank", b"erin", b"heidi"]
 def places(address: str, **configs: str) -> list[int]:
     """Which partitions librdkafka chooses for the guests."""
     found = {}
-    stranger = confluent_kafka.Producer({"bootstrap.servers": address, "log_level": 0, **configs})
+    client = confluent_kafka.Producer({"bootstrap.servers": address, "log_level": 0, **configs})
     for guest in guests:
-        stranger.produce(
+        client.produce(
             "orders",
             b"tea",
             key=guest,
             on_delivery=lambda _, m: found.update({m.key(): m.partition()}),
         )
-    stranger.flush(10)
+    client.flush(10)
     return [found[guest] for guest in guests]
 
 
@@ -365,7 +365,7 @@ LogStrip(
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk

@@ -362,7 +362,7 @@ partition("orders").log_end_offset, round(took_ms), round(careful_ms)
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk
@@ -454,7 +454,7 @@ check("02.3", configs)
 # - **Kafka preallocates 10 MiB for each index of the active segment**, because it maps the files
 #   into memory. Here, an index file is only as long as its entries.
 # - **Compaction** (`cleanup.policy=compact`) keeps the last record of each key instead of the last
-#   hour. This chapter does not cover it.
+#   hour. minikafka does that too: see [chapter 10](10_compaction.ipynb).
 # - **Tiered storage** moves closed segments to an object store. minikafka does not have it.
 #
 # ## Summary

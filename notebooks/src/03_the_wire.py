@@ -415,7 +415,7 @@ stack.close()  # stops the broker
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk

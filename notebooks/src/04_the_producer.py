@@ -256,8 +256,8 @@ for ms in (0, 20):
         run = look({"linger_ms": ms, "compression_type": codec}, some).measured()
         bytes_sent[ms, codec] = run.sent_bytes
 part = bytes_sent[0, "gzip"] / bytes_sent[0, "none"]
-came_to = "half the size" if part > 0.25 else "a tenth of the size"
-reveal("04.f", "hardly smaller" if part > 0.75 else came_to)
+outcome = "half the size" if part > 0.25 else "a tenth of the size"
+reveal("04.f", "hardly smaller" if part > 0.75 else outcome)
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
@@ -426,7 +426,7 @@ closed = [(e.what["reason"], e.what["records"]) for e in sim.trace.of("batch_clo
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk

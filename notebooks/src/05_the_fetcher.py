@@ -292,7 +292,7 @@ except mk.KafkaError as error:
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk

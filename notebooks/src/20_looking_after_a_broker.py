@@ -65,9 +65,9 @@ predict(
 
 # %%
 admin.alter_configs({("broker", ""): {"log.retention.ms": 3_600_000}})
-for_all = retention()
+broker_default = retention()
 admin.alter_configs({("topic", "clicks"): {"retention.ms": 60_000}})
-its_own = retention()
+topic_override = retention()
 admin.alter_configs({("topic", "clicks"): {"retention.ms": None}})
 words = {604_800_000: "a week", 3_600_000: "an hour", 60_000: "a minute"}
 reveal("20.taken-back", words[int(retention()[0])])
@@ -82,7 +82,7 @@ reveal("20.taken-back", words[int(retention()[0])])
 # These are the three values, each with its source:
 
 # %% jupyter={"outputs_hidden": true}
-for_all, its_own, retention()
+broker_default, topic_override, retention()
 
 # %% [markdown]
 # No restart was needed. Each change is a record in the metadata log. It is on the disk and in
@@ -286,15 +286,15 @@ predict(
 # %%
 import socket
 
-with mk.local_broker() as real, mk.Admin(real.address) as honest:
+with mk.local_broker() as real, mk.Admin(real.address) as real_admin:
     host, port = real.address.split(":")
     said = {}
     for nonsense in (b"\x7f\xff\xff\xff", b"\0\0\0\4oops"):
         with socket.create_connection((host, int(port))) as stranger:
             stranger.sendall(nonsense)
             said[nonsense] = stranger.recv(100)
-    honest.create_topics([mk.NewTopic("still-here")])
-    found = list(honest.list_topics())
+    real_admin.create_topics([mk.NewTopic("still-here")])
+    found = list(real_admin.list_topics())
 reveal("20.stranger", "nothing" if found == ["still-here"] else found)
 
 # %% [markdown]
@@ -317,7 +317,7 @@ said, heard[-4:]
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a restart of the kernel.
 
 # %%
 import minikafka as mk

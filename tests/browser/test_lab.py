@@ -18,8 +18,6 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.lab import in_jupyterlab
-
 ROOT = Path(__file__).parent.parent.parent
 INSIDE = re.compile(r"((https?|wss?)://(127\.0\.0\.1|localhost)[:/]|data:|blob:|about:)")
 CHAPTER = "00_the_whole_game.ipynb"
@@ -202,6 +200,20 @@ def test_a_cell_is_run_and_left_from_its_widget(session: Session, strip: Any) ->
     assert session.page.evaluate(count) == cells
 
 
+def test_a_reader_breaks_a_cluster_and_the_run_forks(session: Session) -> None:
+    """In the theatre: click a broker, press kill; the kernel plays the run again."""
+    session.page.evaluate(SHOW, "Theatre(")
+    theatre = session.page.locator(".mk-theatre")
+    theatre.get_by_role("button", name="Choose broker 3").wait_for(timeout=60_000)
+    theatre.locator(".mk-picture text", has_text="broker 3").click()
+    theatre.get_by_role("button", name="kill", exact=True).click()
+    theatre.get_by_role("button", name="Fork 2: kill broker 3").wait_for(timeout=60_000)
+    theatre.get_by_text("No leader for orders-").wait_for()
+    assert theatre.locator(".mk-clock").inner_text() == "4.000 s"
+    theatre.press("z")
+    theatre.get_by_text("No leader for orders-").wait_for(state="detached")
+
+
 def test_light_and_dark_follow_jupyterlab(session: Session, strip: Any) -> None:
     grounds = {}
     for name in ("Light", "Dark"):
@@ -247,21 +259,6 @@ def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     assert tabs == ["index.ipynb", CHAPTER]
     assert (session.complaints, session.outside) == ([], [])
     page.close()
-
-
-def test_a_reader_breaks_a_cluster_and_the_run_forks(browser: Any) -> None:
-    """In the theatre: click a broker, press kill; the kernel plays the run again."""
-    cell = "from minikafka.viz import Theatre\nTheatre('failover', at_ms=5_060)"
-    with in_jupyterlab(browser, cell) as page:
-        theatre = page.locator(".mk-theatre")
-        theatre.get_by_role("button", name="Choose broker 3").wait_for(timeout=20_000)
-        theatre.locator(".mk-picture text", has_text="broker 3").click()
-        theatre.get_by_role("button", name="kill", exact=True).click()
-        theatre.get_by_role("button", name="Fork 1: kill broker 3").wait_for(timeout=20_000)
-        theatre.get_by_text("No leader for orders-").wait_for(timeout=20_000)
-        assert theatre.locator(".mk-clock").inner_text() == "5.060 s"
-        theatre.press("z")
-        theatre.get_by_text("No leader for orders-").wait_for(state="detached")
 
 
 def in_sight(page: Any, selector: str) -> bool:

@@ -39,7 +39,7 @@ def test_the_same_seed_gives_the_same_cases_in_another_process() -> None:
 
 def test_every_way_of_mangling_and_every_api_comes() -> None:
     row = list(islice(fuzz.cases(1), 20_000))
-    assert {case.how for case in row} == {"honest", *(each.__name__ for each in fuzz.MANGLERS)}
+    assert {case.how for case in row} == {"valid", *(each.__name__ for each in fuzz.MANGLERS)}
     assert len({case.api for case in row}) == len(fuzz.API_KEYS)
 
 
@@ -59,7 +59,7 @@ def test_what_nobody_expects_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_what_was_found_once_is_refused_for_good() -> None:
     for path in CORPUS:
-        error = fuzz.Trial().hand_over(bytes.fromhex(path.read_text()))
+        error = fuzz.Trial().deliver(bytes.fromhex(path.read_text()))
         assert error is None, path.name
 
 

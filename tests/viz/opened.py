@@ -8,6 +8,18 @@ from typing import Any
 from minikafka.viz.page import page
 
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
+STOP_CLOCK = """() => {
+  const request = requestAnimationFrame;
+  globalThis.clockMs = Math.ceil(performance.now());
+  performance.now = () => clockMs;
+  globalThis.requestAnimationFrame = callback => request(() => callback(clockMs));
+}"""
+ADVANCE = """async ms => {
+  for (; ms > 0; ms -= 100) {
+    await new Promise(requestAnimationFrame);
+    clockMs += 100;
+  }
+}"""
 
 
 class Opened:
@@ -58,6 +70,17 @@ class Opened:
     def drawn(self) -> None:
         """Wait until what was asked for is on the screen."""
         self.page.evaluate(TWO_FRAMES)
+
+    def stop_clock(self) -> None:
+        """From now on, the page's time passes only in `advance`."""
+        self.page.evaluate(STOP_CLOCK)
+        self.drawn()
+
+    def advance(self, ms: int) -> None:
+        """Let time pass on the stopped clock, 100 ms per frame."""
+        self.drawn()
+        self.page.evaluate(ADVANCE, ms)
+        self.drawn()
 
     def unfold(self) -> None:
         """Open all folding sections."""

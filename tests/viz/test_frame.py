@@ -85,6 +85,14 @@ def test_the_play_bar_of_a_tall_picture_stays_in_the_window(browser: Any, tmp_pa
     opened.close()
 
 
+def test_high_contrast_shows_which_button_is_selected(browser: Any, tmp_path: Path) -> None:
+    opened = Opened.of(browser, viz.Pipelines(), tmp_path, forced_colors="active")
+    background = "node => getComputedStyle(node).backgroundColor"
+    selected, other = (opened.page.get_by_role("radio", name=name) for name in ("search", "mail"))
+    assert selected.evaluate(background) != other.evaluate(background)
+    opened.close()
+
+
 def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
     opened = Opened.of(browser, viz.LogStrip(told()), tmp_path)
     legend, discs = (opened.page.locator(name) for name in (".mk-legend", "circle[r='8.5']"))

@@ -329,7 +329,7 @@ def test_a_large_message_keeps_its_bytes_but_says_its_fields() -> None:
 def test_a_story_stays_small(monkeypatch: pytest.MonkeyPatch) -> None:
     trace = a_world(500)
     requests = [e.what for e in trace.of("sent") if isinstance(e.what, Request)]
-    monkeypatch.setattr(frames, "MOST_IN_ALL", 5_000)
+    monkeypatch.setattr(frames, "MAX_TOTAL_BYTES", 5_000)
     packer = Frames()
     kept = [packer.of(request) for request in requests]
     assert kept[0][1] is not None and kept[-1][1] is None

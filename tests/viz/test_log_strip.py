@@ -60,22 +60,23 @@ def test_tells_the_moment_and_describes_the_picture(opened: Opened, widget: LogS
 
 
 def test_flags_glide_to_where_they_belong(opened: Opened) -> None:
+    opened.stop_clock()
     opened.press("Home")
     for _ in range(7):
         opened.press("ArrowRight")
-    opened.page.wait_for_timeout(400)
+    opened.advance(400)
     assert "HW 3" in opened.text()
     assert "LEO 3" in opened.text()
 
 
 def test_plays_pauses_and_ends(opened: Opened) -> None:
-    opened.widget.focus()
+    opened.stop_clock()
     opened.press(" ")
-    opened.page.wait_for_timeout(900)
+    opened.advance(900)
     assert opened.page.get_by_role("button", name="Pause").count() == 1
     opened.press(" ")
     stopped = opened.moment
-    opened.page.wait_for_timeout(500)
+    opened.advance(500)
     assert opened.moment == stopped
     assert 0 < stopped < 12
     assert opened.page.evaluate("minikafka.model.get('moment')") == stopped, "the kernel is told"
@@ -123,26 +124,27 @@ def test_the_lens_follows_the_pointer_and_can_be_held(browser: Any, tmp_path: Pa
     opened = Opened(browser, path.as_uri(), viewport={"width": 1280, "height": 700})
     box = opened.page.locator(".mk-picture svg").bounding_box()
     assert "59" in opened.page.evaluate(LENS)
+    opened.stop_clock()
     opened.page.mouse.move(box["x"] + 130, box["y"] + 80)
-    opened.page.wait_for_timeout(400)
+    opened.advance(400)
     assert "2" in opened.page.evaluate(LENS)
     assert "59" not in opened.page.evaluate(LENS)
     opened.page.mouse.click(box["x"] + 130, box["y"] + 80)
     opened.page.mouse.move(5, 5)
-    opened.page.wait_for_timeout(400)
+    opened.advance(400)
     assert "59" not in opened.page.evaluate(LENS), "a held lens stays"
     opened.widget.press("Escape")
-    opened.page.wait_for_timeout(400)
+    opened.advance(400)
     assert "59" in opened.page.evaluate(LENS)
     opened.close()
 
 
 def test_reduced_motion_plays_in_steps(browser: Any, file: str) -> None:
     opened = Opened(browser, file, reduced_motion="reduce")
-    opened.widget.focus()
+    opened.stop_clock()
     opened.press(" ")
-    opened.page.wait_for_timeout(1_000)
-    assert 1 <= opened.moment <= 2
+    opened.advance(1_000)
+    assert opened.moment == 1
     opened.close()
 
 
@@ -276,23 +278,19 @@ def test_buttons_zoom_too(two: Opened) -> None:
 
 
 def test_a_zoom_takes_240_ms_unless_motion_is_unwelcome(browser: Any, many: dict[int, str]) -> None:
-    """What a first frame after the key shows: the beginning of a way, or its end."""
+    """After 100 ms, the zoom is either still in progress or already complete."""
     shown = {}
     for motion in ("no-preference", "reduce"):
         opened = Opened(browser, many[2], reduced_motion=motion)
-        shown[motion] = opened.page.evaluate(
-            """() => new Promise(done => {
-              const widget = document.querySelector(".mk-widget"), key = { key: "+" };
-              const picture = () => document.querySelector(".mk-picture svg").innerHTML;
-              const before = picture();
-              widget.dispatchEvent(new KeyboardEvent("keydown", key));
-              requestAnimationFrame(function look() {
-                const first = picture();
-                if (first === before) return requestAnimationFrame(look);
-                setTimeout(() => done([first, picture()]), 600);
-              });
-            })"""
-        )
+        picture = opened.page.locator(".mk-picture svg")
+        opened.stop_clock()
+        before = picture.inner_html()
+        opened.press("+")
+        opened.advance(100)
+        early = picture.inner_html()
+        opened.advance(500)
+        assert early != before
+        shown[motion] = early, picture.inner_html()
         opened.close()
     assert shown["no-preference"][0] != shown["no-preference"][1]
     assert shown["reduce"][0] == shown["reduce"][1]

@@ -558,10 +558,10 @@ def test_scrubbing_shows_what_was_there_and_zooming_a_part(browser: Any, tmp_pat
     opened.close()
 
 
-def test_play_runs_to_the_end(browser: Any, tmp_path: Path) -> None:
+def test_it_plays_and_pauses(browser: Any, tmp_path: Path) -> None:
     opened = Opened.of(browser, Microscope(a={}, arrivals=SHORT), tmp_path)
-    for _ in range(3):
-        opened.page.locator(".mk-speed").click()  # × 2, × 4, × ½
+    for _ in range(2):
+        opened.page.locator(".mk-speed").click()  # × 2, × 4
     opened.press("Home")
     opened.press(" ")
     opened.page.wait_for_function("+document.querySelector('.mk-widget').dataset.moment > 2")

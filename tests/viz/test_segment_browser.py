@@ -54,8 +54,7 @@ def path_of(log: Log, segment: int = -1, suffix: str = ".log") -> str:
 
 
 def asked(found: Directory, by: str, value: int) -> dict[str, Any]:
-    told: dict[str, Any] = run("segment_browser", "told", story=found.to_json(), by=by, value=value)
-    return told
+    return run("segment_browser", "searchResult", story=found.to_json(), by=by, value=value)
 
 
 def kinds(answer: dict[str, Any]) -> list[str]:
@@ -77,7 +76,7 @@ def test_a_directory_is_what_the_log_says_of_itself() -> None:
     ]
     assert sum(len(segment.batches) for segment in found.segments) == 60
     epochs = next(file for file in found.files if file.name == "leader-epoch-checkpoint")
-    assert epochs.says.startswith("epoch 0 from 0, epoch 1 from ")
+    assert epochs.summary.startswith("epoch 0 from 0, epoch 1 from ")
 
 
 def test_reading_a_disk_leaves_it_as_it_is(tmp_path: Path) -> None:
@@ -262,8 +261,8 @@ def test_a_lying_index_entry_is_noticed_as_the_broker_notices_it() -> None:
         assert browser.answer["found"]["base_offset"] <= wanted
         assert "wrong" in browser.svg()
         damaged: list[str] = []
-        said = lambda kind, damaged=damaged, **_: damaged.append(kind)  # noqa: E731
-        opened = Log.open(files, NAME, SMALL, FIRST_MS * 1_000, said, clean=True)
+        stored = lambda kind, damaged=damaged, **_: damaged.append(kind)  # noqa: E731
+        opened = Log.open(files, NAME, SMALL, FIRST_MS * 1_000, stored, clean=True)
         assert opened.read(wanted, 1).first_offset == browser.answer["found"]["base_offset"]
         assert "index_rebuilt" in damaged
 
@@ -454,7 +453,7 @@ def test_many_segments() -> None:
 def test_a_large_log_is_read_where_it_is_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = LogConfig(segment_bytes=1_000_000, index_interval_bytes=500)
     log = a_log(files := MemoryFiles(), batches=200, config=whole)
-    monkeypatch.setattr(directory, "MOST_BATCHES", 30)
+    monkeypatch.setattr(directory, "MAX_BATCHES", 30)
     browser = SegmentBrowser(NAME, files=files, offset=600)
     assert 0 < len(browser.story["segments"][0]["batches"]["crc"]) <= 30
     assert browser.answer["found"]["base_offset"] == log.read(600, 1).first_offset
@@ -491,7 +490,7 @@ def opened(browser: Any, tmp_path: Path) -> Iterator[Opened]:
     opened.close()
 
 
-def said(opened: Opened) -> str:
+def stored(opened: Opened) -> str:
     """The step at hand in words, once it is on the screen."""
     opened.drawn()
     return str(opened.page.locator(".mk-now").inner_text())
@@ -499,26 +498,26 @@ def said(opened: Opened) -> str:
 
 def test_the_reader_asks_for_another_offset_without_a_kernel(opened: Opened) -> None:
     last = opened.moment
-    assert last == 10 and "105..106 holds 105" in said(opened)
+    assert last == 10 and "105..106 holds 105" in stored(opened)
     opened.page.get_by_label("Offset", exact=True).fill("7")
-    assert "holds 7" in said(opened) and opened.moment > 0
+    assert "holds 7" in stored(opened) and opened.moment > 0
     opened.page.get_by_label("Offset", exact=True).fill("100000")
     opened.drawn()
     assert "OFFSET_OUT_OF_RANGE" in opened.text()
     opened.page.get_by_role("button", name="Find a timestamp").click()
     opened.drawn()
-    assert ".timeindex" in opened.text() and "the first match" in said(opened)
+    assert ".timeindex" in opened.text() and "the first match" in stored(opened)
     opened.page.get_by_role("button", name="Recover").click()
     opened.drawn()
-    assert "nothing is cut" in said(opened)
+    assert "nothing is cut" in stored(opened)
     assert not opened.page.get_by_label("Offset", exact=True).is_visible()
 
 
 def test_steps_play_and_step(opened: Opened) -> None:
     assert opened.press("Home") == 0
-    assert said(opened).startswith("Where is offset 105?")
+    assert stored(opened).startswith("Where is offset 105?")
     assert opened.press("ArrowRight") == 1
-    assert "look right" in said(opened)
+    assert "look right" in stored(opened)
     assert opened.press("End") == 10
     opened.page.locator(".mk-play").click()
     opened.page.wait_for_function("document.querySelector('.mk-widget').dataset.moment > 2")
@@ -546,7 +545,7 @@ def test_a_click_opens_a_file(opened: Opened) -> None:
     opened.page.locator(".mk-picture text", has_text="0..").first.click()
     opened.drawn()
     assert (opened.widget.get_attribute("data-chosen") or "").startswith("0 ")
-    assert "…0000.log" in said(opened)
+    assert "…0000.log" in stored(opened)
 
 
 def test_copied_away_directories_are_read_too(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ import pytest
 from minikafka.bench.trade import BATCH_SIZES, CELLS, LINGER_MS, MEASURES
 from minikafka.viz.charts import stored
 from minikafka.viz.shapes import Picture, Shape
-from minikafka.viz.trade import AIM, DRAWN, MARK, NAME, ROW, TOP, chart, cut
+from minikafka.viz.trade import DRAWN, MARK, NAME, ROW, TARGET_ERROR, TOP, chart, cut
 
 from .widths import left_and_width
 
@@ -153,7 +153,9 @@ def test_a_bar_reaches_as_far_as_the_aim() -> None:
         bars = [s.attributes for s in shapes if s.attributes.get("stroke") == "cell"]
         found = sorted((float(bar["y1"]), float(bar["y2"])) for bar in bars)
         values = [cell["measured"][measure] for cell in cells]
-        wanted = sorted((axis.y(v * (1 - AIM)), axis.y(v * (1 + AIM))) for v in values)
+        wanted = sorted(
+            (axis.y(v * (1 - TARGET_ERROR)), axis.y(v * (1 + TARGET_ERROR))) for v in values
+        )
         assert [y for pair in found for y in pair] == pytest.approx(
             [y for pair in wanted for y in pair], abs=1
         )

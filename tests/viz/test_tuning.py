@@ -51,8 +51,8 @@ def test_what_breaks_a_limit_stands_to_the_right_of_it_and_is_told() -> None:
     limit = shapes(picture, "line", stroke="lost")[1]  # the first is the legend's
     frame = shapes(picture, "rect", stroke="ink")[1]
     assert frame["x"] + 8 > limit["x1"]
-    assert any(shape.text == "did not hold" for shape in picture.shapes)
-    assert "did not hold" in picture.label
+    assert any(shape.text == "not confirmed" for shape in picture.shapes)
+    assert "not confirmed" in picture.label
 
 
 def test_no_words_leave_the_picture() -> None:

@@ -18,7 +18,7 @@ from minikafka.runtime.capture import Captured
 from minikafka.runtime.machine import SimulatedBroker
 from minikafka.runtime.simulator import Simulator
 from minikafka.viz import WireExplorer
-from minikafka.viz.lies import lies
+from minikafka.viz.corruption import corrupt_each_byte
 from minikafka.viz.page import page
 from minikafka.wire.anatomy import Piece, dissect_request
 from minikafka.wire.connection import encode_request, encode_response
@@ -121,13 +121,16 @@ def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
     before = broker.statistics()
     widget = WireExplorer(frame, ask=broker.ask)
     assert broker.statistics() == before
-    told = widget.lies["9"]
-    assert told["honest"]["ends"] == [["orders-0", 0, 1]] and told["ends"][0] == ["orders-0", 0]
+    results = widget.corruptions["9"]
+    assert results["normal"]["ends"] == [["orders-0", 0, 1]] and results["ends"][0] == [
+        "orders-0",
+        0,
+    ]
 
-    def answer(field: str, lie: str = "lowest bit") -> dict[str, Any]:
+    def answer(field: str, mask: str = "lowest bit") -> dict[str, Any]:
         root = dissect_request(frame)
         at = next(each.start for each in pieces(root) if each.name == field)
-        return told["answers"][told["lies"][lie]["answers"][at]]
+        return results["answers"][results["masks"][mask]["answers"][at]]
 
     key = answer("key")
     assert (key["kind"], key["title"], key["ends"]) == ("checksum", "CORRUPT_MESSAGE (2)", [])
@@ -140,7 +143,7 @@ def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
     assert (other["kind"], other["changes"]) == ("differs", [["correlation_id", "7", "16777223"]])
     assert other["ends"] == [["orders-0", 0, 1]], "it is written"
     assert answer("partition_leader_epoch")["kind"] == "same"
-    assert told == lies(frame, broker.ask), "the same, whenever it is asked"
+    assert results == corrupt_each_byte(frame, broker.ask), "the same, whenever it is asked"
     assert widget.outcomes["checksum"] == 64 and sum(widget.outcomes.values()) == len(frame)
     map_ = widget.text().partition("one wrong byte (lowest bit): ")[2].splitlines()
     assert map_[1].startswith("0000  …………×≠××≠≠≠≠××")
@@ -151,9 +154,11 @@ def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
 def test_with_a_kernel_each_version_that_is_turned_to_is_asked(messages: dict[str, Any]) -> None:
     _, broker, _ = asked_about()
     widget = WireExplorer(messages["ProduceRequest"], ask=broker.ask)
-    assert list(widget.lies) == ["13"]
+    assert list(widget.corruptions) == ["13"]
     widget.version = 9
-    assert list(widget.lies) == ["13", "9"]
+    assert list(widget.corruptions) == ["13", "9"]
+    widget.lie = "all bits"  # the former names
+    assert widget.mask == "all bits" and widget.lies["9"]["lies"][widget.lie]["mask"] == 0xFF
 
 
 def test_corrupting_a_byte_in_a_page_without_a_kernel(browser: Any, tmp_path: Path) -> None:
@@ -168,7 +173,7 @@ def test_corrupting_a_byte_in_a_page_without_a_kernel(browser: Any, tmp_path: Pa
     strip.press("c")
     assert "62 → 63" in answer.text_content() and "CORRUPT_MESSAGE (2)" in answer.text_content()
     assert "Nothing is written: orders-0 still ends at 0" in answer.text_content()
-    assert page.locator(".mk-lie").text_content() == "63"
+    assert page.locator(".mk-corrupt").text_content() == "63"
     assert known.text_content() == "Σ1 rejected by the checksum"
     strip.press("l")
     assert "62 → 9d" in answer.text_content()

@@ -45,7 +45,7 @@ def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdi
     return accepted("all 70 searches start at the best position.")
 
 
-def an_hour(answer: Mapping[str, Any]) -> Verdict:
+def hour_of_retention(answer: Mapping[str, Any]) -> Verdict:
     """02.3: kept for an hour, gone after 80 minutes."""
     sim = Simulator(seed=22)
     broker = sim.broker()
@@ -71,5 +71,5 @@ def an_hour(answer: Mapping[str, Any]) -> Verdict:
 EXERCISES: dict[str, Judge] = {
     "02.1": which_file,
     "02.2": where_to_begin,
-    "02.3": an_hour,
+    "02.3": hour_of_retention,
 }

@@ -12,7 +12,7 @@ from minikafka.producer.producer import Producer
 from minikafka.runtime.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 
-MOST_REQUESTS, MOST_P99_MS = 10, 20
+MAX_REQUESTS, MAX_P99_MS = 10, 20
 
 
 def how_much_memory(answer: Any) -> Verdict:
@@ -26,7 +26,7 @@ def how_much_memory(answer: Any) -> Verdict:
     return accepted("10,000,000 bytes hold the records of ten seconds.")
 
 
-def a_goal(answer: Mapping[str, Any]) -> Verdict:
+def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """04.2: few requests and a low p99."""
     from minikafka.viz.microscope import MACHINES, Arrivals, look, settings_of
 
@@ -45,9 +45,9 @@ def a_goal(answer: Mapping[str, Any]) -> Verdict:
     found = f"{run.requests} requests, p99 {p99:.1f} ms"
     if run.records < 1_000:
         return not_yet(f"only {run.records} of about 1,000 records were acknowledged.")
-    if run.requests > MOST_REQUESTS:
+    if run.requests > MAX_REQUESTS:
         return not_yet(f"{found}: you need fewer requests. What closes the batches now?")
-    if p99 >= MOST_P99_MS:
+    if p99 >= MAX_P99_MS:
         return not_yet(f"{found}: p99 is too high. The first record of a batch waits for the last.")
     return accepted(f"{found}.")
 
@@ -88,4 +88,4 @@ def _read(sim: Simulator) -> list[bytes | None]:
     return found
 
 
-EXERCISES: dict[str, Judge] = {"04.1": how_much_memory, "04.2": a_goal, "04.3": back_pressure}
+EXERCISES: dict[str, Judge] = {"04.1": how_much_memory, "04.2": meet_goal, "04.3": back_pressure}

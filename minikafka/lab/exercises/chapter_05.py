@@ -12,7 +12,7 @@ from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.runtime.simulator import Simulator
 
 PATIENCE_MS, WRITE_EVERY_MS = 1_000, 0.4  # faster than a request for the end offsets
-MOST_FETCHES, MOST_P99_MS = 10, 30
+MAX_FETCHES, MAX_P99_MS = 10, 30
 
 
 def when(answer: Any) -> Verdict:
@@ -26,7 +26,7 @@ def when(answer: Any) -> Verdict:
     if answer == 100:
         return not_yet("there are only 1,000 bytes by then, and the fetch needs 10,000.")
     if answer != 500:
-        return not_yet(f"it is not {answer!r}. Enough bytes or the timeout end the wait.")
+        return not_yet(f"it is not {answer!r}. The wait ends with enough bytes or the timeout.")
     return accepted("after 500 ms, the broker returns the bytes that it has.")
 
 
@@ -44,14 +44,14 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
     )
     consumer.assign([("notes", 0), ("notes", 1)])
 
-    def write_on() -> None:
+    def keep_writing() -> None:
         producer.send("notes", b"later", partition=1)
-        sim.call_later(WRITE_EVERY_MS, write_on)
+        sim.call_later(WRITE_EVERY_MS, keep_writing)
 
     def end() -> None:
         raise TimeoutError
 
-    write_on()
+    keep_writing()
     sim.call_later(PATIENCE_MS, end)
     try:
         found = [record.value for record in answer(consumer)]
@@ -65,7 +65,7 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
     return accepted("it read all 60 records and stopped, although a producer keeps writing.")
 
 
-def a_goal(answer: Mapping[str, Any]) -> Verdict:
+def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """05.3: few fetches and a low p99."""
     from minikafka.viz.microscope import Arrivals, look, settings_of
 
@@ -78,11 +78,11 @@ def a_goal(answer: Mapping[str, Any]) -> Verdict:
         return not_yet(f"{error}.")
     p99 = run.polled.p99
     found = f"{run.fetches} fetches, p99 {p99:.1f} ms"
-    if run.fetches > MOST_FETCHES:
+    if run.fetches > MAX_FETCHES:
         return not_yet(f"{found}: you need fewer fetches. Let each wait for more bytes.")
-    if p99 > MOST_P99_MS:
+    if p99 > MAX_P99_MS:
         return not_yet(f"{found}: p99 is too high. What ends the wait when few records arrive?")
     return accepted(f"{found}.")
 
 
-EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": a_goal}
+EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal}

@@ -21,7 +21,7 @@ def _throttle_time(answer: Any) -> Verdict:
     return accepted("the rate is 60 % too high, and 60 % of ten seconds is 6,000 ms.")
 
 
-def _everybody_but_one(answer: Callable[[Admin], None]) -> Verdict:
+def _quota_with_exception(answer: Callable[[Admin], None]) -> Verdict:
     """20.2: a default quota for each client, and an override for one."""
 
     def wanted(admin: Admin) -> None:
@@ -31,7 +31,7 @@ def _everybody_but_one(answer: Callable[[Admin], None]) -> Verdict:
     found, expected = _times_ms(answer), _times_ms(wanted)
     hints = {
         "client-41": "an ordinary client takes {found:,.0f} ms for 24,000 bytes",
-        "client-87": "each client needs an allowance of its own; the second client takes "
+        "client-87": "each client needs its own quota; the second client takes "
         "{found:,.0f} ms for 24,000 bytes",
         "vip": "vip takes {found:,.0f} ms for 12 MB",
     }
@@ -68,7 +68,7 @@ def _times_ms(limit: Callable[[Admin], None]) -> dict[str, float]:
     return taken
 
 
-def _an_hour_and_for_ever(answer: Callable[[Admin], None]) -> Verdict:
+def _two_retention_times(answer: Callable[[Admin], None]) -> Verdict:
     """20.3: retention of one topic, and of all others."""
     sim = Simulator(seed=21)
     sim.broker()
@@ -87,6 +87,6 @@ def _an_hour_and_for_ever(answer: Callable[[Admin], None]) -> Verdict:
 
 EXERCISES: dict[str, Judge] = {
     "20.1": _throttle_time,
-    "20.2": _everybody_but_one,
-    "20.3": _an_hour_and_for_ever,
+    "20.2": _quota_with_exception,
+    "20.3": _two_retention_times,
 }

@@ -5,7 +5,7 @@
 //           ──┬── ▲                                   request_api_key    3 (Metadata)
 //             └── a row of the tree, and its bytes    request_api_version 12
 //
-//     const view = new BytesAndFields(() => …);       // told when the reader points or chooses
+//     const view = new BytesAndFields(() => …);       // called when the reader points or chooses
 //     detail.append(view.node);
 //     view.show({ hex, tree });                       // tree: Piece.to_json() of wire/anatomy.py
 //
@@ -26,20 +26,20 @@ const plainName = piece => piece.name.replace(" + 1", "");
 function treeRows(tree, before) {
   const found = [];
   const walk = (piece, old, path, depth) => {
-    const olds = old?.pieces ?? [], names = new Set(piece.pieces.map(plainName));
+    const oldPieces = old?.pieces ?? [], names = new Set(piece.pieces.map(plainName));
     let at = 0;
     const goneUntil = end => {
       for (; at < end; at++)
-        if (!names.has(plainName(olds[at]))) found.push({ piece: olds[at], path: null, depth, change: "gone" });
+        if (!names.has(plainName(oldPieces[at]))) found.push({ piece: oldPieces[at], path: null, depth, change: "gone" });
     };
     piece.pieces.forEach((each, i) => {
-      const own = [...path, i], was = olds.findIndex(other => plainName(other) === plainName(each));
+      const own = [...path, i], was = oldPieces.findIndex(other => plainName(other) === plainName(each));
       if (was >= at) { goneUntil(was); at = was + 1; }
-      const grown = was < 0 || each.pieces.length ? 0 : each.end - each.start - (olds[was].end - olds[was].start);
-      found.push({ piece: each, path: own, depth, change: old && was < 0 ? "new" : grown || "" });
-      walk(each, olds[was], own, depth + 1);
+      const sizeChange = was < 0 || each.pieces.length ? 0 : each.end - each.start - (oldPieces[was].end - oldPieces[was].start);
+      found.push({ piece: each, path: own, depth, change: old && was < 0 ? "new" : sizeChange || "" });
+      walk(each, oldPieces[was], own, depth + 1);
     });
-    if (piece.pieces.length) goneUntil(olds.length);
+    if (piece.pieces.length) goneUntil(oldPieces.length);
   };
   walk(tree, before, [], 0);
   return found;
@@ -59,7 +59,7 @@ class BytesAndFields {
     this.byte = -1; // the cursor
     this.row = null;
     this.pointed = null; // a row and a byte that the pointer is on
-    this.dress = () => null; // { byte, title } where a byte is shown with another value
+    this.replacementAt = () => null; // { byte, title } where a byte is shown with another value
     this.per = 16;
     this.lines = element("div", { class: "mk-lines" });
     this.hex = element("div", { class: "mk-hex", role: "group", tabindex: "0", "aria-label": "Bytes" }, this.lines);
@@ -134,9 +134,9 @@ class BytesAndFields {
     for (let at = start; at < start + this.per; at++) {
       const gap = at - start === 7 && this.per > 8 ? "  " : " ";
       if (at >= this.size) { row.append(element("span", { class: "mk-byte mk-none" }, "00"), gap); continue; }
-      const honest = byteAt(this.bytes, at), dressed = this.dress(at), byte = dressed?.byte ?? honest;
-      const node = element("span", { "data-byte": at, title: dressed?.title,
-        class: `mk-byte${byte === "00" ? " mk-zero" : ""}${isText(byte) ? " mk-text" : ""}${dressed ? " mk-lie" : ""}` }, byte);
+      const original = byteAt(this.bytes, at), replacement = this.replacementAt(at), byte = replacement?.byte ?? original;
+      const node = element("span", { "data-byte": at, title: replacement?.title,
+        class: `mk-byte${byte === "00" ? " mk-zero" : ""}${isText(byte) ? " mk-text" : ""}${replacement ? " mk-corrupt" : ""}` }, byte);
       this.byteNodes.set(at, node);
       row.append(node, gap);
       letters.append(letter(byte));

@@ -26,7 +26,7 @@ function sentence(answer, actual, within) {
   if (!answer) return `The answer: ${actual}.`;
   if (!isRight(answer, actual, within)) return `You predicted ${answer}. The answer: ${actual}.`;
   return isRight(answer, actual) ? `You predicted ${answer}. That is right.`
-    : `You predicted ${answer}. That is near enough: ${actual}.`;
+    : `You predicted ${answer}. That is close enough: ${actual}.`;
 }
 
 // How many predictions of a chapter were made, and how many were right.
@@ -135,10 +135,10 @@ function progressText(chapters, accepted) {
   return `${count} of ${plural(every.length, "exercise")} accepted; ${next}.`;
 }
 
-// ---- what was answered on this page ----------------------------------------------------------------
+// ---- the answers given on this page ----------------------------------------------------------------
 
 const STORE = "minikafka.predictions", ANSWERED = "minikafka:answered";
-const HEARD = ["answer", "accepted", "predictions"];
+const WATCHED = ["answer", "accepted", "predictions"];
 
 // The exercises that the site's kernel has accepted (lab/site/live.js).
 function acceptedInBrowser() {
@@ -169,21 +169,21 @@ class Part {
   constructor(model) {
     this.model = model;
     this.hasKernel = Boolean(model.widget_manager);
-    this.heard = globalThis[ANSWERED] ??= {};
+    this.pageAnswers = globalThis[ANSWERED] ??= {};
     this.onAnswer = () => this.show();
     window.addEventListener(ANSWERED, this.onAnswer);
-    for (const name of HEARD) model.on(`change:${name}`, this.onAnswer);
+    for (const name of WATCHED) model.on(`change:${name}`, this.onAnswer);
   }
 
   remove() {
     window.removeEventListener(ANSWERED, this.onAnswer);
-    for (const name of HEARD) this.model.off(`change:${name}`, this.onAnswer);
+    for (const name of WATCHED) this.model.off(`change:${name}`, this.onAnswer);
   }
 
   get name() { return this.model.get("name"); }
 
   get answer() {
-    return this.heard[this.name] ?? (this.model.get("answer") || !this.hasKernel && kept()[this.name]?.answer || "");
+    return this.pageAnswers[this.name] ?? (this.model.get("answer") || !this.hasKernel && kept()[this.name]?.answer || "");
   }
 
   // Store an answer or an outcome in the browser, unless Jupyter's kernel stores it.
@@ -193,8 +193,8 @@ class Part {
     keep({ ...all, [this.name]: { ...all[this.name], ...what } });
   }
 
-  say(answer) {
-    this.heard[this.name] = answer;
+  saveAnswer(answer) {
+    this.pageAnswers[this.name] = answer;
     this.note({ answer });
     this.model.set("answer", answer);
     this.model.save_changes();
@@ -219,7 +219,7 @@ class Prediction extends Part {
     const group = `mk-${this.name}-${Math.random()}`;
     this.inputs = this.choices.map(choice => {
       const input = element("input", { type: "radio", name: group, value: choice });
-      input.addEventListener("change", () => this.say(choice));
+      input.addEventListener("change", () => this.saveAnswer(choice));
       return input;
     });
     return element("div", { class: "mk-choices", role: "radiogroup", "aria-label": this.model.get("title") },
@@ -229,10 +229,10 @@ class Prediction extends Part {
   buildField() {
     this.field = element("input", { type: "text", "aria-label": this.model.get("title"), autocomplete: "off",
       placeholder: "a number or a few words" });
-    const keepIt = element("button", { type: "submit" }, "Save");
-    const form = element("form", { class: "mk-field" }, this.field, keepIt);
-    form.addEventListener("submit", event => { event.preventDefault(); this.say(this.field.value.trim()); });
-    this.field.addEventListener("change", () => this.say(this.field.value.trim()));
+    const saveButton = element("button", { type: "submit" }, "Save");
+    const form = element("form", { class: "mk-field" }, this.field, saveButton);
+    form.addEventListener("submit", event => { event.preventDefault(); this.saveAnswer(this.field.value.trim()); });
+    this.field.addEventListener("change", () => this.saveAnswer(this.field.value.trim()));
     return form;
   }
 
@@ -275,7 +275,7 @@ class Outcome extends Part {
   ask() {
     this.isAsked = true;
     this.show();
-    this.root.focus({ preventScroll: true }); // the button that had it is gone
+    this.root.focus({ preventScroll: true }); // the focused button was removed
   }
 }
 

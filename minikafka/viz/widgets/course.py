@@ -82,7 +82,7 @@ class Outcome(CourseWidget):
 
 
 class ProgressView(CourseWidget):
-    """Chapters, their exercises with a tick each, predictions made, and what is next.
+    """Chapters, their exercises with a tick each, predictions made, and the next step.
 
     The page increases `asked` to request the current progress.
     """

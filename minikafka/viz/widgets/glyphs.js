@@ -96,7 +96,7 @@ function ruler(p, x0, x1, y) {
 
 // ---- who acts ------------------------------------------------------------------------------------
 
-// A broker: a square with its name, and a heartbeat while it lives.
+// A broker: a square with its name, and a heartbeat while it is running.
 function brokerBox(p, x, y, w, h, name) {
   p.rect(x, y, w, h, { rx: 6, fill: "surface", stroke: "ink-2", stroke_width: 1.8 });
   p.text(x + 8, y + 16, name, "ink", 11, { bold: 1 });

@@ -1,6 +1,6 @@
 // The picture of LANGUAGE.md: every sign, drawn by the same functions as in the widgets.
 //
-//     ideas ▭▭▭▭▭▭      six, each with its colour and the shape that says it without one
+//     ideas ▭▭▭▭▭▭      six, each with its colour and a shape that works without colour
 //     signs ▭▭▭▭▭▭      what each thing looks like, a cell for each
 //           ▭▭▭▭▭▭
 //
@@ -29,7 +29,7 @@ const SIGNS = [
   }],
   ["Leader", "a crown; grey once it is deposed", (p, x, y) => { crown(p, x - 14, y); crown(p, x + 14, y, "edge"); }],
   ["Epoch, term", "a ribbon with its number", (p, x, y) => { ribbon(p, x - 40, y - 8, "e4"); ribbon(p, x, y - 8, "term 6"); }],
-  ["Vote", "solid counted, dashed on its way, grey missing", (p, x, y) =>
+  ["Vote", "solid: counted; dashed: sent; grey: missing", (p, x, y) =>
     ["counted", "sent", "missing"].forEach((state, i) => ballot(p, x - 22 + i * 22, y, state))],
   ["Timer", "it fires when the arc is full", (p, x, y) => timerRing(p, x, y, 18, 0.72, "848")],
   ["Heartbeat", "a diamond on a control link", (p, x, y) => {
@@ -60,19 +60,19 @@ const SIGNS = [
     keyShape(p, 0, x - 12, y + 12);
     p.text(x - 4, y + 16, "bob", "ink-2", 11);
   }],
-  ["Key", "a shape each; with more keys than shapes, text", (p, x, y) =>
+  ["Key", "one shape per key, or text if there are many", (p, x, y) =>
     [0, 1, 2, 3].forEach(i => keyShape(p, i, x - 30 + i * 20, y))],
   ["Control record", "a pill: C commit, A abort", (p, x, y) => controlPill(p, x - 31, y - 14, 62, 28, "251", "C")],
   ["Offset", "a place in the order, counted from 0", (p, x, y) => [41, 42, 43].forEach((offset, i) => {
     batchBox(p, "committed", x - 39 + i * 26, y - 10, 26, 20);
     p.text(x - 26 + i * 26, y + 4, `${offset}`, "ink", 11, { text_anchor: "middle" });
   })],
-  ["Landing", "a write just now, in its colour", (p, x, y) => cells(p, x - 32, y - 9, 4, "landing")],
+  ["Landing", "a new write, in the producer’s colour", (p, x, y) => cells(p, x - 32, y - 9, 4, "landing")],
   ["Not committed", "hatched: may still be lost", (p, x, y) => cells(p, x - 32, y - 9, 4, "written")],
   ["Free slot", "where the next record goes", (p, x, y) => { cells(p, x - 32, y - 9, 3); freeSlot(p, x + 18, y - 8, 14, 16); }],
   ["Gone", "deleted, or out of reach", (p, x, y) => { batchBox(p, "gone", x - 32, y - 9, 16, 18); cells(p, x - 16, y - 9, 3); }],
   ["Log start", "a heavy bracket: nothing before it", (p, x, y) => { cells(p, x - 22, y - 9, 3); bracket(p, x - 27, y - 13, y + 13); }],
-  ["High watermark", "post and filled flag: committed is behind it", (p, x, y) => {
+  ["High watermark", "a filled flag after the committed records", (p, x, y) => {
     cells(p, x - 32, y - 2, 4, "written");
     flag(p, x + 16, y - 20, y + 18, "HW 44", -1);
   }],
@@ -82,7 +82,7 @@ const SIGNS = [
     flag(p, x + 8, y - 20, y + 18, "44", 1);
   }],
   ["In sync", "a replica with a round badge", (p, x, y) => badge(p, x, y, "1", true)],
-  ["Out of sync", "its badge is a dashed square, struck", (p, x, y) => badge(p, x, y, "2", false)],
+  ["Out of sync", "its badge is a crossed-out square", (p, x, y) => badge(p, x, y, "2", false)],
   ["Message", "a dot with a tail; a ring is a response", (p, x, y) => {
     inFlight(p, x - 8, y, "write", 1);
     inFlight(p, x + 14, y, "read", -1, true);
@@ -96,10 +96,10 @@ const SIGNS = [
     p.line(x - 42, y, x + 42, y, { stroke: "edge", stroke_dasharray: "4 3" });
     cut(p, x, y);
   }],
-  ["Parked request", "a hatched bar; ends at its reason", (p, x, y) => parked(p, x - 44, y - 9, 88, 17, "")],
+  ["Parked request", "a hatched bar that says why it ended", (p, x, y) => parked(p, x - 44, y - 9, 88, 17, "")],
   ["Closed because", "full, linger, slot free, flush, memory, close", (p, x, y) =>
     ["full", "linger", "slot", "flush", "memory", "close"].forEach((why, i) => closedBecause(p, x - 50 + i * 20, y, why, 0.85))],
-  ["Acknowledged", "a tick, only where it is safe", (p, x, y) => { p.line(x - 34, y, x + 2, y, { stroke: "edge" }); tick(p, x + 14, y); }],
+  ["Acknowledged", "a tick: the record is safe", (p, x, y) => { p.line(x - 34, y, x + 2, y, { stroke: "edge" }); tick(p, x + 14, y); }],
   ["Producer", "points out", (p, x, y) => {
     tag(p, x - 38, y - 13, 76, { h: 26 });
     p.text(x - 30, y + 4, "till", "write-text", 12, { bold: 1 });
@@ -115,7 +115,7 @@ const SIGNS = [
     p.text(x + 15, y + 13, "lag 3", "read-text", 11, { bold: 1, halo: "surface", text_anchor: "middle" });
   }],
   ["Group generation", "a hexagon with its number", (p, x, y) => hexagon(p, x, y, "5")],
-  ["Crash", "dashed, a crack, and when; the disk stays", (p, x, y) => {
+  ["Crash", "a cracked box with the time; the disk remains", (p, x, y) => {
     p.rect(x - 38, y - 20, 76, 40, { rx: 6, fill: "surface", ...DEAD });
     crack(p, x + 36, y - 22, y + 22);
     p.text(x - 28, y + 4, "11.00 s", "lost-text", 11, { bold: 1 });
@@ -134,16 +134,16 @@ function wrapped(words, width, size) {
   return lines;
 }
 
-const IDEA_TALL = 128, SIGN_TALL = 128, LEAST_WIDE = 132;
+const IDEA_TALL = 128, SIGN_TALL = 128, MIN_WIDTH = 132;
 
 export function still({ width }) {
-  const picture = new Picture(width), columns = Math.max(2, Math.floor(width / LEAST_WIDE)), wide = width / columns;
+  const picture = new Picture(width), columns = Math.max(2, Math.floor(width / MIN_WIDTH)), wide = width / columns;
   const cell = (i, top, tall, paintIt) => {
     const x = (i % columns) * wide, y = top + Math.floor(i / columns) * tall;
     picture.rect(x, y, wide, tall, { fill: "surface", stroke: "line" });
     paintIt(x, y);
   };
-  const say = (x, y, title, words, colour = "ink-2") => {
+  const drawCaption = (x, y, title, words, colour = "ink-2") => {
     if (title) picture.text(x, y, title, "ink", 12, { bold: 1 });
     wrapped(words, wide - 18, 11).forEach((line, i) => picture.text(x, y + 15 + i * 13.5, line, colour, 11));
   };
@@ -157,14 +157,14 @@ export function still({ width }) {
       picture.rect(left + half, top, half, 16, { fill: `${idea}-soft` });
       picture.text(left + half + 6, top + 12, "Ag 0123", `${idea}-text`, 11, { bold: 1 });
     }
-    say(left, y + 46, title, things);
+    drawCaption(left, y + 46, title, things);
     const lines = wrapped(things, wide - 18, 11).length;
-    say(left, y + 46 + lines * 13.5, "", shape, "ink-3");
+    drawCaption(left, y + 46 + lines * 13.5, "", shape, "ink-3");
   }));
   const top = Math.ceil(IDEAS.length / columns) * IDEA_TALL;
   SIGNS.forEach(([title, words, paintIt], i) => cell(i, top, SIGN_TALL, (x, y) => {
     paintIt(picture, x + wide / 2, y + 36);
-    say(x + 10, y + 80, title, words);
+    drawCaption(x + 10, y + 80, title, words);
   }));
   picture.height = top + Math.ceil(SIGNS.length / columns) * SIGN_TALL;
   const label = `Six ideas and ${SIGNS.length} signs: ${[...IDEAS, ...SIGNS].map(([title]) => title).join(", ")}.`;

@@ -91,7 +91,7 @@ function draw(story, common, span, shown, before = null) {
     y = strip.bottom;
   });
   if (!strips.length) picture.text(0, y += 24, "No partition in this run.", "ink-3", 14);
-  picture.height = y + (common.isCluster ? 12 : 2); // a call-out may stand below a folded lane
+  picture.height = y + (common.isCluster ? 12 : 2); // a call-out may be below a folded lane
   picture.strips = strips;
   return picture;
 }
@@ -118,10 +118,10 @@ class LogStrip extends Player {
     super(model, model.get("story").moments.time_us);
     this.story = model.get("story");
     this.versions = versions(this.story);
-    this.looked = []; // lane -> its cached view and version
+    this.cachedViews = []; // lane -> its cached view and version
     this.glide = new Glide();
     this.span = null; // offsets in a window; null: as many as fit all files
-    this.wishes = {}; // lane -> { offset, share }: a window that the reader moved
+    this.scrollTargets = {}; // lane -> { offset, share }: a window that the reader moved
     this.focus = {}; // lane -> offset in the middle of its lens
     this.held = false;
     this.chosen = null; // the lane that keys act on
@@ -244,10 +244,10 @@ class LogStrip extends Player {
 
   // A lane at a moment; looked up again only when it may have changed.
   look(index, moment) {
-    const version = this.versions[index][moment], known = this.looked[index];
+    const version = this.versions[index][moment], known = this.cachedViews[index];
     if (known?.version === version && !known.view?.flights.length) return known.view;
     const view = look(this.story, index, moment, this.time);
-    this.looked[index] = { version, view };
+    this.cachedViews[index] = { version, view };
     return view;
   }
 
@@ -258,14 +258,14 @@ class LogStrip extends Player {
     const shown = { view, from: 0, start: 0, open: to("open", isOpen ? 1 : 0, ZOOM_MS),
       isChosen: index === this.chosen };
     if (!view) return shown;
-    const lane = this.story.lanes[index], wish = this.wishes[index];
-    const stop = windowStart(lane, view.reach, this.offsets, wish) + this.offsets;
+    const lane = this.story.lanes[index], scrollTarget = this.scrollTargets[index];
+    const stop = windowStart(lane, view.reach, this.offsets, scrollTarget) + this.offsets;
     const lens = lensStart(view, this.layout.capacity, stop, this.focus[index] ?? null);
     shown.start = to("lens", lens, ZOOM_MS);
     shown.view = { ...view };
     for (const name of ["log_start", "high_watermark", "log_end", "reach"]) shown.view[name] = to(name, view[name]);
     shown.view.readers = view.readers.map(([name, offset, before]) => [name, to(name, offset), before]);
-    shown.from = windowStart(lane, shown.view.reach, span, wish) + to("shift", 0, ZOOM_MS);
+    shown.from = windowStart(lane, shown.view.reach, span, scrollTarget) + to("shift", 0, ZOOM_MS);
     const { log_start, high_watermark, log_end, readers, flights } = shown.view;
     shown.key = [this.versions[index][this.moment], shown.from, shown.start, shown.open, shown.isChosen,
       log_start, high_watermark, log_end, ...readers.map(reader => reader[1]),
@@ -315,11 +315,11 @@ class LogStrip extends Player {
   // Show `factor` times as many offsets. The offset at a `share` of lane `index` keeps its place; other
   // windows stay at the log's end, or around their middle when the reader moved them.
   zoom(factor, index = null, share = 0.5) {
-    const before = this.offsets, lanes = { ...this.wishes, ...(index === null ? {} : { [index]: null }) };
+    const before = this.offsets, lanes = { ...this.scrollTargets, ...(index === null ? {} : { [index]: null }) };
     this.span = before * factor;
     for (const lane of Object.keys(lanes)) {
       const at = +lane === index ? share : 0.5;
-      this.wish(+lane, { offset: this.shown[lane].from + at * before, share: at });
+      this.scrollReplicas(+lane, { offset: this.shown[lane].from + at * before, share: at });
     }
     this.redraw();
   }
@@ -331,24 +331,24 @@ class LogStrip extends Player {
 
   // Return all windows and lenses to the log's end.
   follow() {
-    for (const lane of Object.keys(this.wishes)) this.wish(+lane, null);
+    for (const lane of Object.keys(this.scrollTargets)) this.scrollReplicas(+lane, null);
     this.held = false;
     this.setFocus({});
   }
 
   // Move a window. If it then shows the log's end, it follows the end. The move is animated unless the reader
   // drags. Replicas move together.
-  wish(index, wish) {
-    for (const each of replicasOf(this.story, index)) this.wishFor(each, wish);
+  scrollReplicas(index, scrollTarget) {
+    for (const each of replicasOf(this.story, index)) this.scrollLane(each, scrollTarget);
   }
 
-  wishFor(index, wish) {
+  scrollLane(index, scrollTarget) {
     const lane = this.story.lanes[index], { view, from } = this.shown[index];
     if (!view) return;
     const end = this.views[index].reach, latest = windowStart(lane, end, this.offsets);
-    if (wish && windowStart(lane, end, this.offsets, wish) < latest) this.wishes[index] = wish;
-    else delete this.wishes[index];
-    const after = windowStart(lane, view.reach, this.spanShown, this.wishes[index]);
+    if (scrollTarget && windowStart(lane, end, this.offsets, scrollTarget) < latest) this.scrollTargets[index] = scrollTarget;
+    else delete this.scrollTargets[index];
+    const after = windowStart(lane, view.reach, this.spanShown, this.scrollTargets[index]);
     if (!this.dragged) this.glide.fade(`${index} shift`, from - after, ZOOM_MS);
     this.redraw();
   }
@@ -382,7 +382,7 @@ class LogStrip extends Player {
     const latest = Math.max(view.first, view.log_end - this.layout.capacity);
     const offset = Math.max(view.first, Math.min(latest, start + by * half)) + Math.floor(this.layout.capacity / 2);
     this.held = true;
-    if (offset < this.shown[index].from || offset >= stop) this.wish(index, { offset, share: 0.5 });
+    if (offset < this.shown[index].from || offset >= stop) this.scrollReplicas(index, { offset, share: 0.5 });
     this.setFocus({ [index]: offset });
   }
 
@@ -415,7 +415,7 @@ class LogStrip extends Player {
     if (!this.wasDragged) this.svg.setPointerCapture(event.pointerId);
     this.wasDragged = true;
     this.svg.style.cursor = "grabbing";
-    this.wish(index, { offset: from - by * this.offsets / this.layout.room, share: 0 });
+    this.scrollReplicas(index, { offset: from - by * this.offsets / this.layout.room, share: 0 });
   }
 
   // A click unfolds a lane, or pins or releases its lens.
@@ -436,7 +436,7 @@ class LogStrip extends Player {
     event.preventDefault();
     if (isZoom) return this.zoom(2 ** (event.deltaY / 160), point.index, Math.min(1, point.share));
     const from = this.shown[point.index].from + along * this.offsets / this.layout.room;
-    this.wish(point.index, { offset: from, share: 0 });
+    this.scrollReplicas(point.index, { offset: from, share: 0 });
   }
 
   setFocus(focus) {

@@ -3,8 +3,8 @@
 //     columns ─► look(moment) ─► view: offsets, files, batches, readers, flights
 //
 //     0 ──────────── 120 ═══════════════════════ 250        a log: deleted, then alive
-//                          [ from ········ from + span ]     its window; without a wish of the
-//                                                            reader it ends at the log end
+//                          [ from ········ from + span ]     its window; unless the reader has
+//                                                            moved it, it ends at the log end
 
 const NEVER_ENDED = -1, ABSENT = -1;
 const FAR_PX = 44, NEAR_PX = 76; // a record's largest width at first, and when zoomed in
@@ -144,11 +144,11 @@ function spans(story, room) {
   return { near: Math.min(fit, room / NEAR_PX), fit, all: Math.max(fit, all) };
 }
 
-// Where a window begins. A wish `{ offset, share }` keeps an offset at a share of the window's width,
+// Where a window begins. A target `{ offset, share }` keeps an offset at a share of the window's width,
 // but no window reaches beyond the log's ends.
-function windowStart(lane, end, span, wish = null) {
+function windowStart(lane, end, span, scrollTarget = null) {
   const latest = Math.max(lane.first, end - span);
-  return wish ? Math.max(lane.first, Math.min(latest, wish.offset - wish.share * span)) : latest;
+  return scrollTarget ? Math.max(lane.first, Math.min(latest, scrollTarget.offset - scrollTarget.share * span)) : latest;
 }
 
 // Where a lens begins: at the end of what its window shows, or around the offset in `focus`.

@@ -19,7 +19,7 @@ from minikafka.viz.static import still_svg
 from minikafka.viz.story import Story, span, tell
 from minikafka.viz.widgets.base import LookFor, Played
 
-MOST_TO_LOOK_FOR = 5
+MAX_LOOK_FOR = 5
 
 
 class LogStrip(Played, files="log_strip"):
@@ -77,7 +77,7 @@ class LogStrip(Played, files="log_strip"):
 def what_to_look_for(story: Story) -> list[LookFor]:
     """Sentences about this run: the first example of each kind that it has."""
     kinds = (_files, _followers, _truncations, _appends, _lags, _log_starts, _index_entries)
-    return [look for kind in kinds if (look := next(kind(story), None))][:MOST_TO_LOOK_FOR]
+    return [look for kind in kinds if (look := next(kind(story), None))][:MAX_LOOK_FOR]
 
 
 def _files(story: Story) -> Iterator[LookFor]:

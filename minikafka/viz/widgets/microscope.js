@@ -2,11 +2,11 @@
 // released.
 //
 //     slider ─► knobs ─► kernel ─► story ─► microscope.story.js ─► microscope.picture.js ─► here
-//                  └──► the stored grid, where nobody answers ──►┘
+//                  └──► the stored grid, if no kernel answers ──►┘
 //
 // To detect a kernel, the widget sets `asked`. A kernel copies the value to `answered`.
 
-const PLAY_MS = 14_000, LEAST_SPAN = 1_000, SETTINGS_LINE = 11, KNOB_LETTERS = 20, FRONT_SLIDERS = 3;
+const PLAY_MS = 14_000, MIN_SPAN = 1_000, SETTINGS_LINE = 11, KNOB_LETTERS = 20, FRONT_SLIDERS = 3;
 
 // ---- the picture without a browser --------------------------------------------------------------
 
@@ -46,11 +46,11 @@ class Microscope extends Player {
     this.nonce = `${Date.now()} ${Math.random()}`;
     this.build(root);
     this.take(model.get("story"));
-    this.heard = {
-      story: () => this.take(model.get("story")), selected: () => this.redraw(), trouble: () => this.sayTrouble(),
+    this.listeners = {
+      story: () => this.take(model.get("story")), selected: () => this.redraw(), trouble: () => this.showError(),
       answered: () => { if (!this.isLive && model.get("answered") === this.nonce) { this.isLive = true; this.showKnobs(); } },
     };
-    for (const name in this.heard) model.on(`change:${name}`, this.heard[name]);
+    for (const name in this.listeners) model.on(`change:${name}`, this.listeners[name]);
     this.begin();
     model.set("asked", this.nonce);
     model.save_changes();
@@ -58,7 +58,7 @@ class Microscope extends Player {
 
   remove() {
     super.remove();
-    for (const name in this.heard) this.model.off(`change:${name}`, this.heard[name]);
+    for (const name in this.listeners) this.model.off(`change:${name}`, this.listeners[name]);
   }
 
   // Show a new run. The playhead keeps its time, or stays at the end.
@@ -89,7 +89,7 @@ class Microscope extends Player {
       cancelAnimationFrame(this.frame); // draw now, not at the next frame
       this.onFrame(performance.now());
     }
-    this.sayHeadline();
+    this.showHeadline();
     this.showKnobs();
     if (this.released) {
       this.root.dataset.redrawn = Math.round(performance.now() - this.released);
@@ -146,18 +146,18 @@ class Microscope extends Player {
     add("a fetch waits at the broker; ■ is an append", p => { parked(p, 0, 3, 30, 14, ""); p.rect(24, 0, 4, 4, { fill: "ink" }); });
     add("above: fetched, not yet polled; below: being processed", p => {
       buffered(p, 1, 2, 16, 7);
-      inHand(p, 12, 10.5, 17, 8);
+      processingBar(p, 12, 10.5, 17, 8);
     });
     this.looks = new LookForSection(() => this.redraw());
     return element("aside", { class: "mk-side" }, this.looks.node, foldingSection("Legend", false, legend));
   }
 
-  sayHeadline() {
+  showHeadline() {
     const own = this.model.get("settings"), words = headline(this.story);
     this.headline.replaceChildren(...withCode(own ? `${words} ${own}` : words));
   }
 
-  sayTrouble() {
+  showError() {
     const words = this.model.get("trouble");
     if (!words) return;
     this.released = 0;
@@ -350,7 +350,7 @@ class Microscope extends Player {
   // ---- the window -----------------------------------------------------------------------------------
 
   zoom(factor) {
-    const middle = this.selected?.batch.closed ?? Math.min(this.time, this.from + this.span / 2), span = Math.max(LEAST_SPAN, Math.min(this.endUs, this.span * factor));
+    const middle = this.selected?.batch.closed ?? Math.min(this.time, this.from + this.span / 2), span = Math.max(MIN_SPAN, Math.min(this.endUs, this.span * factor));
     const part = Math.max(0, Math.min(1, (middle - this.from) / this.span));
     this.span = span;
     this.slide(middle - span * part);

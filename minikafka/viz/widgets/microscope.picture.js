@@ -154,7 +154,7 @@ class Plot {
       if (x1 - x0 > 46 && h >= 15) words.push([x0 + 4, y + 11.5, `${batch.count} rec`]);
       if (batch.left > view.time) continue;
       const back = Math.min(batch.acked, view.time);
-      if (side.settings.acks === "0") this.unheard(lines, rings, batch, middle);
+      if (side.settings.acks === "0") this.drawWithoutAck(lines, rings, batch, middle);
       else {
         lines.push("M", this.near(batch.left), middle, "H", this.near(back));
         if (batch.answered !== null && batch.arrived <= view.time) {
@@ -190,7 +190,7 @@ class Plot {
   }
 
   // With acks=0 there is no response, so the line ends in a ring instead of a tick.
-  unheard(lines, rings, batch, y) {
+  drawWithoutAck(lines, rings, batch, y) {
     const x = this.near(Math.min(batch.arrived ?? batch.left, this.view.time)), r = 2.4;
     lines.push("M", this.near(batch.left), y, "H", x);
     if (batch.arrived <= this.view.time) rings.push("M", x - r, y, "A", r, r, 0, 1, 1, x + r, y, "A", r, r, 0, 1, 1, x - r, y);
@@ -242,7 +242,7 @@ class Plot {
 
   // The upper, hatched bar shows fetched records that wait for a poll. The lower bar shows their processing.
   buffer(side) {
-    const { picture, view } = this, y = side.consumer + 3, hands = side.consumer + 12, words = [];
+    const { picture, view } = this, y = side.consumer + 3, yProcessing = side.consumer + 12, words = [];
     for (const fetch of side.fetches) {
       if (fetch.fetched === null || fetch.end === fetch.first) continue;
       const last = side.polls.find(poll => poll.end >= fetch.end)?.at ?? Infinity, until = Math.min(last, view.time);
@@ -252,14 +252,14 @@ class Plot {
     for (const poll of side.polls) {
       if (!this.shows(poll.at, poll.until)) continue;
       const x0 = this.near(poll.at), x1 = Math.max(x0 + 2, this.near(Math.min(poll.until, view.time)));
-      inHand(picture, x0, hands, x1 - x0, 13);
+      processingBar(picture, x0, yProcessing, x1 - x0, 13);
       words.push([x0, x1, poll.end - poll.first]);
     }
     words.forEach(([x0, x1, count], i) => {
       const wordings = [`poll() returns ${count}`, `${count} rec`, `${count}`], within = fitting(wordings, x1 - Math.max(x0, this.layout.left) - 8, 11);
       const behind = fitting(wordings, (words[i + 1]?.[0] ?? this.layout.right) - x1 - 8, 11);
-      if (within) picture.text(Math.max(x0, this.layout.left) + 4, hands + 10.2, within, "read-text", 11, { halo: "read-soft" });
-      else picture.text(x1 + 4, hands + 10.2, behind, "read-text", 11, { halo: "raised" });
+      if (within) picture.text(Math.max(x0, this.layout.left) + 4, yProcessing + 10.2, within, "read-text", 11, { halo: "read-soft" });
+      else picture.text(x1 + 4, yProcessing + 10.2, behind, "read-text", 11, { halo: "raised" });
     });
   }
 
@@ -302,7 +302,7 @@ class Plot {
     this.throughLanes((y0, y1) => picture.line(this.x(time), y0, this.x(time), y1, { stroke: "ink", stroke_width: 1.2 }));
   }
 
-  // ---- what stands left and right of it ----
+  // ---- the columns to the left and right ----
 
   columns() {
     const { picture, layout } = this, { left, right, width, sides } = layout;
@@ -353,7 +353,7 @@ function buffered(p, x, y, w, h) {
   p.hatch(x, y, w, h, "read", 4);
 }
 
-function inHand(p, x, y, w, h) { p.rect(x, y, w, h, { fill: w < 5 ? "read" : "read-soft", stroke: "read", stroke_width: 1.1 }); }
+function processingBar(p, x, y, w, h) { p.rect(x, y, w, h, { fill: w < 5 ? "read" : "read-soft", stroke: "read", stroke_width: 1.1 }); }
 
 function niceStep(span, count) {
   const raw = span / Math.max(1, count), power = 10 ** Math.floor(Math.log10(raw));
@@ -442,8 +442,8 @@ function legendLine(picture, { sides, width, bottom }) {
   const addReason = (words, holds, draw) => { if (sides.some(side => side.batches.some(holds))) add(`${words}: ${counted(holds)}`, draw); };
   add("closed because", null);
   addReason("linger.ms is 0 (no sign)", isAtOnce, null);
-  for (const why of Object.keys(BECAUSE))
-    addReason(BECAUSE[why], batch => batch.why === why && !isAtOnce(batch), (px, py) => closedBecause(picture, px, py, why, 0.7));
+  for (const why of Object.keys(CLOSE_REASONS))
+    addReason(CLOSE_REASONS[why], batch => batch.why === why && !isAtOnce(batch), (px, py) => closedBecause(picture, px, py, why, 0.7));
   if (sides.some(side => side.settings.acks !== "0"))
     add("acknowledged", (px, py) => picture.path(["M", px - 4, py, "L", px - 1, py + 3.5, "L", px + 5, py - 4], { stroke: "commit", stroke_width: 2 }));
   if (sides.some(side => side.settings.acks === "0"))

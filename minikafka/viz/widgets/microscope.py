@@ -11,7 +11,7 @@ both. Settings have Kafka's names in snake case. `latency_ms`, `mb_per_s`, `fsyn
 
 When the reader releases a slider, the kernel runs the simulation again. For pages without a kernel,
 the widget stores a grid of runs for two settings: FETCHING if it is about them, or else BATCHING.
-To keep sliders fast, a high arrival rate shortens the run to about MOST_RECORDS records.
+To keep sliders fast, a high arrival rate shortens the run to about MAX_RECORDS records.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.widgets.base import Played
 from minikafka.wire.errors import KafkaError
 
-MOST_RECORDS = 200
+MAX_RECORDS = 200
 
 STOPS: dict[str, Sequence[Any]] = {
     "linger_ms": (0, 1, 2, 5, 10, 20, 50),
@@ -126,10 +126,10 @@ class Microscope(Played, files="microscope"):
 
     # --- runs --------------------------------------------------------------------------------
     @traitlets.observe("knobs")
-    def _turned(self, _: object = None) -> None:
+    def _on_knobs(self, _: object = None) -> None:
         """A reader has moved a slider."""
         sides = {side: knobs for side, knobs in self.knobs.items() if side != "arrivals"}
-        arrivals = self._moved(self.knobs["arrivals"])
+        arrivals = self._changed_arrivals(self.knobs["arrivals"])
         if (sides, arrivals) == self._last_run:
             return
         self.trouble = ""
@@ -139,12 +139,12 @@ class Microscope(Played, files="microscope"):
             self.knobs = dict(self.story["knobs"])
             self.trouble = str(error)
 
-    def _moved(self, values: Mapping[str, Any]) -> Arrivals:
+    def _changed_arrivals(self, values: Mapping[str, Any]) -> Arrivals:
         """The arrivals for the sliders' values, limited so that the run is quick."""
         wanted = replace(self._arrivals, **values)
         if wanted == self._arrivals:
             return wanted
-        return replace(wanted, window_ms=min(wanted.window_ms, MOST_RECORDS / wanted.per_ms))
+        return replace(wanted, window_ms=min(wanted.window_ms, MAX_RECORDS / wanted.per_ms))
 
     def _look(self, sides: Mapping[str, Settings], arrivals: Arrivals) -> None:
         """Run the sides whose settings changed, and keep the others."""

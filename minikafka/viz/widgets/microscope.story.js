@@ -24,7 +24,7 @@ const binary = v => v >= 1 << 20 ? `${v / (1 << 20)} MB` : v >= 1024 ? `${v / 10
 const knobName = name => KNOBS[name][0], knobText = (name, value) => KNOBS[name][1](value), isConfig = name => !knobName(name).includes(" ");
 const knobNames = name => KNOBS[name].filter(each => typeof each === "string");
 
-const BECAUSE = { full: "full", linger: "linger.ms expired", slot: "in-flight slot freed", request: "sent with another batch",
+const CLOSE_REASONS = { full: "full", linger: "linger.ms expired", slot: "in-flight slot freed", request: "sent with another batch",
   flush: "flush()", memory: "buffer.memory used up", close: "close()" };
 
 // The settings in which A and B differ.
@@ -33,11 +33,11 @@ const differing = knobs => knobs.b ? Object.keys(knobs.a).filter(name => knobs.a
 // Each side with its batches, fetches, polls and latencies.
 export function sidesOf(story) {
   return ["a", "b"].filter(name => story[name]).map(name => {
-    const told = story[name], settings = story.knobs[name], taken = [...story.arrivals];
-    for (const [i, at] of told.late) taken[i] = at;
-    const fetches = told.fetches.map(each => named(FETCH, each));
-    const polls = told.polls.map(([at, first, end]) => ({ at, first, end, until: at + (end - first) * settings.handle_us }));
-    const batches = told.batches.map((each, index) => ({ ...named(BATCH, each), index }));
+    const run = story[name], settings = story.knobs[name], taken = [...story.arrivals];
+    for (const [i, at] of run.late) taken[i] = at;
+    const fetches = run.fetches.map(each => named(FETCH, each));
+    const polls = run.polls.map(([at, first, end]) => ({ at, first, end, until: at + (end - first) * settings.handle_us }));
+    const batches = run.batches.map((each, index) => ({ ...named(BATCH, each), index }));
     for (const batch of batches) batch.over = Math.max(batch.acked, batch.left, batch.arrived); // with acks=0 it completes before it arrives
     const acks = [], read = [];
     for (const batch of batches) for (let i = 0; i < batch.count; i++) acks.push(batch.acked - story.arrivals[acks.length]);
@@ -48,8 +48,8 @@ export function sidesOf(story) {
       batch.polls = polls.filter(poll => poll.first <= last && batch.first < poll.end);
       batch.polled = batch.polls.at(-1)?.at;
     }
-    return { name, label: name.toUpperCase(), settings, taken, fetches, polls, batches, acks, read, measured: told.measured,
-      late: told.late.length };
+    return { name, label: name.toUpperCase(), settings, taken, fetches, polls, batches, acks, read, measured: run.measured,
+      late: run.late.length };
   });
 }
 
@@ -84,7 +84,7 @@ export function headline(story) {
   return `The same ${records}, two configurations. ${names.length ? `Only ${names.join(" and ")} differ${names.length > 1 ? "" : "s"}.` : "Nothing differs."}`;
 }
 
-const because = counts => Object.entries(counts).map(([why, count]) => `${count} ${BECAUSE[why] ?? why}`).join(", ");
+const because = counts => Object.entries(counts).map(([why, count]) => `${count} ${CLOSE_REASONS[why] ?? why}`).join(", ");
 
 // What a late program waited for: memory, unless it calls flush() itself.
 const lateWords = ({ batches }) => batches.flush ? "send() or flush() blocks" : "send() blocks, buffer.memory is used up";
@@ -105,16 +105,17 @@ export function inWords({ story }) {
 const CONSUMER_KNOBS = ["fetch_min_bytes", "fetch_max_wait_ms", "max_poll_records", "handle_us"];
 const isAboutConsumer = ({ differ }) => differ.length > 0 && differ.every(name => CONSUMER_KNOBS.includes(name));
 const FETCH_ENDS = { bytes: "waited for enough bytes", timeout: "timed out", "at once": "returned at once" };
+const stillWaiting = ({ fetches, fetches_because }) => fetches > Object.values(fetches_because).reduce((a, b) => a + b, 0);
 
 // What to look for in this run, each [anchor, first words, the rest].
 export function looksOf({ story }) {
   const sides = ["a", "b"].filter(name => story[name]).map(name => ({ name, label: name.toUpperCase(), ...story[name].measured }));
-  const isConsumer = isAboutConsumer(story), listed = (counts, say) => Object.entries(counts).sort((x, y) => y[1] - x[1]).map(say).join(", ");
+  const isConsumer = isAboutConsumer(story), listed = (counts, format) => Object.entries(counts).sort((x, y) => y[1] - x[1]).map(format).join(", ");
   const looks = sides.map(({ name, label, ...m }) => isConsumer
     ? [`${name}.broker`, `${label} needs ${m.fetches} fetch${m.fetches === 1 ? "" : "es"} for ${plural(m.records, "record")}.`,
-      `Of these, ${listed(m.fetches_because, ([why, count]) => `${count} ${FETCH_ENDS[why] ?? why}`)}.`]
+      `Of these, ${listed(m.fetches_because, ([why, count]) => `${count} ${FETCH_ENDS[why] ?? why}`)}.${stillWaiting(m) ? " The last one is still waiting." : ""}`]
     : [name, `${label} sends ${plural(m.records, "record")} in ${plural(m.requests, "request")}.`,
-      `Why its batches closed: ${listed(m.batches, ([why, count]) => `${BECAUSE[why] ?? why} (${count})`)}.`]);
+      `Why its batches closed: ${listed(m.batches, ([why, count]) => `${CLOSE_REASONS[why] ?? why} (${count})`)}.`]);
   for (const side of sides.filter(each => each.blocked_ms))
     looks.push([`${side.name}.wire`, `The program of ${side.label} waits for ${whole(side.blocked_ms)} ms:`, `${lateWords(side)}.`]);
   if (sides.length < 2) return looks;
@@ -132,7 +133,7 @@ const isAtOnce = ({ why, opened, closed }) => why === "linger" && closed - opene
 function batchWords(side, batch) {
   const wire = batch.wire < batch.size ? ` (${sizeText(batch.wire)} on the wire)` : "", waited = batch.sent - batch.closed, worked = batch.left - batch.sent;
   const parts = [`${side.label}, batch ${batch.index + 1}: ${whichRecords(batch.first, batch.count)}, ${sizeText(batch.size)}${wire}.`,
-    isAtOnce(batch) ? "Closed at once, linger.ms is 0." : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${BECAUSE[batch.why] ?? batch.why}.`];
+    isAtOnce(batch) ? "Closed at once, linger.ms is 0." : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${CLOSE_REASONS[batch.why] ?? batch.why}.`];
   if (waited > 100) parts.push(`Waited ${ms(waited)} for a slot.`);
   if (worked > 100) parts.push(`The producer took ${ms(worked)} to ${side.settings.compression_type === "none" ? "" : "compress and "}send it.`);
   parts.push(side.settings.acks === "0" ? `Sent at ${ms(batch.left)}, never acknowledged.`
@@ -145,12 +146,12 @@ function batchWords(side, batch) {
 // Describe the state at a time.
 function momentWords(story, sides, time, end) {
   const arrived = story.arrivals.filter(at => at <= time).length;
-  const told = sides.map(({ label, batches, polls, settings }) => {
+  const sentences = sides.map(({ label, batches, polls, settings }) => {
     const gone = batches.filter(batch => batch.left <= time), acked = batches.filter(batch => batch.acked <= time);
     const polled = polls.filter(poll => poll.at <= time).at(-1)?.end ?? 0, last = polls.at(-1);
     const rest = time >= end && last?.at > end ? `, the last at ${ms(last.at)}` : "";
-    const heard = settings.acks === "0" ? "none acknowledged" : `${acked.reduce((sum, batch) => sum + batch.count, 0)} acknowledged`;
-    return `${label}: ${plural(gone.length, "request")} sent, ${heard}, ${polled} polled${rest}`;
+    const ackText = settings.acks === "0" ? "none acknowledged" : `${acked.reduce((sum, batch) => sum + batch.count, 0)} acknowledged`;
+    return `${label}: ${plural(gone.length, "request")} sent, ${ackText}, ${polled} polled${rest}`;
   });
-  return `${ms(time)}: ${arrived} of ${plural(story.arrivals.length, "record")} arrived. ${told.join(". ")}.`;
+  return `${ms(time)}: ${arrived} of ${plural(story.arrivals.length, "record")} arrived. ${sentences.join(". ")}.`;
 }

@@ -60,7 +60,7 @@ class Side {
   foot() {
     const y = this.top + this.body, { side, picture } = this, column = this.w / 4;
     const numbers = [[side.written, ["programs written", "written"]], [todo(side), ["still to write", "to write"]],
-      [side.lost, ["records lost", "lost"]], [side.waited, ["s sources waited", "s waited"]]];
+      [side.lost, ["records lost", "lost"]], [side.waited, ["seconds blocked", "blocked (s)"]]];
     picture.line(this.x, y, this.x + this.w, y, { stroke: "line" });
     numbers.forEach(([count, words], i) => {
       const x = this.x + i * column;
@@ -164,11 +164,11 @@ class OneLog extends Side {
     const landed = side.programs.reduce((sum, p) => sum + (p.to === LOG ? p.carried : 0), 0);
     this.end = mix(state.end - landed, state.end, this.view.p); // as drawn: it grows while records land
     this.landing = this.view.p < 1 ? state.end - landed : state.end;
-    const door = [this.xEnd + this.cell / 2, this.yLane - 10];
-    const writers = side.programs.filter(p => p.to === LOG).map(p => [p, [this.x + TAG, this.yOf(state.sources, p.from, this.top)], door]);
+    const appendPoint = [this.xEnd + this.cell / 2, this.yLane - 10];
+    const writers = side.programs.filter(p => p.to === LOG).map(p => [p, [this.x + TAG, this.yOf(state.sources, p.from, this.top)], appendPoint]);
     for (const each of writers) this.line(...each);
-    this.picture.line(door[0], door[1], door[0], this.yLane - 4, { stroke: "write", stroke_width: 3 });
-    this.picture.path(["M", door[0], this.yLane + 3, "L", door[0] - 4.5, this.yLane - 5, "H", door[0] + 4.5, "Z"], { fill: "write" });
+    this.picture.line(appendPoint[0], appendPoint[1], appendPoint[0], this.yLane - 4, { stroke: "write", stroke_width: 3 });
+    this.picture.path(["M", appendPoint[0], this.yLane + 3, "L", appendPoint[0] - 4.5, this.yLane - 5, "H", appendPoint[0] + 4.5, "Z"], { fill: "write" });
     for (const each of writers) this.signs(...each);
     this.lane();
     for (const each of state.sources) this.system(each, this.x, this.yOf(state.sources, each.name, this.top) - TALL / 2);
@@ -231,7 +231,7 @@ function draw(state, where, view) {
   return picture;
 }
 
-// Moments of a story under each other, each [caption, acts, second].
+// Moments of a story, one below the other, each [caption, acts, second].
 export function still({ start, frames, width }) {
   const picture = new Picture(width), labels = [];
   for (const [caption, acts, tick] of frames) {
@@ -313,7 +313,7 @@ class Pipelines {
   buildSide() {
     const rules = [
       ["A source makes one record per second.", "Point to point, it sends the record to every target through a separate pipeline. With a log, it writes the record once."],
-      [`A buffer holds ${BUFFER} records`, `in the memory of its source. When it is full, ${this.those("drops")} drop the next record; ${this.those("waits")} stop and wait.`],
+      [`A buffer holds ${BUFFER} records`, `in the memory of its source. When it is full, ${this.sourceNames("drops")} drop the next record; ${this.sourceNames("waits")} stop and wait.`],
       ["A target reads the log at its own pace,", `up to ${READ} records per second. The log keeps everything, so a new target starts at offset 0. A pipeline carries up to ${CARRIED} records per second.`],
       ["Programs take time to write.", `A new system or a new database needs new programs. Each side has a team that writes one in ${WORK} s. A connection stops until its program is ready.`],
       ["The log never breaks in this model.", "A real log can. Later chapters show how replication protects it."],
@@ -323,7 +323,7 @@ class Pipelines {
       foldingSection("The rules", false, lookList(rules, false).lastChild), foldingSection("Legend", false, this.buildLegend())));
   }
 
-  those(what) {
+  sourceNames(what) {
     const names = Object.keys(SOURCES).filter(name => SOURCES[name] === what);
     return `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
   }
@@ -364,7 +364,7 @@ class Pipelines {
     this.words = verb === "add" ? cost(this.state, act) : before;
     if (verb === "add") this.selected = name;
     if (verb === "remove") this.selected = (systems(this.state)[place] ?? systems(this.state).at(-1))?.name ?? "";
-    this.tell();
+    this.saveState();
     this.redraw();
   }
 
@@ -381,7 +381,7 @@ class Pipelines {
     this.p = 1;
     this.selected = this.chosen.pop() ?? systems(this.state)[0]?.name ?? "";
     this.words = `Undone: ${last[1]} ${last[2]}. It is ${last[0]} s again.`;
-    this.tell();
+    this.saveState();
     this.redraw();
   }
 
@@ -397,7 +397,7 @@ class Pipelines {
   }
 
   // Send the actions and the current time to the kernel.
-  tell() {
+  saveState() {
     this.model.set("acts", this.acts);
     this.model.set("tick", this.state.tick);
     this.model.save_changes();
@@ -409,7 +409,7 @@ class Pipelines {
     this.playing = !this.playing;
     this.before = null;
     showPlaying(this);
-    if (!this.playing) this.tell();
+    if (!this.playing) this.saveState();
     this.redraw();
   }
 
@@ -417,7 +417,7 @@ class Pipelines {
     if (this.playing) this.toggle();
     this.next();
     this.before = null;
-    this.tell();
+    this.saveState();
     this.redraw();
   }
 
@@ -472,13 +472,13 @@ class Pipelines {
     this.root.dataset.selected = this.selected;
     this.svg.setAttribute("aria-label", words);
     this.clock.textContent = `${this.state.tick} s`;
-    this.now.replaceChildren(element("span", {}, this.words || this.standing()));
+    this.now.replaceChildren(element("span", {}, this.words || this.statusText()));
     enable(this.undoButton, this.acts.length);
     this.showNames();
     this.showVerbs();
   }
 
-  standing() {
+  statusText() {
     const { direct, log } = this.state;
     return `${direct.programs.length} pipelines or ${log.programs.length} programs? Break a system, swap its database, or add one. Then press play.`;
   }

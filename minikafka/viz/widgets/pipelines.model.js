@@ -162,13 +162,13 @@ function cost(state, [, verb, name]) {
 
 // What to look for at this second, each [anchor, first words, the rest].
 function looksOf(state) {
-  const troubles = (side, more = []) => [
+  const problems = (side, more = []) => [
     todo(side) && `The team has ${plural(todo(side), "program")} to write.`, side.lost && `Sources have lost ${plural(side.lost, "record")}.`,
     ...Object.keys(side.stalled).map(name => `${name} is blocked by a full buffer.`), ...more,
   ].filter(Boolean).join(" ") || "No record is lost, and no source is blocked.";
   const lags = state.targets.map(({ name }) => lag(state, name) && `${name} is ${plural(lag(state, name), "record")} behind; the log keeps them.`);
-  return [["pipelines", `Point to point needs ${plural(state.direct.programs.length, "pipeline")}.`, troubles(state.direct)],
-    ["programs", `One log needs ${plural(state.log.programs.length, "program")}.`, troubles(state.log, lags)]];
+  return [["pipelines", `Point to point needs ${plural(state.direct.programs.length, "pipeline")}.`, problems(state.direct)],
+    ["programs", `One log needs ${plural(state.log.programs.length, "program")}.`, problems(state.log, lags)]];
 }
 
 // Describe both sides, one line each.

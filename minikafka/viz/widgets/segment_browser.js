@@ -1,7 +1,7 @@
 // The live segment browser. The reader enters a search, plays its steps, and selects files and batches.
 //
-//     Find an offset | Find a timestamp | Recover    [ 105 ] ──○──     a question is answered at once:
-//     segment_browser.search.js   the steps                           there is no kernel to ask
+//     Find an offset | Find a timestamp | Recover    [ 105 ] ──○──     a search runs in the browser,
+//     segment_browser.search.js   the steps                           so it needs no kernel
 //     segment_browser.sheet.js    the picture of a step
 //
 // `still` draws the static picture. viz/engine.py prepends the other parts to this file.
@@ -145,7 +145,7 @@ class SegmentBrowser extends Player {
     });
     add("bytes read: a 61-byte header, or the result", p =>
       p.rect(3, 2, 12, 14, { rx: 1.5, fill: "read-soft", stroke: "read", stroke_width: 1.6 }));
-    if (this.directory.segments.some(s => s.damage || s.index.some(entry => entry.lie)))
+    if (this.directory.segments.some(s => s.damage || s.index.some(entry => entry.fault)))
       add("damaged bytes", p => {
         p.rect(2, 2, 26, 14, { rx: 2, fill: "surface", stroke: "lost", stroke_dasharray: "3 2.5" });
         cross(p, 15, 9, 4);

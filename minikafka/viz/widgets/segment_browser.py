@@ -18,12 +18,12 @@ from typing import Any
 
 import traitlets
 
-from minikafka.viz.directory import Directory, Looking, read
+from minikafka.viz.directory import Directory, ReadableFiles, read
 from minikafka.viz.engine import run
 from minikafka.viz.static import still_svg
 from minikafka.viz.widgets.base import LookFor, Played
 
-MOST_LINES = 12
+MAX_LINES = 12
 
 
 class SegmentBrowser(Played, files="segment_browser"):
@@ -42,7 +42,7 @@ class SegmentBrowser(Played, files="segment_browser"):
         self,
         directory: str | os.PathLike[str],
         *,
-        files: Looking | None = None,
+        files: ReadableFiles | None = None,
         offset: int | None = None,
         timestamp_ms: int | None = None,
         recovery: bool = False,
@@ -77,8 +77,10 @@ class SegmentBrowser(Played, files="segment_browser"):
         """The result: `found` (or None), `outcome` as text, `read` bytes, `steps` and `looks`."""
         asked = self.by, self.value
         if self._answered[0] != asked:
-            told = run("segment_browser", "told", story=self.story, by=self.by, value=self.value)
-            self._answered = asked, told
+            result = run(
+                "segment_browser", "searchResult", story=self.story, by=self.by, value=self.value
+            )
+            self._answered = asked, result
         return self._answered[1]
 
     @property
@@ -109,7 +111,7 @@ class SegmentBrowser(Played, files="segment_browser"):
     def text(self) -> str:
         """The files, and the steps up to the current one."""
         answer = self.answer
-        lines = [*_listed(self._directory), "", _asks(self.by, self.value)]
+        lines = [*_listed(self._directory), "", _describe_query(self.by, self.value)]
         lines += [
             f"{at:4}  {step['words']}"
             for at, step in enumerate(answer["steps"][: self.moment], start=1)
@@ -129,20 +131,20 @@ def _question(
     return "recovery" if recovery or directory.cut else "offset", middle
 
 
-def _asks(by: str, value: int) -> str:
+def _describe_query(by: str, value: int) -> str:
     return "recovery" if by == "recovery" else f"find {by} {value}"
 
 
 def _listed(directory: Directory) -> list[str]:
     lines = [f"log start {directory.log_start_offset}  LEO {directory.log_end_offset}"]
     segments = directory.segments
-    for segment in segments[:MOST_LINES]:
+    for segment in segments[:MAX_LINES]:
         damage = segment.damage
         ends = f"  damaged at byte {damage.position:,}: {damage.reason}" if damage else ""
         lines.append(
             f"{segment.base_offset:020d}  .log {max(0, segment.log_bytes):>11,} B"
             f"  .index {len(segment.entries):>5}  .timeindex {len(segment.time_entries):>5}{ends}"
         )
-    if len(segments) > MOST_LINES:
-        lines.append(f"… {len(segments) - MOST_LINES} more")
+    if len(segments) > MAX_LINES:
+        lines.append(f"… {len(segments) - MAX_LINES} more")
     return lines

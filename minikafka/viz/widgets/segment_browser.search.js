@@ -47,7 +47,7 @@ function opened(directory) {
     segment.hasTail = Boolean(s.damage) && s.end < s.log_bytes && s.end >= s.damage.position; // no batch begins there
     const noted = segment.isWhole ? -1 : segment.time_index.at(-1)?.key ?? -1;
     segment.largest = segment.batches.reduce((most, batch) => Math.max(most, batch.max_timestamp), noted);
-    segment.index.forEach(entry => { entry.lie = lieOf(segment, entry); });
+    segment.index.forEach(entry => { entry.fault = faultOf(segment, entry); });
     return segment;
   });
   return { ...directory, segments };
@@ -78,7 +78,7 @@ function batchAt(segment, position) {
 }
 
 // What is wrong with an index entry, as a lookup would notice it.
-function lieOf(segment, entry) {
+function faultOf(segment, entry) {
   if (entry.to < 0 || entry.to > segment.log_bytes)
     return `points to byte ${thousands(entry.to)}, the file ends at ${thousands(segment.log_bytes)}`;
   if (segment.hasTail && entry.to >= segment.end) return "points into the torn bytes";
@@ -92,7 +92,7 @@ function lieOf(segment, entry) {
 
 class Steps {
   constructor(directory) { this.d = directory; this.steps = []; this.segment = -1; }
-  say(part, kind, words, more = {}) {
+  addStep(part, kind, words, more = {}) {
     this.steps.push({ part, kind, words, segment: this.segment, read: 0, ...more });
   }
   done(found, outcome) {
@@ -108,7 +108,7 @@ function byName(run, offset) {
   while (low < high) {
     const middle = (low + high) >> 1, { base } = segments[middle], isRight = base <= offset;
     const compared = `${base} ${isRight ? "≤" : ">"} ${offset}`;
-    run.say("names", "probe", `${fileName(base)}: ${compared}, look ${isRight ? "right" : "left"}`,
+    run.addStep("names", "probe", `${fileName(base)}: ${compared}, look ${isRight ? "right" : "left"}`,
       { low, high, middle, brief: compared });
     if (isRight) low = middle + 1; else high = middle;
   }
@@ -120,12 +120,12 @@ function slotOf(run, segment, which, target) {
   const entries = segment[which], isTime = which === "time_index", count = entries.length;
   const words = key => isTime ? timeWords(key, true) : `${key}`;
   let low = 0, high = count;
-  if (!count) run.say(which, "empty", segment[`${which}_bytes`] < 0
+  if (!count) run.addStep(which, "empty", segment[`${which}_bytes`] < 0
     ? "The file is missing: start at the first batch" : "No entry yet: start at the first batch");
   while (low < high) {
     const middle = (low + high) >> 1, { key } = entries[middle], isRight = key <= target;
     const compared = `${words(key)} ${isRight ? "≤" : ">"} ${words(target)}`;
-    run.say(which, "probe", `entry ${middle + 1} of ${count}: ${compared}, look ${isRight ? "right" : "left"}`,
+    run.addStep(which, "probe", `entry ${middle + 1} of ${count}: ${compared}, look ${isRight ? "right" : "left"}`,
       { low, high, middle, brief: compared, read: isTime ? 12 : 8 });
     if (isRight) low = middle + 1; else high = middle;
   }
@@ -137,12 +137,12 @@ function slotOf(run, segment, which, target) {
 function find(run, segment, offset) {
   const slot = slotOf(run, segment, "index", offset), entry = segment.index[slot];
   let position = entry ? entry.to : 0;
-  run.say("index", "jump", entry
+  run.addStep("index", "jump", entry
     ? `entry ${slot + 1}: the batch that ends with ${entry.key} is at byte ${thousands(position)}: go there`
     : "no entry before it: begin at byte 0", { slot, position, brief: `byte ${thousands(position)}` });
-  if (entry?.lie) {
+  if (entry?.fault) {
     position = 0;
-    run.say("index", "lie", `The entry is wrong: ${entry.lie}. The broker rebuilds both indexes and searches again`,
+    run.addStep("index", "lie", `The entry is wrong: ${entry.fault}. The broker rebuilds both indexes and searches again`,
       { slot, brief: "wrong entry", position });
   }
   if (position >= segment.log_bytes) return -1;
@@ -158,7 +158,7 @@ function find(run, segment, offset) {
 
 function unread(run, segment, position) {
   const { damage } = segment, isBroken = damage && damage.position <= position;
-  run.say("log", isBroken ? "broken" : "unread", isBroken
+  run.addStep("log", isBroken ? "broken" : "unread", isBroken
     ? `Byte ${thousands(damage.position)}: ${damage.reason}. The broker returns CORRUPT_MESSAGE`
     : `The headers from byte ${thousands(position)} on were not read for this picture`, { position });
   return -2;
@@ -168,7 +168,7 @@ function unread(run, segment, position) {
 function hops(run, segment, first, end, why, brief) {
   const hop = (from, until) => {
     const batch = segment.batches[from], count = until - from;
-    run.say("log", "hop", count === 1 ? `${why(batch)}: skip its ${bytesText(batch.size)}`
+    run.addStep("log", "hop", count === 1 ? `${why(batch)}: skip its ${bytesText(batch.size)}`
       : `the next ${count} batches end before it, too`,
     { batch: from, until, brief: count === 1 ? brief(batch) : "", read: HEADER_BYTES * count });
   };
@@ -184,24 +184,24 @@ function searchOffset(directory, offset) {
   if (offset < log_start || offset > log_end) {
     const holds = log_end > log_start ? `The log holds ${log_start} to ${log_end - 1}` : "The log holds no record";
     const behind = directory.cut && offset > log_end ? ", and recovery will cut off the rest" : "";
-    run.say("names", "out", `${holds}${behind}: OFFSET_OUT_OF_RANGE`,
+    run.addStep("names", "out", `${holds}${behind}: OFFSET_OUT_OF_RANGE`,
       { brief: "OFFSET_OUT_OF_RANGE" });
     return run.done(null, `out of range: the log begins at ${log_start} and ends at ${log_end}`);
   }
   if (offset === log_end) {
-    run.say("names", "end", `${offset} is the log end: the next record gets it. A consumer waits here`);
+    run.addStep("names", "end", `${offset} is the log end: the next record gets it. A consumer waits here`);
     return run.done(null, `${offset} is the log end, nothing to read yet`);
   }
   for (let at = byName(run, offset); at < segments.length; at++) {
     run.segment = at;
     const isNext = run.steps.some(step => step.kind === "next");
     const why = isNext ? "it holds the next records" : "the last name that is not larger";
-    run.say("names", "file", `open ${fileName(segments[at].base)}: ${why}`,
+    run.addStep("names", "file", `open ${fileName(segments[at].base)}: ${why}`,
       { low: at, high: at + 1, middle: at, brief: fileName(segments[at].base) });
     const found = find(run, segments[at], offset);
     if (found === -2) return run.done(null, run.steps.at(-1).words);
     if (found >= 0) return offsetFound(run, segments[at], segments[at].batches[found], offset);
-    run.say("names", "next", `${fileName(segments[at].base)}: no batch reaches ${offset}, try the next file`,
+    run.addStep("names", "next", `${fileName(segments[at].base)}: no batch reaches ${offset}, try the next file`,
       { low: at, high: at + 1, middle: at, brief: "try the next file" });
   }
   return run.done(null, `no batch reaches ${offset}`);
@@ -212,7 +212,7 @@ function offsetFound(run, segment, batch, offset) {
     ? `${offset} is gone (compacted); the next one left is in ${spanOf(batch)}`
     : `${spanOf(batch)} holds ${offset}`;
   const bad = batch.bad ? ` The broker does not check the batch, but a consumer rejects it: ${batch.bad}` : "";
-  run.say("log", "found", `${holds}: read from byte ${thousands(batch.position)} on.${bad}`,
+  run.addStep("log", "found", `${holds}: read from byte ${thousands(batch.position)} on.${bad}`,
     { batch: batch.i, read: HEADER_BYTES });
   return run.done({ segment: segment.at, batch: batch.i, position: batch.position, base_offset: batch.base, offset },
     `${fileName(segment.base)}, byte ${thousands(batch.position)}`);
@@ -229,14 +229,14 @@ function searchTimestamp(directory, timestamp) {
     at = run.segment = until;
     const segment = segments[at];
     const compared = `${timeWords(segment.largest, true)} ≥ ${target}`;
-    run.say("names", "file", `${fileName(segment.base)}: newest record ${compared}`,
+    run.addStep("names", "file", `${fileName(segment.base)}: newest record ${compared}`,
       { low: at, high: at + 1, middle: at, brief: compared, read: 12 });
     const found = inSegment(run, segment, timestamp);
     if (found) return found;
-    run.say("names", "next", `${fileName(segment.base)}: no readable record is new enough`,
+    run.addStep("names", "next", `${fileName(segment.base)}: no readable record is new enough`,
       { low: at, high: at + 1, middle: at, brief: "none here" });
   }
-  run.say("names", "end", `No record is from ${target} or later: the broker returns offset -1`);
+  run.addStep("names", "end", `No record is from ${target} or later: the broker returns offset -1`);
   return run.done(null, `no record from ${target} or later`);
 }
 
@@ -251,7 +251,7 @@ function staying({ segments, cut, is_set_aside }) {
 }
 
 function older(run, from, until, target) {
-  const { segments } = run.d, skip = (a, b) => run.say("names", "skip", b === a + 1
+  const { segments } = run.d, skip = (a, b) => run.addStep("names", "skip", b === a + 1
     ? `${fileName(segments[a].base)}: newest record ${timeWords(segments[a].largest, true)} < ${target}`
     : `${b - a} files from ${fileName(segments[a].base)} on end before ${target}`,
   { low: a, high: b, middle: (a + b - 1) / 2, read: 12 * (b - a),
@@ -263,7 +263,7 @@ function older(run, from, until, target) {
 function inSegment(run, segment, timestamp) {
   const slot = slotOf(run, segment, "time_index", timestamp), entry = segment.time_index[slot];
   const start = Math.max(entry ? entry.to : segment.base, run.d.log_start);
-  run.say("time_index", "jump", entry
+  run.addStep("time_index", "jump", entry
     ? `entry ${slot + 1}: up to offset ${entry.to} no record is newer than ${timeWords(entry.key, true)}: continue at ${start}`
     : `no entry before it: begin at offset ${start}`, { slot, brief: `offset ${start}` });
   let at = find(run, segment, start);
@@ -286,7 +286,7 @@ function inSegment(run, segment, timestamp) {
 function trusts(run, segment, entry, slot) {
   const holder = segment.batches.find(batch => batch.last >= entry.to);
   if (!segment.isWhole || holder?.max_timestamp === entry.key) return true;
-  run.say("time_index", "lie",
+  run.addStep("time_index", "lie",
     "The entry is wrong: no batch with that time holds its offset. The broker rebuilds both indexes",
     { slot, brief: "wrong entry" });
   return false;
@@ -294,19 +294,19 @@ function trusts(run, segment, entry, slot) {
 
 function timeFound(run, segment, batch, timestamp) {
   if (batch.bad) {
-    run.say("log", "broken", `${spanOf(batch)}: ${batch.bad}. The broker returns CORRUPT_MESSAGE`,
+    run.addStep("log", "broken", `${spanOf(batch)}: ${batch.bad}. The broker returns CORRUPT_MESSAGE`,
       { batch: batch.i, position: batch.position });
     return run.done(null, "the batch cannot be read");
   }
   const record = batch.records?.find(([offset, time]) => time >= timestamp && offset >= run.d.log_start);
   if (batch.records && !record) {
-    run.say("log", "hop", `${spanOf(batch)} has no match at or after the log start`,
+    run.addStep("log", "hop", `${spanOf(batch)} has no match at or after the log start`,
       { batch: batch.i, until: batch.i + 1, read: batch.size });
     return null;
   }
   const what = record ? `${record[0]} is the first match` : "one of them is the first match";
   const records = plural(batch.record_count, "record");
-  run.say("log", "found", `${spanOf(batch)} goes up to ${timeWords(batch.max_timestamp, true)}: read its ${records}; ${what}`,
+  run.addStep("log", "found", `${spanOf(batch)} goes up to ${timeWords(batch.max_timestamp, true)}: read its ${records}; ${what}`,
     { batch: batch.i, read: batch.size });
   return run.done({ segment: segment.at, batch: batch.i, position: batch.position, base_offset: batch.base,
     offset: record?.[0] ?? null, timestamp: record?.[1] ?? null },
@@ -317,7 +317,7 @@ function timeFound(run, segment, batch, timestamp) {
 function recovery(directory) {
   const run = new Steps(directory), { segments, cut, checked_from, recovery_point, log_end } = directory;
   if (!segments.length) {
-    run.say("names", "end", "No file: the log begins empty at offset 0");
+    run.addStep("names", "end", "No file: the log begins empty at offset 0");
     return run.done(null, "nothing to recover");
   }
   run.segment = cut ? cut.segment : segments.length - 1;
@@ -326,11 +326,11 @@ function recovery(directory) {
   const why = directory.was_closed ? `Closed cleanly: check only that ${name} ends with a whole batch`
     : recovery_point === null ? "No checkpoint says what was flushed: check every byte of every file"
       : `Flushed up to ${recovery_point}: check all files from ${name} on`;
-  run.say("names", "point", why, { ...row(checked_from), brief: `check from ${name} on` });
+  run.addStep("names", "point", why, { ...row(checked_from), brief: `check from ${name} on` });
   wholeFiles(run, checked_from, cut ? cut.segment : directory.was_closed ? checked_from : segments.length);
   if (cut) cutting(run, segments[cut.segment], cut, row(cut.segment));
   const next = cut ? ": the next record gets this offset, and the indexes are rebuilt" : ", nothing is cut";
-  run.say("names", "end", run.d.is_set_aside
+  run.addStep("names", "end", run.d.is_set_aside
     ? `All remaining records are below the log start: the files are moved aside, the log is empty and ends at ${log_end}`
     : `The log ends at ${log_end}${next}`, { brief: `it ends at ${log_end}` });
   const lost = cut ? `${bytesText(cut.lost_bytes)} cut` : "nothing is damaged";
@@ -342,7 +342,7 @@ function wholeFiles(run, first, end) {
   const { segments } = run.d;
   const fits = (from, until) => {
     const name = fileName(segments[from].base), read = segments.slice(from, until).reduce((sum, s) => sum + s.log_bytes, 0);
-    run.say("names", "fits", until === from + 1
+    run.addStep("names", "fits", until === from + 1
       ? `${name}: ${batchesText(segments[from].batches.length)}, whole, in order, all CRCs match`
       : `${until - from} files from ${name} on: all CRCs match`,
     { low: from, high: until, middle: (from + until - 1) / 2, brief: "all CRCs match", read });
@@ -355,12 +355,12 @@ function cutting(run, segment, cut, row) {
   const good = segment.batches.filter(batch => batch.position < cut.position).length, at = thousands(cut.position);
   const left = segment.log_bytes - cut.position, later = run.d.segments.length - cut.segment - 1;
   if (good)
-    run.say("names", "fits", `${batchesText(good)} up to byte ${at}: all CRCs match`,
+    run.addStep("names", "fits", `${batchesText(good)} up to byte ${at}: all CRCs match`,
       { ...row, brief: "all CRCs match", batch: 0, until: good, read: cut.position });
-  run.say("names", "broken", `Byte ${at}: ${cut.reason}`,
+  run.addStep("names", "broken", `Byte ${at}: ${cut.reason}`,
     { ...row, brief: "damaged", position: cut.position, batch: good, read: Math.min(HEADER_BYTES, left) });
   const gone = [...(left ? [bytesText(left)] : []), ...(later ? [plural(later, "later file")] : [])].join(" and ");
-  run.say("names", "cut", `Cut at byte ${at}: remove ${gone}`,
+  run.addStep("names", "cut", `Cut at byte ${at}: remove ${gone}`,
     { ...row, brief: "cut here" });
 }
 
@@ -392,4 +392,4 @@ function looksOf({ segments, cut, log_end }, by, { steps, found, segment: at, ou
 }
 
 // The entry point for QuickJS: the steps, without a picture.
-export function told({ story, by, value }) { return ask(opened(story), by, value); }
+export function searchResult({ story, by, value }) { return ask(opened(story), by, value); }

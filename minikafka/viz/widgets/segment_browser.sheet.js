@@ -1,18 +1,18 @@
 // The segment browser's picture: a partition's directory, and how an offset is found in it.
 //
-//     orders-0    ├────────②────────┤          probes: the range that is left, its middle, what it says
+//     orders-0    ├────────②────────┤          probes: the remaining range, its middle, the comparison
 //                           ├────①──┤
-//      …0000╲______ …0083╲______ …0168╲___     files, as wide as they have bytes; the open one is open
+//      …0000╲______ …0083╲______ …0168╲___     files; the width shows the size
 //                 ╲     ╲
-//     .index       [95 → 1,124] [107 → 1,770]  entries, found by the same halving
+//     .index       [95 → 1,124] [107 → 1,770]  entries, also found by binary search
 //                        ╲
 //     .log   ▒▒▒▒▒▒▒▒▒▒▒▒▒▓▓▓▒▒▒▒▒▒▒▒▒         the file's bytes
-//            [61│ 95..99] ⤳ [61│ 100..103]     headers read, bodies hopped over, until one holds it
+//            [61│ 95..99] ⤳ [61│ 100..103]     headers are read until a batch has the offset
 //
 // A moment is a step of the search; moment 0 is before the first step. The picture uses only the columns and
 // the steps of segment_browser.search.js.
 
-const ROW = 19, CELL = 31, LENS = 82, BOX = 112, FILE_ROW = 18, RECORD = 78, MOST_FANS = 60, MOST_OTHERS = 8;
+const ROW = 19, CELL = 31, LENS = 82, BOX = 112, FILE_ROW = 18, RECORD = 78, MAX_FANS = 60, MAX_OTHERS = 8;
 const PART_NAMES = { time_index: ".timeindex", index: ".index" };
 
 // ---- layout ----------------------------------------------------------------------------------------
@@ -76,11 +76,11 @@ class Sheet {
     const at = textWidth(d.name, 14, true) + 12, where = `offsets ${d.log_start} to ${d.log_end - 1}`;
     const size = `${sizeText(bytes)} in ${plural(count, "segment")}`;
     const read = bytesText(this.done.reduce((sum, step) => sum + step.read, 0));
-    const looked = this.isBrowsing || !this.done.length ? ""
+    const bytesRead = this.isBrowsing || !this.done.length ? ""
       : fitting([`${read} read so far`, `${read} read`], this.width * 0.42, 11, true);
-    p.text(this.width, 13, looked, "read-text", 11, { bold: 1, text_anchor: "end" });
+    p.text(this.width, 13, bytesRead, "read-text", 11, { bold: 1, text_anchor: "end" });
     const long = d.log_end > d.log_start ? [`${where} · ${size}`, where] : [`no record · ${size}`, "no record"];
-    p.text(at, 13, fitting(long, this.width - at - textWidth(looked, 11, true) - 10, 11), "ink-2", 11);
+    p.text(at, 13, fitting(long, this.width - at - textWidth(bytesRead, 11, true) - 10, 11), "ink-2", 11);
     this.y = 20;
   }
 
@@ -235,7 +235,7 @@ class Sheet {
   }
 
   cells(part, entries, edge, cell) {
-    const p = this.picture, isTime = part === "time_index", y = this.y, jump = this.made(part, "jump"), lie = this.made(part, "lie");
+    const p = this.picture, isTime = part === "time_index", y = this.y, jump = this.made(part, "jump"), fault = this.made(part, "lie");
     if (!entries.length) {
       freeSlot(p, 0.5, y, 130, CELL);
       p.text(10, y + 19, "no entry", "ink-2", 11);
@@ -245,16 +245,16 @@ class Sheet {
     const thin = cell < 5;
     if (thin) this.teeth();
     entries.forEach((entry, i) => {
-      const x = edge(i), isIt = jump?.slot === i;
-      if (thin && !isIt && !entry.lie) return;
-      const w = Math.max(2, cell - 2), bad = entry.lie || (isIt && lie);
-      p.rect(x + 1, y, w, CELL, { rx: 2, fill: isIt ? "read-soft" : "surface", stroke: bad ? "lost" : isIt ? "read" : "edge",
-        stroke_width: isIt ? 2 : 1, ...(bad ? { stroke_dasharray: "3 2.5" } : {}) });
+      const x = edge(i), isTarget = jump?.slot === i;
+      if (thin && !isTarget && !entry.fault) return;
+      const w = Math.max(2, cell - 2), bad = entry.fault || (isTarget && fault);
+      p.rect(x + 1, y, w, CELL, { rx: 2, fill: isTarget ? "read-soft" : "surface", stroke: bad ? "lost" : isTarget ? "read" : "edge",
+        stroke_width: isTarget ? 2 : 1, ...(bad ? { stroke_dasharray: "3 2.5" } : {}) });
       p.text(x + cell / 2, y + 13, fitting(words(entry), cell - 6, 11, true), "ink", 11, { bold: 1, ...middle });
       const to = fitting([`→ ${thousands(entry.to)}`], cell - 6, 11);
       p.text(x + cell / 2, y + 26, to, bad ? "lost-text" : "ink-2", 11, middle);
       if (bad) cross(p, x + w - 6, y + 7, 4);
-      if (isIt && isTime) this.down(x + cell / 2, y + CELL, `offset ${entry.to}`);
+      if (isTarget && isTime) this.down(x + cell / 2, y + CELL, `offset ${entry.to}`);
     });
     const chosen = entries[jump?.slot];
     if (chosen && cell < 46) this.beside(chosen, part, edge(jump.slot), cell);
@@ -373,15 +373,15 @@ class Sheet {
   // Lines from the entries to the batches that they point to.
   fans(s, y) {
     const p = this.picture, { index } = s, jump = this.made("index", "jump");
-    const every = Math.max(1, Math.ceil(index.length / MOST_FANS));
+    const every = Math.max(1, Math.ceil(index.length / MAX_FANS));
     index.forEach((entry, i) => {
-      if (i % every || entry.lie || jump?.slot === i) return;
+      if (i % every || entry.fault || jump?.slot === i) return;
       const x0 = this.cell * (i + 0.5), x1 = Math.min(this.width - 1, Math.max(1.5, this.xByte(entry.to)));
       p.line(x0, this.yCells + 1, x1, y - 5, { stroke: "edge", stroke_width: 0.9 });
       p.circle(x1, y - 4, 2, { fill: "ink-2" });
     });
     const entry = index[jump?.slot];
-    if (!jump || (entry && entry.lie)) return;
+    if (!jump || (entry && entry.fault)) return;
     const x0 = entry ? this.cell * (jump.slot + 0.5) : 9, x1 = Math.max(3, this.xByte(entry ? entry.to : 0));
     p.line(x0, this.yCells + 1, x1, y - 6, { stroke: "read", stroke_width: 2.2 });
     arrowHead(p, x0, this.yCells, x1, y, "read");
@@ -529,10 +529,10 @@ class Sheet {
   }
 
   record([offset, time, key], x, y) {
-    const p = this.picture, { view } = this, isIt = !this.isBrowsing && offset === view.found?.offset;
+    const p = this.picture, { view } = this, isTarget = !this.isBrowsing && offset === view.found?.offset;
     const middle = { text_anchor: "middle" };
     p.rect(x + 0.5, y, RECORD - 6, 40, { rx: 3, stroke_width: 2,
-      ...(isIt ? { fill: "read-soft", stroke: "read" } : { fill: "cell" }) });
+      ...(isTarget ? { fill: "read-soft", stroke: "read" } : { fill: "cell" }) });
     p.text(x + 36, y + 16, `${offset}`, "ink", 12, { bold: 1, ...middle });
     if (view.by === "timestamp") p.text(x + 36, y + 32, fitting(timeWordings(time), 70, 11), "ink-2", 11, middle);
     else this.key(key, x + 36, y + 28);
@@ -551,11 +551,11 @@ class Sheet {
   listing() {
     const p = this.picture, { files, segments } = this.d, s = this.segment ?? segments.at(-1);
     const own = files.filter(file => s && file.base_offset === s.base), others = files.filter(file => file.base_offset < 0);
-    const rows = [...own, ...others.slice(0, MOST_OTHERS)], rest = files.length - rows.length;
+    const rows = [...own, ...others.slice(0, MAX_OTHERS)], rest = files.length - rows.length;
     this.y += 16;
     p.text(0, this.y + 5, "In this directory", "ink", 12, { bold: 1 });
-    const whose = others.length > MOST_OTHERS ? "" : " of other segments";
-    const more = fitting([`and ${plural(rest, "file")}${whose}`, `and ${rest}`], this.width - 120, 11);
+    const qualifier = others.length > MAX_OTHERS ? "" : " of other segments";
+    const more = fitting([`and ${plural(rest, "file")}${qualifier}`, `and ${rest}`], this.width - 120, 11);
     if (rest) p.text(this.width, this.y + 5, more, "ink-2", 11, { text_anchor: "end" });
     const names = rows.map(file => file.name.replace(/^[0-9]{16}(?=[0-9]{4}\.)/, "…"));
     const name = Math.min(this.width * 0.42, Math.max(90, ...names.map(each => textWidth(each, 11))));
@@ -566,26 +566,26 @@ class Sheet {
       p.text(0, y, this.shortened(names[i], name), "ink", 11);
       p.text(name + 56, y, sizeText(file.size_bytes), "ink-2", 11, { text_anchor: "end" });
       p.rect(at, y - 8, Math.max(1, bar * file.size_bytes / most), 9, { fill: isLeftover ? "none" : "edge", stroke: "edge" });
-      p.text(at + bar + 10, y, this.shortened(this.says(file, s), this.width - at - bar - 10), "ink-2", 11);
+      p.text(at + bar + 10, y, this.shortened(this.describeFile(file, s), this.width - at - bar - 10), "ink-2", 11);
     });
     p.height = this.y + 10;
     return p;
   }
 
-  says(file, s) {
-    if (file.base_offset < 0) return file.says;
-    if (file.name.endsWith(".timeindex")) return this.entriesSay(file, s.time_index, 12);
-    if (file.name.endsWith(".index")) return this.entriesSay(file, s.index, 8);
-    if (!file.name.endsWith(".log")) return file.says;
+  describeFile(file, s) {
+    if (file.base_offset < 0) return file.summary;
+    if (file.name.endsWith(".timeindex")) return this.describeEntries(file, s.time_index, 12);
+    if (file.name.endsWith(".index")) return this.describeEntries(file, s.index, 8);
+    if (!file.name.endsWith(".log")) return file.summary;
     if (s.damage) return s.damage.readable ? "damaged in the middle" : "torn at its end";
     return s.at === this.d.segments.length - 1 ? "open for appends" : "closed";
   }
 
-  entriesSay(file, entries, size) {
-    const count = counted(entries.length, "entry", "entries"), lies = entries.filter(entry => entry.lie).length;
+  describeEntries(file, entries, size) {
+    const count = counted(entries.length, "entry", "entries"), faults = entries.filter(entry => entry.fault).length;
     if (file.size_bytes - entries.length * size >= size) return `${count}, the rest is preallocated`;
     if (file.size_bytes % size) return `${count} and a partial entry`;
-    return lies ? `${count}, ${lies} of them wrong` : count;
+    return faults ? `${count}, ${faults} of them wrong` : count;
   }
 
   shortened(words, room) {

@@ -67,7 +67,7 @@ class SpaceTime extends Player {
       button("all", () => this.zoom(Infinity), { label: "Show the whole run" }));
     this.nowText = element("span");
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowText);
-    this.bytes = new BytesAndFields(() => this.sayPiece());
+    this.bytes = new BytesAndFields(() => this.showPiece());
     this.detail = element("div", { class: "mk-detail", hidden: "" });
     this.root = chrome(this.model, "mk-space-time", this.buildKeys(),
       frameBody(this.side, this.figure, bar, this.now, foldingSection("Filters", false, this.buildFilters())), this.detail);
@@ -98,7 +98,7 @@ class SpaceTime extends Player {
       "hidden_kinds", kind.apis, kind.name === "chatter" ? `Requests that set up a client: ${kind.apis.join(", ")}` : null));
     const nodes = this.story.lanes.map(({ name }) => box([name], "", "hidden_nodes", [name], null));
     this.linkedBox = element("input", { type: "checkbox" });
-    this.linkedBox.addEventListener("change", () => this.tellTrait("only_linked", this.linkedBox.checked));
+    this.linkedBox.addEventListener("change", () => this.saveTrait("only_linked", this.linkedBox.checked));
     const group = (name, ...parts) => element("div", { role: "group", "aria-label": name }, element("h3", {}, name), element("div", {}, ...parts));
     const filters = element("div", { class: "mk-filters" }, group("Messages", ...kinds), group("Nodes", ...nodes),
       group("Show", element("label", {}, this.linkedBox, element("span", {}, "only causes and effects of the selection"))));
@@ -114,10 +114,10 @@ class SpaceTime extends Player {
 
   toggleHidden(trait, values, isHidden) {
     const others = this.model.get(trait).filter(value => !values.includes(value));
-    this.tellTrait(trait, isHidden ? [...others, ...values] : others);
+    this.saveTrait(trait, isHidden ? [...others, ...values] : others);
   }
 
-  tellTrait(trait, value) {
+  saveTrait(trait, value) {
     this.model.set(trait, value);
     this.model.save_changes();
   }
@@ -228,7 +228,7 @@ class SpaceTime extends Player {
 
   choose(index) {
     this.pointedAt = -1;
-    this.tellTrait("selected", index);
+    this.saveTrait("selected", index);
     this.showDetail(index >= 0 && !this.detail.hidden);
     this.redraw();
   }
@@ -321,12 +321,12 @@ class SpaceTime extends Player {
     this.root.dataset.selected = selected;
     this.root.dataset.from = Math.round(this.from);
     this.clock.textContent = timeText(Math.round(this.time));
-    this.say();
+    this.showStatus();
     this.showSide(selected);
   }
 
   // Update the text only when it changes.
-  say() {
+  showStatus() {
     const { moment, from, span } = this, key = `${moment} ${from} ${span}`, words = describe(this.story, this.shown, this.times[moment]);
     if (this.said === key && this.nowText.textContent === words) return;
     this.said = key;
@@ -368,11 +368,11 @@ class SpaceTime extends Player {
     if (message.frame) {
       this.detail.replaceChildren(head, this.piece, this.bytes.node);
       this.bytes.show(unpacked(message.frame, this.story.layouts));
-      this.sayPiece();
+      this.showPiece();
     } else this.detail.replaceChildren(head, element("p", { class: "mk-piece-now" }, this.whyNoBytes(message)), this.fields(message.body));
   }
 
-  sayPiece() {
+  showPiece() {
     this.piece.textContent = this.bytes.piece ? pieceSentence(this.bytes.piece) : "Point at a field or a byte, or use the arrow keys.";
   }
 

@@ -12,7 +12,7 @@
 // A view is an instant, a window of time, and what is selected. `still` is the picture without a
 // browser.
 
-const SMALL = 14; // a bar this narrow has no words
+const SMALL = 14; // a bar this narrow has no label
 
 function draw(common, view) {
   const picture = new Picture(common.width);

@@ -1,6 +1,6 @@
 // The layout of a space-time diagram, for a width and a span (µs across the picture).
 //
-//     shown + width + span ─► plan: lanes, arrows with their words, bars, marks
+//     shown + width + span ─► plan: lanes, arrows with their labels, bars, marks
 //                             in pixels of the whole run; a view slides over it
 //
 // Labels keep their places as long as the scale is the same, so nothing jumps during playback. If too many
@@ -29,7 +29,7 @@ function plan(story, shown, width, span) {
   return common;
 }
 
-// ---- lanes and what waits in them --------------------------------------------------------------
+// ---- lanes and their waiting bars --------------------------------------------------------------
 
 // Put each bar into the first free row after the rows `above`. A bar that finds no row is counted at the last
 // placed bar.
@@ -98,7 +98,7 @@ function placeMarks({ shown, scale, lanes }) {
   }
 }
 
-// ---- arrows and their words --------------------------------------------------------------------
+// ---- arrows and their labels --------------------------------------------------------------------
 
 // An arrow runs between the facing edges of its two lanes.
 function heights(common, message) {

@@ -21,7 +21,7 @@ from minikafka.viz.static import space_time_svg
 from minikafka.viz.widgets.base import Played
 
 MS = 1_000
-MOST_LINES = 24
+MAX_LINES = 24
 
 
 class SpaceTime(Played, files="space_time"):
@@ -108,12 +108,12 @@ def lines(names: list[str], messages: Sequence[Message]) -> list[str]:
     """The messages, one per line, in the order in which they were sent."""
     width = max((len(name) for name in names), default=0)
     found = []
-    for message in messages[:MOST_LINES]:
+    for message in messages[:MAX_LINES]:
         source, target = names[message.source], names[message.target]
         end = "lost" if message.arrived == LOST else ""
         words = f"{message.title} {message.more} {end}".rstrip()
         found.append(
             f"{message.sent / MS:10.3f} ms  {source:>{width}} → {target:<{width}}  {words}"
         )
-    more = len(messages) - MOST_LINES
+    more = len(messages) - MAX_LINES
     return [*found, f"… and {more} more"] if more > 0 else found

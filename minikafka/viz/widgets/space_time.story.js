@@ -7,7 +7,7 @@
 // include its request, and earlier events with the same cause, such as an append or the end of a wait.
 
 const LOST = -1;
-const MOST_BEFORE = 6, MOST_AFTER = 3;
+const MAX_BEFORE = 6, MAX_AFTER = 3;
 
 const timeText = us =>
   us >= 1e6 ? `${+(us / 1e6).toFixed(3)} s` : us >= 1000 ? `${+(us / 1000).toFixed(3)} ms` : `${us} µs`;
@@ -69,8 +69,8 @@ function describe(story, shown, time) {
   const words = [plural(sent, "message"), ...(lost ? [`${lost} lost`] : []),
     ...(waiting > 0 ? [`${plural(waiting, "request")} waiting`] : [])];
   const names = shown.lanes.map(lane => story.lanes[lane].name);
-  const whom = names.length > 5 ? plural(names.length, "node") : names.join(", ") || "nobody";
-  return `${timeText(Math.round(time))}: ${words.join(", ")} between ${whom}.`;
+  const participants = names.length > 5 ? plural(names.length, "node") : names.join(", ") || "nobody";
+  return `${timeText(Math.round(time))}: ${words.join(", ")} between ${participants}.`;
 }
 
 // ---- causes and effects ------------------------------------------------------------------------
@@ -114,6 +114,6 @@ function focusOf(story, shown, selected) {
   const among = wanted => things.filter(thing => part(thing) === wanted)
     .map(thing => ({ thing, part: wanted })).sort((a, b) => whenOf(a.thing) - whenOf(b.thing) || a.thing.events[0] - b.thing.events[0]);
   const earlier = among("before"), later = among("after");
-  const steps = [...earlier.slice(-MOST_BEFORE), { thing: chosen, part: "chosen" }, ...later.slice(0, MOST_AFTER)];
+  const steps = [...earlier.slice(-MAX_BEFORE), { thing: chosen, part: "chosen" }, ...later.slice(0, MAX_AFTER)];
   return { chosen, part, steps, earlier, later, causes: story.causes };
 }

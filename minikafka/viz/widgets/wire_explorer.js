@@ -1,14 +1,14 @@
 // The wire explorer. It shows a frame's bytes beside its fields, the changes of each version, and the
-// broker's response when one byte is corrupt (a "lie").
+// broker's response when one byte is corrupt.
 //
-//     00 00 00 87 00 00 00 0d │ size       135        a row for each byte's lie:  … … … × × × × ×
+//     00 00 00 87 00 00 00 0d │ size       135        the result for each byte:   … … … × × × × ×
 //     00 00 00 04 00 04 74 69 │ header                                            └ size ┘
 //
 // A piece is selected by its path from the root. `still` draws the static picture. bytes.js shows the bytes
 // and the tree.
 
 const STILL_ROWS = 26, STILL_BYTES = 8;
-const CELL = 15, LIE_ROW = 42, PER_ROW = [64, 48, 40, 32, 24, 16];
+const CELL = 15, MAP_ROW_PX = 42, PER_ROW = [64, 48, 40, 32, 24, 16];
 
 // The possible results of a corrupt byte, each with its sign, colours and description.
 const KINDS = {
@@ -31,9 +31,9 @@ function units(tree) {
 
 // Draw a cell with the result for each byte, and the field names below. `kinds` holds the results, with null
 // for bytes that the reader has not tried.
-function lieMap(picture, { tree, kinds, at = -1, top = 0 }) {
+function drawResultMap(picture, { tree, kinds, at = -1, top = 0 }) {
   const per = PER_ROW.find(count => count * CELL <= picture.width) ?? 16, size = picture.width / per;
-  const xy = byte => [(byte % per) * size, top + Math.floor(byte / per) * LIE_ROW];
+  const xy = byte => [(byte % per) * size, top + Math.floor(byte / per) * MAP_ROW_PX];
   for (let start = 0, end; start < kinds.length; start = end) { // cells of one kind in one line
     for (end = start + 1; end < kinds.length && kinds[end] === kinds[start] && end % per; end++);
     const [x, y] = xy(start), count = end - start, w = count * size - 1.5, kind = kinds[start];
@@ -58,7 +58,7 @@ function lieMap(picture, { tree, kinds, at = -1, top = 0 }) {
       picture.text(x + w / 2, y + 38, name, "ink-2", 11, { text_anchor: "middle" });
       start = end;
     }
-  picture.height = top + Math.ceil(kinds.length / per) * LIE_ROW;
+  picture.height = top + Math.ceil(kinds.length / per) * MAP_ROW_PX;
   picture.per = per;
   picture.cell = size;
 }
@@ -70,13 +70,13 @@ const SHORT = {
   producer_id: ["pid"], producer_epoch: ["ep."], base_sequence: ["sequence", "seq."], record_count: ["records"], partition_data: ["data"],
 };
 
-const kindsOf = (asked, lie) => asked.lies[lie].answers.map(number => asked.answers[number].kind);
+const kindsOf = (results, mask) => results.masks[mask].answers.map(number => results.answers[number].kind);
 const countsOf = kinds => Object.keys(KINDS).map(kind => [kind, kinds.filter(each => each === kind).length]).filter(([, count]) => count);
 
 // ---- without a browser -------------------------------------------------------------------------
 
-export function still({ frame, width, selected = [], asked = null, lie = "" }) {
-  if (asked) return stillMap(frame, width, asked, lie);
+export function still({ frame, width, selected = [], results = null, mask = "" }) {
+  if (results) return stillMap(frame, width, results, mask);
   const picture = new Picture(width), size = frame.hex.length / 2, all = treeRows(frame.tree);
   const chosen = all.find(row => row.path.join() === selected.join())?.piece;
   const line = 17, split = Math.min(330, width * 0.46), tall = Math.ceil(size / STILL_BYTES);
@@ -110,24 +110,24 @@ export function still({ frame, width, selected = [], asked = null, lie = "" }) {
 }
 
 // If there are results, the static picture shows only their map.
-function stillMap(frame, width, asked, lie) {
-  const picture = new Picture(width), kinds = kindsOf(asked, lie), counts = countsOf(kinds);
-  picture.text(0, 12, `${frame.tree.name}, one byte wrong (${lie})`, "ink", 14, { bold: 1 });
+function stillMap(frame, width, results, mask) {
+  const picture = new Picture(width), kinds = kindsOf(results, mask), counts = countsOf(kinds);
+  picture.text(0, 12, `${frame.tree.name}, one byte wrong (${mask})`, "ink", 14, { bold: 1 });
   picture.text(width, 12, plural(frame.hex.length / 2, "byte"), "ink-3", 11, { text_anchor: "end" });
-  lieMap(picture, { tree: frame.tree, kinds, top: 24 });
+  drawResultMap(picture, { tree: frame.tree, kinds, top: 24 });
   let x = 0, y = picture.height + 14;
   for (const [kind, count] of counts) {
     const words = `${count} ${KINDS[kind][3]}`, wide = textWidth(words, 11) + 36;
     if (x + wide > width) { x = 0; y += 20; }
-    lieSign(picture, x, y - 11, kind);
+    drawResultSign(picture, x, y - 11, kind);
     picture.text(x + 20, y, words, "ink-2", 11);
     x += wide;
   }
   const words = counts.map(([kind, count]) => `${count} ${KINDS[kind][3]}`).join(", ");
-  return { width, height: y + 8, shapes: picture.shapes, anchors: {}, label: `${frame.tree.name}, one byte wrong (${lie}): ${words}.` };
+  return { width, height: y + 8, shapes: picture.shapes, anchors: {}, label: `${frame.tree.name}, one byte wrong (${mask}): ${words}.` };
 }
 
-function lieSign(picture, x, y, kind) {
+function drawResultSign(picture, x, y, kind) {
   const [sign, ground, colour] = KINDS[kind];
   picture.rect(x + 0.5, y, 15, 15, { rx: 2, fill: ground, stroke: "edge" });
   if (kind === "waits") picture.hatch(x + 1.5, y + 1, 13, 13, "edge");
@@ -136,7 +136,7 @@ function lieSign(picture, x, y, kind) {
 
 // ---- the widget --------------------------------------------------------------------------------
 
-const WATCHED = ["version", "selected", "lies", "lie", "revealed"];
+const WATCHED = ["version", "selected", "corruptions", "mask", "revealed"];
 
 class WireExplorer {
   constructor(model, root) {
@@ -161,35 +161,35 @@ class WireExplorer {
     this.view = new BytesAndFields(() => this.moved());
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
     this.versions = element("div", { class: "mk-versions" });
-    this.view.dress = at => this.lieAt(at);
-    this.root = chrome(this.model, "mk-wire", this.buildKeys(), this.versions, this.view.node, this.now, this.buildLies());
+    this.view.replacementAt = at => this.corruptValueAt(at);
+    this.root = chrome(this.model, "mk-wire", this.buildKeys(), this.versions, this.view.node, this.now, this.buildResults());
     this.root.addEventListener("keydown", event => this.onKey(event));
     root.append(this.root);
-    this.observer = new ResizeObserver(() => this.showLies());
+    this.observer = new ResizeObserver(() => this.showResults());
     this.observer.observe(this.mapBox);
   }
 
-  buildLies() {
+  buildResults() {
     this.map = document.createElementNS(SVG, "svg");
     this.map.setAttribute("role", "img");
     this.mapBox = element("div", { class: "mk-map", tabindex: "0", role: "group", "aria-label": "Map of results" }, this.map);
-    this.map.addEventListener("click", event => this.tell(this.mapByte(event)));
+    this.map.addEventListener("click", event => this.corruptByte(this.mapByte(event)));
     this.answer = element("div", { class: "mk-answer", "aria-live": "polite" });
     this.counts = element("div", { class: "mk-counts" });
-    this.masks = ["lowest bit", "all bits"].map(lie => button(lie, () => this.set("lie", lie), { "data-lie": lie }));
-    this.corrupt = button(["Corrupt this byte ", kbd("C")], () => this.tell(this.view.byte));
+    this.masks = ["lowest bit", "all bits"].map(mask => button(mask, () => this.set("mask", mask), { "data-mask": mask }));
+    this.corrupt = button(["Corrupt this byte ", kbd("C")], () => this.corruptByte(this.view.byte));
     this.every = button(["Corrupt every byte ", kbd("A")], () => this.set("revealed", !this.model.get("revealed")));
-    this.liesBox = element("div", { class: "mk-lies" },
+    this.resultsBox = element("div", { class: "mk-corruptions" },
       element("div", { class: "mk-tools" }, element("h3", {}, "One wrong byte"),
         element("div", { class: "mk-choice", role: "group", "aria-label": "What is changed" }, ...this.masks), this.corrupt, this.every),
       element("div", { class: "mk-verdict" }, element("div", {}, this.mapBox, this.counts), this.answer));
-    return this.liesBox;
+    return this.resultsBox;
   }
 
   buildKeys() {
     return ["point at a byte or a field, click to hold it · ", kbd("↑ ↓"), " fields (in the bytes: lines) · ", kbd("← →"),
       " bytes", ...(this.frames.length > 1 ? [" · ", kbd("V"), " newer version, ", kbd("⇧ V"), " older"] : []),
-      ...(Object.keys(this.model.get("lies")).length ? [" · ", kbd("C"), " corrupts the byte, ", kbd("A"), " every byte, ", kbd("L"), " changes which bits flip"] : [])];
+      ...(Object.keys(this.model.get("corruptions")).length ? [" · ", kbd("C"), " corrupts the byte, ", kbd("A"), " every byte, ", kbd("L"), " changes which bits flip"] : [])];
   }
 
   show() {
@@ -205,42 +205,42 @@ class WireExplorer {
     const row = wanted ? this.view.rows.findIndex(each => each.path?.join() === wanted) : -1;
     if (row < 0 ? this.view.row !== null : row !== this.view.row)
       this.view.choose(row < 0 ? -1 : this.view.firstByte(row), row < 0 ? null : row);
-    this.say();
-    this.showLies();
+    this.showSelection();
+    this.showResults();
   }
 
-  // ---- lies ----
+  // ---- corruptions ----
 
-  get asked() { return this.model.get("lies")[this.frame.version]; }
-  get lie() { return this.model.get("lie"); }
+  get results() { return this.model.get("corruptions")[this.frame.version]; }
+  get mask() { return this.model.get("mask"); }
   isKnown(byte) { return this.model.get("revealed") || this.known.has(byte); }
 
   // The result of corrupting this byte, or undefined if the reader has not tried it.
-  answerTo(byte) {
-    const number = this.isKnown(byte) ? this.asked?.lies[this.lie].answers[byte] : undefined;
-    return number === undefined ? undefined : this.asked.answers[number];
+  resultAt(byte) {
+    const number = this.isKnown(byte) ? this.results?.masks[this.mask].answers[byte] : undefined;
+    return number === undefined ? undefined : this.results.answers[number];
   }
 
   wrong(byte) {
-    return hexPlace(parseInt(byteAt(this.frame.hex, byte), 16) ^ this.asked.lies[this.lie].mask, 2);
+    return hexPlace(parseInt(byteAt(this.frame.hex, byte), 16) ^ this.results.masks[this.mask].mask, 2);
   }
 
   // Show the corrupt value for the byte under the cursor.
-  lieAt(byte) {
-    return byte === this.view.byte && this.answerTo(byte) ? { byte: this.wrong(byte), title: `was ${byteAt(this.frame.hex, byte)}` } : null;
+  corruptValueAt(byte) {
+    return byte === this.view.byte && this.resultAt(byte) ? { byte: this.wrong(byte), title: `was ${byteAt(this.frame.hex, byte)}` } : null;
   }
 
-  tell(byte) {
-    if (!this.asked || !(byte >= 0)) return;
+  corruptByte(byte) {
+    if (!this.results || !(byte >= 0)) return;
     this.known.add(byte);
     this.view.toByte(byte);
     const { per, k } = this.drawn;
-    scrollInto(this.mapBox, Math.floor(byte / per) * LIE_ROW * k, LIE_ROW * k);
+    scrollInto(this.mapBox, Math.floor(byte / per) * MAP_ROW_PX * k, MAP_ROW_PX * k);
   }
 
   mapByte(event) {
     const { per, cell, k } = this.drawn, [x, y] = pointIn(this.map, k, event);
-    return Math.floor(y / LIE_ROW) * per + Math.floor(x / cell);
+    return Math.floor(y / MAP_ROW_PX) * per + Math.floor(x / cell);
   }
 
   set(name, value) {
@@ -249,52 +249,52 @@ class WireExplorer {
     this.show();
   }
 
-  showLies() {
-    const { asked } = this, any = Object.keys(this.model.get("lies")).length > 0;
-    this.liesBox.hidden = !any;
+  showResults() {
+    const { results } = this, any = Object.keys(this.model.get("corruptions")).length > 0;
+    this.resultsBox.hidden = !any;
     this.root.classList.toggle("mk-with-map", any);
     if (!any) return;
-    this.masks.forEach(node => node.setAttribute("aria-pressed", `${node.dataset.lie === this.lie}`));
+    this.masks.forEach(node => node.setAttribute("aria-pressed", `${node.dataset.mask === this.mask}`));
     this.every.setAttribute("aria-pressed", `${this.model.get("revealed")}`);
-    this.corrupt.setAttribute("aria-disabled", `${!asked || this.view.byte < 0}`);
-    this.every.setAttribute("aria-disabled", `${!asked}`);
+    this.corrupt.setAttribute("aria-disabled", `${!results || this.view.byte < 0}`);
+    this.every.setAttribute("aria-disabled", `${!results}`);
     const k = enlarged(this.root);
     const width = (this.mapBox.clientWidth || 800) / k, picture = new Picture(width), at = (this.view.pointed ?? this.view).byte;
-    const kinds = asked ? kindsOf(asked, this.lie).map((kind, byte) => this.isKnown(byte) ? kind : null) : [];
-    if (asked) lieMap(picture, { tree: this.frame.tree, kinds, at });
+    const kinds = results ? kindsOf(results, this.mask).map((kind, byte) => this.isKnown(byte) ? kind : null) : [];
+    if (results) drawResultMap(picture, { tree: this.frame.tree, kinds, at });
     this.drawn = { per: picture.per, cell: picture.cell, k };
     sizeTo(this.map, width, picture.height, k);
     patch(this.map, picture.shapes);
     const counts = countsOf(kinds), words = counts.map(([kind, count]) => `${count} ${KINDS[kind][3]}`);
     this.map.setAttribute("aria-label", `Results of one wrong byte: ${words.join(", ") || "none tried yet"}.`);
     this.counts.replaceChildren(...counts.map(([kind, count]) => element("span", {},
-      glyph(16, 16, p => lieSign(p, 0, 0.5, kind)), element("b", {}, `${count}`), ` ${KINDS[kind][3]}`)));
-    this.showAnswer(at);
-    if (this.view.dressed !== this.dressKey()) { this.view.dressed = this.dressKey(); this.view.redraw(); }
+      glyph(16, 16, p => drawResultSign(p, 0, 0.5, kind)), element("b", {}, `${count}`), ` ${KINDS[kind][3]}`)));
+    this.showResult(at);
+    if (this.view.replacementKey !== this.replacementKey()) { this.view.replacementKey = this.replacementKey(); this.view.redraw(); }
   }
 
-  dressKey() { return `${this.view.byte}/${this.lie}/${this.isKnown(this.view.byte)}`; }
+  replacementKey() { return `${this.view.byte}/${this.mask}/${this.isKnown(this.view.byte)}`; }
 
-  showAnswer(at) {
-    const { asked } = this;
-    if (!asked) return this.answer.replaceChildren(element("p", {}, `Run the cell to try version ${this.frame.version}. `,
-      `Results are stored for ${Object.keys(this.model.get("lies")).map(version => `v${version}`).join(", ")}.`));
+  showResult(at) {
+    const { results } = this;
+    if (!results) return this.answer.replaceChildren(element("p", {}, `Run the cell to try version ${this.frame.version}. `,
+      `Results are stored for ${Object.keys(this.model.get("corruptions")).map(version => `v${version}`).join(", ")}.`));
     const wrote = ends => ends.map(([name, before, after]) => `${name} grows from ${before} to ${after}`).join(", ");
     if (at < 0) return this.answer.replaceChildren(
       element("p", {}, element("b", {}, "Choose a byte."), " What does the broker do if it is wrong?"),
-      element("p", {}, `With all bytes correct, the broker ${asked.honest.title}. `, asked.honest.ends.length ? `Written: ${wrote(asked.honest.ends)}.` : "Nothing is written."));
+      element("p", {}, `With all bytes correct, the broker ${results.normal.title}. `, results.normal.ends.length ? `Written: ${wrote(results.normal.ends)}.` : "Nothing is written."));
     const unit = units(this.frame.tree).find(piece => piece.start <= at && at < piece.end), was = byteAt(this.frame.hex, at);
     const where = element("small", {}, `byte ${hexPlace(at)}, in ${unit?.name ?? "no field"}`);
-    const answer = this.answerTo(at);
-    if (at >= asked.lies[this.lie].answers.length)
-      return this.answer.replaceChildren(where, element("p", {}, `Only the first ${asked.lies[this.lie].answers.length} bytes were tried.`));
+    const answer = this.resultAt(at);
+    if (at >= results.masks[this.mask].answers.length)
+      return this.answer.replaceChildren(where, element("p", {}, `Only the first ${results.masks[this.mask].answers.length} bytes were tried.`));
     if (!answer) return this.answer.replaceChildren(element("div", { class: "mk-change" }, element("code", {}, `${was} → ?`), where),
       element("p", {}, "Will the broker accept it, return an error, or close the connection? Press ", kbd("C"), "."));
-    const stays = asked.ends.filter(([name]) => !name.startsWith("the ")).slice(0, 2).map(([name, end]) => `${name} still ends at ${end}`);
+    const stays = results.ends.filter(([name]) => !name.startsWith("the ")).slice(0, 2).map(([name, end]) => `${name} still ends at ${end}`);
     const written = answer.ends.length ? `Written: ${wrote(answer.ends)}.` : `Nothing is written${stays.length ? `: ${stays.join(", ")}` : ""}.`;
     this.answer.replaceChildren(
       element("div", { class: "mk-change" }, element("code", {}, `${was} → ${this.wrong(at)}`), where),
-      element("h4", { "data-kind": answer.kind }, glyph(16, 16, p => lieSign(p, 0, 0.5, answer.kind)), answer.title),
+      element("h4", { "data-kind": answer.kind }, glyph(16, 16, p => drawResultSign(p, 0, 0.5, answer.kind)), answer.title),
       ...(answer.why ? [element("p", {}, answer.why)] : []),
       ...(answer.changes.length ? [element("div", { class: "mk-changes" }, ...answer.changes.flatMap(([name, from, to]) =>
         [element("span", {}, name), element("b", {}, element("s", {}, from), " ", to)]))] : []),
@@ -311,13 +311,13 @@ class WireExplorer {
     if (focused) buttons[this.frames.indexOf(frame)].focus();
   }
 
-  // What a version adds to the one before it, and what it takes away.
+  // Describe the fields that a version adds and removes.
   versionSentence(frame, before) {
     if (!before) return "the oldest version that can hold this message";
     const named = change => [...new Set(this.view.rows.filter(row => row.change === change).map(row => `\`${row.piece.name}\``))];
-    const added = named("new"), gone = named("gone"), grown = frame.tree.end - before.tree.end;
+    const added = named("new"), gone = named("gone"), sizeChange = frame.tree.end - before.tree.end;
     const shorter = this.view.rows.filter(row => row.change < 0).length;
-    const size = grown ? `${plural(Math.abs(grown), "byte")} ${grown > 0 ? "longer" : "shorter"} than` : "as long as";
+    const size = sizeChange ? `${plural(Math.abs(sizeChange), "byte")} ${sizeChange > 0 ? "longer" : "shorter"} than` : "as long as";
     const what = [added.length ? `adds ${added.join(", ")}` : "", gone.length ? `drops ${gone.join(", ")}` : "",
       shorter ? `shortens ${plural(shorter, "length")}` : ""].filter(Boolean);
     return `${size} v${before.version}: ${what.join(", ") || "the same fields appear in this message"}`;
@@ -330,11 +330,11 @@ class WireExplorer {
       this.model.set("selected", path);
       this.model.save_changes();
     }
-    this.say();
-    this.showLies();
+    this.showSelection();
+    this.showResults();
   }
 
-  say() {
+  showSelection() {
     const piece = this.view.piece;
     this.root.dataset.row = (this.view.pointed ?? this.view).row ?? "";
     this.now.textContent = piece ? pieceSentence(piece)
@@ -344,9 +344,9 @@ class WireExplorer {
   onKey(event) {
     if (hasModifier(event) || runsCell(event)) return;
     const at = this.frames.indexOf(this.frame), newer = by => this.frames[at + by] && this.set("version", this.frames[at + by].version);
-    const other = this.masks.find(node => node.dataset.lie !== this.lie).dataset.lie;
-    const act = { v: () => newer(1), V: () => newer(-1), ...(this.asked && {
-      c: () => this.tell(this.view.byte), a: () => this.set("revealed", !this.model.get("revealed")), l: () => this.set("lie", other) }),
+    const other = this.masks.find(node => node.dataset.mask !== this.mask).dataset.mask;
+    const act = { v: () => newer(1), V: () => newer(-1), ...(this.results && {
+      c: () => this.corruptByte(this.view.byte), a: () => this.set("revealed", !this.model.get("revealed")), l: () => this.set("mask", other) }),
     }[event.key];
     if (act) actOn(event, act); else this.view.onKey(event);
   }

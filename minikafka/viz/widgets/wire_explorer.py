@@ -21,7 +21,7 @@ import traitlets
 from minikafka.node import Request, Response
 from minikafka.runtime.capture import Captured
 from minikafka.runtime.network import message_bytes
-from minikafka.viz.lies import MASKS, Ask, as_text, kinds_of, lies
+from minikafka.viz.corruption import MASKS, Ask, as_text, corrupt_each_byte, kinds_of
 from minikafka.viz.static import still_svg
 from minikafka.viz.widgets.base import Widget
 from minikafka.wire.anatomy import Piece, dissect_request, dissect_response
@@ -29,7 +29,7 @@ from minikafka.wire.connection import encode_request, encode_response
 from minikafka.wire.errors import UnsupportedVersion
 from minikafka.wire.types import joined
 
-MOST_LINES = 40
+MAX_LINES = 40
 LARGE_BYTES = 8_000
 """A larger message is dissected only in the version in which it was sent."""
 
@@ -37,16 +37,16 @@ LARGE_BYTES = 8_000
 class WireExplorer(Widget, files="wire_explorer"):
     """Shows which bytes belong to which field, and what other versions change.
 
-    `selected` is the path of the selected piece, as indexes from the root. `lies` holds the
-    responses to corrupt bytes by version, and `lie` says which bits are flipped (viz/lies.py).
+    `selected` is the path of the selected piece, as indexes from the root. `corruptions` holds
+    the responses to corrupt bytes by version (viz/corruption.py). `mask` names the flipped bits.
     `revealed` shows all results, not only those that the reader has tried.
     """
 
     frames: traitlets.List[dict[str, Any]] = traitlets.List().tag(sync=True)
     version = traitlets.Int().tag(sync=True)
     selected: traitlets.List[int] = traitlets.List().tag(sync=True)
-    lies = traitlets.Dict().tag(sync=True)
-    lie = traitlets.Unicode(next(iter(MASKS))).tag(sync=True)
+    corruptions = traitlets.Dict().tag(sync=True)
+    mask = traitlets.Unicode(next(iter(MASKS))).tag(sync=True)
     revealed = traitlets.Bool(False).tag(sync=True)
 
     def __init__(
@@ -82,20 +82,37 @@ class WireExplorer(Widget, files="wire_explorer"):
             settings=settings,
             caption=caption,
         )
-        self._ask_about()  # version 0 does not trigger the observer
+        self._collect_responses()  # version 0 does not trigger the observer
 
     @traitlets.observe("version")
-    def _ask_about(self, _: object = None) -> None:
+    def _collect_responses(self, _: object = None) -> None:
         """Collect the broker's responses for the current version, if they are missing."""
-        if self._ask is not None and str(self.version) not in self.lies:
-            told = lies(bytes.fromhex(self._frame["hex"]), self._ask)
-            self.lies = {**self.lies, str(self.version): told}
+        if self._ask is not None and str(self.version) not in self.corruptions:
+            results = corrupt_each_byte(bytes.fromhex(self._frame["hex"]), self._ask)
+            self.corruptions = {**self.corruptions, str(self.version): results}
 
     @property
     def outcomes(self) -> dict[str, int]:
         """The number of corrupt bytes with each result: `{"checksum": 66, "same": 17, …}`."""
-        told = self.lies.get(str(self.version))
-        return dict(Counter(kinds_of(told, self.lie))) if told else {}
+        results = self.corruptions.get(str(self.version))
+        return dict(Counter(kinds_of(results, self.mask))) if results else {}
+
+    @property
+    def lie(self) -> str:
+        """The former name of `mask`."""
+        return self.mask
+
+    @lie.setter
+    def lie(self, mask: str) -> None:
+        self.mask = mask
+
+    @property
+    def lies(self) -> dict[str, Any]:
+        """The former name of `corruptions`, with its former keys."""
+        return {
+            version: {**results, "honest": results["normal"], "lies": results["masks"]}
+            for version, results in self.corruptions.items()
+        }
 
     @property
     def _frame(self) -> dict[str, Any]:
@@ -112,17 +129,17 @@ class WireExplorer(Widget, files="wire_explorer"):
             width=width,
             frame=self._frame,
             selected=self.selected,
-            asked=self.lies.get(str(self.version)),
-            lie=self.lie,
+            results=self.corruptions.get(str(self.version)),
+            mask=self.mask,
         )
 
     def text(self) -> str:
         """The tree of fields, and a map of the results of corrupt bytes."""
         lines = str(self._trees[self.version]).splitlines()
-        more = [f"… {len(lines) - MOST_LINES} more"] if len(lines) > MOST_LINES else []
-        told = self.lies.get(str(self.version))
-        answers = as_text(told, self.lie) if told else []
-        return "\n".join([*lines[:MOST_LINES], *more, *answers])
+        more = [f"… {len(lines) - MAX_LINES} more"] if len(lines) > MAX_LINES else []
+        results = self.corruptions.get(str(self.version))
+        answers = as_text(results, self.mask) if results else []
+        return "\n".join([*lines[:MAX_LINES], *more, *answers])
 
 
 def _version_of(frame: bytes) -> int:

@@ -1,14 +1,13 @@
 """Corrupts each byte of a request in turn, and collects the broker's responses.
 
-    lies(frame, broker.ask)
-      byte 0x08  00 ─► 01   another answer   correlation_id: 4 ─► 16777220
+    corrupt_each_byte(frame, broker.ask)
+      byte 0x08  00 ─► 01   differs          correlation_id: 4 ─► 16777220
       byte 0x2e  00 ─► 01   refused          UNKNOWN_TOPIC_OR_PARTITION
       byte 0x70  06 ─► 07   checksum         CORRUPT_MESSAGE
       …
 
-A frame with one corrupt byte is called a lie here. All lies are tried when the picture is made, so
-the picture needs no broker. Each distinct response is stored once, as its differences from the
-response to the correct frame.
+All bytes are tried when the picture is made, so the picture needs no broker. Each distinct response
+is stored once, as its differences from the response to the correct frame.
 """
 
 from __future__ import annotations
@@ -25,52 +24,52 @@ MASKS = {"lowest bit": 0x01, "all bits": 0xFF}
 """The smallest and the largest change of a byte."""
 SIGNS = {"same": "=", "differs": "≠", "refused": "!", "checksum": "Σ", "closed": "×", "waits": "…"}
 """The character for each kind of result."""
-MOST_BYTES = 512
+MAX_BYTES = 512
 """Only this many bytes at the start of a frame are tried."""
-MOST_CHANGES = 6
+MAX_CHANGES = 6
 
 Ask = Callable[[bytes], Answer]
 
 
-def lies(frame: bytes, ask: Ask) -> dict[str, Any]:
+def corrupt_each_byte(frame: bytes, ask: Ask) -> dict[str, Any]:
     """Return as JSON the normal result, the other results, and the result per mask and byte."""
-    honest = ask(frame)
-    fields = dict(_fields(frame, honest))
+    normal = ask(frame)
+    fields = dict(_fields(frame, normal))
     answers: list[dict[str, Any]] = []
     by_mask = {}
     for name, mask in MASKS.items():
         row = []
-        for at in range(min(len(frame), MOST_BYTES)):
-            lie = bytearray(frame)
-            lie[at] ^= mask
-            told = _result(bytes(lie), ask(bytes(lie)), honest, fields)
-            if told not in answers:
-                answers.append(told)
-            row.append(answers.index(told))
+        for at in range(min(len(frame), MAX_BYTES)):
+            corrupt = bytearray(frame)
+            corrupt[at] ^= mask
+            result = _result(bytes(corrupt), ask(bytes(corrupt)), normal, fields)
+            if result not in answers:
+                answers.append(result)
+            row.append(answers.index(result))
         by_mask[name] = {"mask": mask, "answers": row}
     return {
-        "honest": {
-            **_result(frame, honest, honest, fields),
-            "title": _normal_title(honest, fields),
+        "normal": {
+            **_result(frame, normal, normal, fields),
+            "title": _normal_title(normal, fields),
         },
-        "ends": [[end.partition, end.before] for end in honest.log_ends],
+        "ends": [[end.partition, end.before] for end in normal.log_ends],
         "answers": answers,
-        "lies": by_mask,
+        "masks": by_mask,
     }
 
 
-def kinds_of(told: dict[str, Any], lie: str) -> list[str]:
+def kinds_of(results: dict[str, Any], mask: str) -> list[str]:
     """The kind of result for each corrupted byte."""
-    return [told["answers"][number]["kind"] for number in told["lies"][lie]["answers"]]
+    return [results["answers"][number]["kind"] for number in results["masks"][mask]["answers"]]
 
 
-def as_text(told: dict[str, Any], lie: str) -> list[str]:
+def as_text(results: dict[str, Any], mask: str) -> list[str]:
     """The results as text: one character per byte, 16 per line."""
-    kinds = kinds_of(told, lie)
+    kinds = kinds_of(results, mask)
     signs = "".join(SIGNS[kind] for kind in kinds)
     counts = ", ".join(f"{sign} {kind} {kinds.count(kind)}" for kind, sign in SIGNS.items())
     rows = (f"{at:04x}  {signs[at : at + 16]}" for at in range(0, len(signs), 16))
-    return [f"one wrong byte ({lie}): {counts}", *rows]
+    return [f"one wrong byte ({mask}): {counts}", *rows]
 
 
 def _normal_title(answer: Answer, fields: dict[str, str]) -> str:
@@ -83,17 +82,17 @@ def _normal_title(answer: Answer, fields: dict[str, str]) -> str:
 
 
 def _result(
-    frame: bytes, answer: Answer, honest: Answer, honest_fields: dict[str, str]
+    frame: bytes, answer: Answer, normal: Answer, normal_fields: dict[str, str]
 ) -> dict[str, Any]:
     """Describe a result: its kind, title, reason and changed fields."""
     fields = dict(_fields(frame, answer))
     changes = [
-        (name, honest_fields.get(name, "-"), fields.get(name, "-"))
-        for name in dict.fromkeys([*honest_fields, *fields])
-        if answer.frame is not None and honest_fields.get(name) != fields.get(name)
+        (name, normal_fields.get(name, "-"), fields.get(name, "-"))
+        for name in dict.fromkeys([*normal_fields, *fields])
+        if answer.frame is not None and normal_fields.get(name) != fields.get(name)
     ]
     errors = [change for change in changes if change[0].endswith("error_code")]
-    kind, title, why = _kind(answer, honest, bool(changes))
+    kind, title, why = _kind(answer, normal, bool(changes))
     if kind == "differs" and errors and _code(errors[0][2]) != ErrorCode.NONE:
         name, _, value = errors[0]
         kind = "checksum" if _code(value) == ErrorCode.CORRUPT_MESSAGE else "refused"
@@ -104,12 +103,12 @@ def _result(
         "kind": kind,
         "title": title,
         "why": why,
-        "changes": [each for each in shown if each[0] != "error_message"][:MOST_CHANGES],
+        "changes": [each for each in shown if each[0] != "error_message"][:MAX_CHANGES],
         "ends": [list(end) for end in answer.log_ends if end.before != end.after],
     }
 
 
-def _kind(answer: Answer, honest: Answer, is_other: bool) -> tuple[str, str, str]:
+def _kind(answer: Answer, normal: Answer, has_changes: bool) -> tuple[str, str, str]:
     """The kind, title and reason of a result, without regard to error codes."""
     if answer.closed:
         return "closed", "closes the connection", answer.closed
@@ -117,9 +116,9 @@ def _kind(answer: Answer, honest: Answer, is_other: bool) -> tuple[str, str, str
         count = f"{answer.missing_bytes:,} byte{'s' * (answer.missing_bytes != 1)}"
         return "waits", f"waits for {count} more", "the size field announces them"
     if answer.frame is None:
-        kind = "same" if honest.frame is None else "waits"
+        kind = "same" if normal.frame is None else "waits"
         return kind, "does not respond", "" if kind == "same" else "no response within a minute"
-    if not is_other and answer.wrote == honest.wrote:
+    if not has_changes and answer.wrote == normal.wrote:
         return "same", "responds as if nothing were wrong", ""
     return "differs", "sends a different response", ""
 
