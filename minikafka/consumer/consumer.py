@@ -40,6 +40,7 @@ from minikafka.client.arguments import (
     regular_expression,
     topic_name,
     topic_names,
+    utf8,
     whole_number,
 )
 from minikafka.client.facade import Facade, given_configs
@@ -47,12 +48,13 @@ from minikafka.client.node import Pending
 from minikafka.consumer.commits import Found
 from minikafka.consumer.config import ConsumerConfig
 from minikafka.consumer.fetcher import FetcherNode
-from minikafka.consumer.membership import ListenerCall, Membership, State
+from minikafka.consumer.membership import ListenerCall, Membership, State, SubscriptionPattern
 from minikafka.consumer.offsets import OffsetAndTimestamp
 from minikafka.consumer.partition import NO_EPOCH
 from minikafka.consumer.records import ConsumerRecord
 from minikafka.consumer.statistics import ConsumerStatistics
 from minikafka.node import MS, WorldStopped
+from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.list_offsets import EARLIEST, LATEST
 
@@ -130,7 +132,7 @@ class Consumer(Facade):
         self._listener = ""  # the name of the one that is running
         self._callbacks: list[Callable[[], None]] = []  # of `commit_async`, to be called
         self._is_woken = False
-        self._in_hand: list[ConsumerRecord] = []  # the records being processed
+        self._in_progress: list[ConsumerRecord] = []  # the records being processed
         super().__init__(self._node, world)
 
     # --- as a member of a group ----------------------------------------------------
@@ -138,7 +140,7 @@ class Consumer(Facade):
         self,
         topics: str | Iterable[str] = (),
         *,
-        pattern: str | re.Pattern[str] | None = None,
+        pattern: str | re.Pattern[str] | SubscriptionPattern | None = None,
         on_assign: Listener | None = None,
         on_revoke: Listener | None = None,
         on_lost: Listener | None = None,
@@ -146,7 +148,8 @@ class Consumer(Facade):
         """Read these topics together with the other members of group.id.
 
         This replaces an earlier subscription. With a `pattern`, the consumer reads all topics whose
-        whole name matches, including topics that are created later.
+        whole name matches, including topics that are created later. The consumer matches the
+        pattern itself, unless it is a `SubscriptionPattern`.
 
         The group assigns partitions to its members, and does so again when members join or leave.
         `poll` calls these functions with a list of partitions:
@@ -157,13 +160,15 @@ class Consumer(Facade):
         - `on_lost`: the group has removed this consumer, and other members may already read these
           partitions, so a commit would fail. Without `on_lost`, `on_revoke` is called.
         """
+        if isinstance(topics, SubscriptionPattern):
+            raise TypeError(f"pass a pattern as subscribe(pattern={topics!r})")
         chosen = topic_names(topics)
         if pattern is not None and chosen:
             raise ValueError("subscribe takes topics or a pattern, not both")
         for name in chosen:
             if name.startswith("^"):  # how librdkafka marks a pattern
                 raise ValueError(f"pass a pattern as subscribe(pattern={name!r})")
-        matching = None if pattern is None else regular_expression("pattern", pattern)
+        matching = None if pattern is None else self._checked_pattern(pattern)
         listeners = {"on_assign": on_assign, "on_revoke": on_revoke, "on_lost": on_lost}
         for name, listener in listeners.items():
             if listener is not None:
@@ -178,8 +183,23 @@ class Consumer(Facade):
             group.subscribe(chosen, matching)
         self._listeners = {**listeners, "on_lost": on_lost or on_revoke}
 
+    def _checked_pattern(self, given: object) -> re.Pattern[str] | SubscriptionPattern:
+        """The broker checks the syntax of a SubscriptionPattern, so `poll` raises that error."""
+        if not isinstance(given, SubscriptionPattern):
+            return regular_expression("pattern", given)
+        if not isinstance(given.pattern, str):
+            raise TypeError(f"{given!r} must hold a string such as 'orders-.*'")
+        if not 0 < len(utf8("pattern", given.pattern)) <= MAX_STRING_BYTES:
+            raise ValueError(f"a SubscriptionPattern must have 1 to {MAX_STRING_BYTES} bytes")
+        if self.config.group_protocol == "classic":
+            raise ValueError("a SubscriptionPattern needs group.protocol = consumer")
+        return given
+
     def subscription(self) -> list[str]:
-        """The subscribed topics. With a pattern: the topics that match it now."""
+        """The subscribed topics. With a pattern: the topics that match it now.
+
+        With a SubscriptionPattern, the consumer knows only the topics of its own assignment.
+        """
         group = self._node.group
         return list(group.topics) if group is not None else []
 
@@ -316,14 +336,14 @@ class Consumer(Facade):
         timeout = self._api_timeout(timeout_ms)
         found: Pending[Found] = Pending()
 
-        def learn(now: int, answer: Found | KafkaError) -> None:
-            if isinstance(answer, KafkaError):
-                found.fail(answer)
+        def on_result(now: int, result: Found | KafkaError) -> None:
+            if isinstance(result, KafkaError):
+                found.fail(result)
             else:
-                found.succeed(answer)
+                found.succeed(result)
 
         with self._entered() as now:
-            group.committed.look_up(chosen, now + int(timeout * MS), learn)
+            group.committed.look_up(chosen, now + int(timeout * MS), on_result)
         return self._ask(found)
 
     def _api_timeout(self, timeout_ms: float | None) -> float:
@@ -338,7 +358,7 @@ class Consumer(Facade):
         Raises KafkaError with UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
         """
         name = topic_name(topic)
-        self.end_offsets([(name, 0)], timeout_ms)  # which waits until the topic is known
+        self.end_offsets([(name, 0)], timeout_ms)  # waits until the topic is known
         with self._quietly():
             known = sorted(self._node.metadata.topics[name].partitions)
         return [TopicPartition(name, partition) for partition in known]
@@ -446,7 +466,7 @@ class Consumer(Facade):
         """
         records = self._poll(milliseconds(timeout_ms))
         if self._key_deserializer is None and self._value_deserializer is None:
-            self._in_hand = records
+            self._in_progress = records
             return records
         done: list[ConsumerRecord] = []
         try:
@@ -458,7 +478,7 @@ class Consumer(Facade):
             self._return_unread(records[len(done) :])
             if not done:
                 raise
-        self._in_hand = records[: len(done)]
+        self._in_progress = records[: len(done)]
         return done
 
     def _poll(self, timeout_ms: float) -> list[ConsumerRecord]:
@@ -466,7 +486,7 @@ class Consumer(Facade):
         if self._listener:
             raise RuntimeError(f"{self._listener} must not call poll: poll is waiting for it")
         records: list[ConsumerRecord] = []
-        self._in_hand = []
+        self._in_progress = []
         deadline: int | None = None
         is_over = timeout_ms <= 0
         try:
@@ -487,7 +507,7 @@ class Consumer(Facade):
                 if group is not None and call is not None:
                     self._call_listener(group, call)
                 elif will_wait:
-                    left_ms = (max(0, deadline - now) + 0.5) / MS  # or a rounded one may be shorter
+                    left_ms = (max(0, deadline - now) + 0.5) / MS  # 0.5 prevents rounding down
                     is_over = not self._wait(self._has_news, left_ms)
                 else:
                     return records
@@ -558,7 +578,7 @@ class Consumer(Facade):
             self._return_unread(records)
             while unread:
                 record = unread.pop()
-                self._in_hand = [record]
+                self._in_progress = [record]
                 yield self._deserialized(record)
 
     # --- offsets -------------------------------------------------------------------
@@ -599,7 +619,7 @@ class Consumer(Facade):
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
         timeout = self._api_timeout(timeout_ms)
         with self._entered() as now:
-            lookup = self._node.look_up(times, now + int(timeout * MS))
+            lookup = self._node.positions.look_up(times, now + int(timeout * MS))
         return self._ask(lookup)
 
     def statistics(self) -> ConsumerStatistics:
@@ -657,7 +677,7 @@ class Consumer(Facade):
 
     def __exit__(self, kind: object, *exception: object) -> None:
         if kind is not None:
-            self._return_unread(self._in_hand)
+            self._return_unread(self._in_progress)
         self.close()
 
 
