@@ -202,6 +202,7 @@ COUNT_CLICKS = "node => { node.clicks = 0; node.addEventListener('click', () => 
 
 def test_space_never_undoes_what_was_just_clicked(opened: Opened) -> None:
     """A clicked button does not keep the focus; one that is reached with the keyboard does."""
+    opened.stop_clock()  # Space starts the playback, and painting it would slow down every click
     opened.unfold()
     for control in one_of_each_kind(opened.page.locator(CLICKABLE)):
         control.evaluate(COUNT_CLICKS)
