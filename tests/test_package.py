@@ -37,9 +37,9 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
 RUN_THE_COURSE = """
 import json
 from pathlib import Path
-from minikafka.lab.copies import bring
+from minikafka.lab.copies import copy_chapters
 
-assert bring(Path("course")) == []
+assert copy_chapters(Path("course")) == []
 assert Path("course/index.ko.ipynb").exists()  # translations have the same code
 chapters = sorted(each for each in Path("course").glob("*.ipynb") if len(each.suffixes) == 1)
 for chapter in chapters:
@@ -57,7 +57,7 @@ def test_the_course_comes_along_and_runs_without_the_checkout(
     done = subprocess.run(
         [sys.executable, "-c", RUN_THE_COURSE],
         cwd=tmp_path,
-        env=os.environ | {"PYTHONPATH": str(installed)},
+        env=os.environ | {"PYTHONPATH": str(installed), "JUPYTER_DATA_DIR": str(tmp_path)},
         capture_output=True,
         text=True,
     )

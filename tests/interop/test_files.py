@@ -141,7 +141,9 @@ def test_the_segment_browser_finds_in_it_what_our_log_finds(
     config = LogConfig.of({"segment.bytes": "1048576"})
     log = Log.open(RealFiles(str(tmp_path / "copy")), "t-0", config, NOW, None, clean=True)
     for offset in range(0, log.log_end_offset, log.log_end_offset // 12):
-        answer = run("segment_browser", "told", story=stopped.to_json(), by="offset", value=offset)
+        answer = run(
+            "segment_browser", "searchResult", story=stopped.to_json(), by="offset", value=offset
+        )
         assert answer["found"]["base_offset"] == log.read(offset, 1).first_offset
     own_server.start()
     running = directory.read(str(partition))
