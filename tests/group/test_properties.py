@@ -1,4 +1,4 @@
-"""Whatever happens around a group, it stays one: random clients, and a broker with troubles.
+"""Property tests of a classic group, with random clients and a coordinator that fails.
 
 Clients join, stall, crash, come back and leave. They follow the protocol as consumers do, but
 their requests may arrive late. Meanwhile the coordinator starts again, loses its leadership with
@@ -180,12 +180,12 @@ class Story:
         self.acknowledged = dict.fromkeys(PARTITIONS, 0)
         self.seen = dict.fromkeys(PARTITIONS, 0)
         self.clients: list[Client] = []
-        self.world = World(self.said, seed, group_initial_rebalance_delay_ms=1_000)
+        self.world = World(self.on_event, seed, group_initial_rebalance_delay_ms=1_000)
         self.static = self.random.random() < 0.3
         self.session_ms = self.random.choice((6_000, 20_000))
         self.rebalance_ms = self.random.choice((3_000, 9_000))
 
-    def said(self, kind: str, **fields: Any) -> None:
+    def on_event(self, kind: str, **fields: Any) -> None:
         if kind == "group_state":
             state = State(fields["state"])
             assert self.state is None or (self.state, state) in TRANSITIONS, (self.state, state)
@@ -254,7 +254,8 @@ class Story:
             client.step()
             while client.sent and (is_calm or self.random.random() < 0.8):
                 client.sent.popleft()()
-        self.world.pass_time(1_000 if is_calm else self.random.choice((0, 1, 300, 1_000)))
+        # A client needs up to five steps to rejoin. They have to fit into a rebalance timeout.
+        self.world.pass_time(500 if is_calm else self.random.choice((0, 1, 300, 1_000)))
 
     # --- what must hold ---
     def check(self) -> None:
@@ -300,7 +301,7 @@ def test_a_group_settles(seed: int) -> None:
     story.world.partition.refuses = False
     story.catch_up()
     living = [client for client in story.clients if client.is_alive]
-    for _ in range(60):
+    for _ in range(120):
         story.go_on()
         story.check()
     living = [client for client in living if client.is_alive]

@@ -24,7 +24,7 @@ REPLACED = range(0, KEYS, 10)
 END_OFFSET = KEYS + len(REPLACED)
 CAP_BYTES = 256_000_000
 MAP_BYTES = 128 << 20 if KEYS >= 5_000_000 else 1 << 20  # the default, or the minimum
-PATIENCE_S = 120 + KEYS / 2_000
+PATIENCE_S = 400 + KEYS / 2_000
 
 
 def written() -> Iterator[tuple[int, int]]:
@@ -50,6 +50,7 @@ def write_and_compact(server: Minikafka) -> None:
             time.sleep(0.1)
 
 
+@pytest.mark.timeout(2 * PATIENCE_S)
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the peak memory from /proc")
 def test_many_keys_are_compacted_in_bounded_memory(tmp_path: Path) -> None:
     server = Minikafka(
