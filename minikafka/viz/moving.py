@@ -16,6 +16,7 @@ not pass that setting to an <img>, so a page should offer a still figure with <p
 from __future__ import annotations
 
 from collections.abc import Sequence
+from difflib import SequenceMatcher
 from itertools import groupby
 
 from minikafka.viz.shapes import Picture
@@ -34,35 +35,30 @@ def moving_svg(
     pictures: Sequence[Picture], *, hold_ms: int = 3_000, tokens: dict[str, str] = LIGHT
 ) -> str:
     """Pictures of the same size, one after the other in a loop; the last one stays `hold_ms`."""
-    frames = [_numbered([element(shape, tokens) for shape in p.shapes]) for p in pictures]
+    frames = [[element(shape, tokens) for shape in picture.shapes] for picture in pictures]
     total_ms = (len(frames) - 1) * FRAME_MS + hold_ms
-    seen: dict[tuple[str, int], list[bool]] = {}
-    for number, frame in enumerate(frames):
-        for shape in frame:
-            seen.setdefault(shape, [False] * len(frames))[number] = True
     lines = [CALM]
-    for when, shapes in groupby(_merged(frames), key=lambda shape: seen[shape]):
+    for when, shapes in groupby(_merged(frames), key=lambda shape: shape[1]):
         drawn = [text for text, _ in shapes]
         lines += drawn if all(when) else [_switched(when, total_ms), *drawn, "</g>"]
     return document(pictures[-1], lines, tokens)
 
 
-def _numbered(texts: list[str]) -> list[tuple[str, int]]:
-    """Number equal shapes of one frame, to make each unique."""
-    return [(text, texts[:i].count(text)) for i, text in enumerate(texts)]
+def _merged(frames: list[list[str]]) -> list[tuple[str, list[bool]]]:
+    """All shapes, each with the frames that show it, in the painting order of every frame.
 
-
-def _merged(frames: list[list[tuple[str, int]]]) -> list[tuple[str, int]]:
-    """All shapes in painting order. A new shape comes after its predecessor in its frame."""
-    order: list[tuple[str, int]] = []
-    for frame in frames:
-        place = 0
-        for shape in frame:
-            if shape in order:
-                place = order.index(shape) + 1
+    If two frames paint the same shapes in different orders, a shape is written again.
+    """
+    order: list[tuple[str, list[bool]]] = []
+    for number, frame in enumerate(frames):
+        matcher = SequenceMatcher(None, [text for text, _ in order], frame, autojunk=False)
+        for kind, start, end, first, last in reversed(matcher.get_opcodes()):
+            if kind == "equal":
+                shown = order[start:end]
             else:
-                order.insert(place, shape)
-                place += 1
+                shown = order[end:end] = [(new, [False] * len(frames)) for new in frame[first:last]]
+            for _, when in shown:
+                when[number] = True
     return order
 
 

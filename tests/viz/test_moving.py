@@ -63,6 +63,13 @@ def test_each_frame_is_seen_as_it_was_drawn() -> None:
     assert svg.count("<line") == 1, "what stays is written once"
 
 
+def test_a_label_stays_above_a_shape_that_it_first_appeared_without() -> None:
+    _, dot, label = three()[0].shapes
+    for first in ([dot], [label]), ([label], [dot]):
+        pictures = [Picture(40, 20, shapes=shapes) for shapes in (*first, [dot, label])]
+        assert visible(moving_svg(pictures), 250) == ["circle 5", "text there"]
+
+
 def test_where_nothing_is_animated_the_last_frame_stands() -> None:
     for part in ElementTree.fromstring(moving_svg(three())).iter(f"{SVG}g"):
         words = part[0].attrib["values"].split(";")
