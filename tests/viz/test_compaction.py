@@ -67,5 +67,8 @@ def test_it_steps_through_a_cleaning(browser: Any, tmp_path: Path) -> None:
     opened.widget.press("ArrowRight")
     opened.page.get_by_text("does not copy offset 3, a tombstone for <b>").wait_for()
     assert "the cleaner copies this part" in opened.text()
+    assert "Offset 3 is not copied. This tombstone has expired." in opened.widget.inner_text()
     assert opened.barriers() == []
+    opened.press("End")
+    assert "board is wrong about <b>." in opened.page.locator(".mk-look").inner_text()
     opened.close()

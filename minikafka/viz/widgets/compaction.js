@@ -47,6 +47,7 @@ class KeyGrid {
       const words = `${shortened(name, 60)}: next ${position}`, isLeft = x > this.width / 2;
       pointer(p, x, y);
       p.text(x + (isLeft ? -9 : 9), y + 9, words, "read-text", 12, { bold: 1, text_anchor: isLeft ? "end" : "start" });
+      p.anchors[`consumer ${i}`] = [this.right + 10 + (i + 1.5) * this.column, 40];
       this.table(p, i + 1, name, table, position >= end ? frame.table : null);
     });
     return p;
@@ -83,6 +84,7 @@ class KeyGrid {
         arrowHead(p, x, y, tip, y, "ink-2", 4.5);
       }
       recordCell(p, x - w / 2, y - 12, w, 24, value, state);
+      p.anchors[`record ${offset}`] = [x - w / 2 - 2, y - 13];
     });
   }
 
@@ -108,6 +110,32 @@ class KeyGrid {
       if (isWrong) p.text(x + w / 2, y - 9, "wrong", "lost-text", 11, { bold: 1, halo: "surface", ...CENTRED });
     });
   }
+}
+
+// "Look for": the most important facts of one frame, as [anchor, first words, the rest].
+function looksAt({ keys }, { records, segments, table, consumers }) {
+  const looks = [], active = segments.at(-1);
+  const all = records.map(([row, value, state], offset) => ({ key: keys[row], value, state, offset,
+    later: records.findLastIndex(([other], at) => at > offset && other === row),
+    isReplaceable: records.some(([other], at) => offset < at && at < active && other === row) }));
+  const add = (record, words) => {
+    if (record && !looks.some(([anchor]) => anchor === `record ${record.offset}`)) looks.push([`record ${record.offset}`, ...words(record)]);
+  };
+  consumers.forEach(([name, position, own], i) => {
+    const row = position < records.length ? -1 : own.findIndex((value, row) => value !== table[row]);
+    if (row >= 0) looks.push([`consumer ${i}`, `${name} is wrong about ${keys[row]}.`,
+      `It has reached the end with ${own[row] ?? "no value"}, but a new consumer reads ${table[row] ?? "no value"}.`]);
+  });
+  const stored = all.filter(each => each.state !== "gone"), gone = all.filter(each => each.state === "gone");
+  add(all.findLast(each => each.state === "discarded"), ({ key, value, offset, later, isReplaceable }) => [`Offset ${offset} is not copied.`,
+    isReplaceable ? `${key} has a later record at offset ${later}.` : value === null ? "This tombstone has expired." : "It disappears when the copy replaces its segment."]);
+  add(all.find(each => each.state === "mapped"), ({ key, offset }) => [`The offset map has ${key} → ${offset}.`, `The cleaner drops every earlier record of ${key}.`]);
+  add(stored.find(each => each.value === null && each.later < 0), ({ key, offset }) => [`The tombstone at offset ${offset} deletes ${key}.`, "It stays for delete.retention.ms after its first cleaning, so that consumers can see it."]);
+  add(gone[0], ({ offset }) => [`Offset ${offset} is removed.`, `The log has ${stored.length} of its ${all.length} records left, with unchanged offsets.`]);
+  add(stored.find(each => each.later >= 0 && each.state !== "discarded"), ({ key, offset, later, isReplaceable }) => [`Offset ${offset} is outdated, but still stored.`,
+    `The last record of ${key} is at offset ${later}${isReplaceable ? ". A cleaning can remove the older one." : ", in the active segment, which the cleaner does not read."}`]);
+  add(stored.findLast(each => each.later < 0 && each.value !== null), ({ key, value, offset }) => [`${key} is ${value} in the table.`, `Offset ${offset} is its last record, so compaction keeps it.`]);
+  return looks.slice(0, 3);
 }
 
 function describe({ story, frame }) {
@@ -147,13 +175,14 @@ class CompactionPlayer extends Player {
     this.buildPicture();
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
     this.numbers = element("div", { class: "mk-numbers" });
+    this.looks = new LookForSection(() => { this.painted = null; this.redraw(); }, "abc"); // digits would look like offsets
     const legend = element("div", { class: "mk-legend" },
       ...signsOf(story.frames).flatMap(([value, state, words]) =>
         [glyph(30, 22, p => recordCell(p, 2, 4, 22, 16, value, state)), element("span", {}, words)]),
       glyph(30, 22, p => p.rect(2, 4, 22, 16, { rx: 2, fill: "read-soft", stroke: "read" })),
       element("span", {}, "table: the last value that a new consumer reads for each key"));
     this.root = chrome(model, "mk-compaction", [kbd("Space"), " plays, ", kbd("← →"), " step"],
-      frameBody(element("div", { class: "mk-side" }, foldingSection("Legend", true, legend), this.numbers),
+      frameBody(element("div", { class: "mk-side" }, this.looks.node, foldingSection("Legend", false, legend), this.numbers),
         this.figure, this.buildBar(), this.now));
     this.root.addEventListener("keydown", event => this.onKey(event));
     el.append(this.root);
@@ -171,7 +200,9 @@ class CompactionPlayer extends Player {
     const { story, moment } = this, frame = story.frames[moment];
     if (frame === this.painted && !jump) return this.showPlace();
     this.painted = frame;
-    this.show(this.layout.draw(frame));
+    const picture = this.layout.draw(frame);
+    this.looks.show(looksAt(story, frame), picture);
+    this.show(picture);
     this.svg.setAttribute("aria-label", describe({ story, frame }));
     this.clock.textContent = clockText(frame.time_us);
     this.root.dataset.moment = moment;
