@@ -10,27 +10,29 @@ in the current notebook, or with its module: `shop.tests:rush_hour`. An *act* is
 repair; ACTS lists them.
 
 The same seed gives the same run. So a run with one more act is identical up to that act, and then
-continues differently. The theatre (viz/widgets/theatre.py) forks its runs in this way.
+continues differently. The theatre forks its runs in this way (viz/forks.py).
 
       from minikafka.viz.replay import replay
       sim = replay("failover.7.12352.11000k3")      the simulator, stopped at that moment
 
       minikafka sim --at failover.7.12352.11000k3
 
-A fork always starts at time 0. There are no checkpoints, because Python cannot copy a story that is
-in the middle of a call.
+A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A token of two theatres has two
+groups of them: `shop~acks=1~acks=all.7.5000.4000i3`.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
-from inspect import isfunction
-from typing import NamedTuple
+from inspect import isfunction, signature
+from typing import Any, NamedTuple
+from urllib.parse import quote, unquote
 
 from minikafka.admin import NewTopic
 from minikafka.runtime.hardware import Link
@@ -171,6 +173,36 @@ class Take(NamedTuple):
         parsed = tuple(map(Act.parse, acts.split(".")[1:]))
         return cls(story, int(seed), parsed, int(at) if at else None)
 
+    @property
+    def sides(self) -> list[Take]:
+        """The two runs in a token of two theatres. Any other token has one."""
+        name, *groups = self.story.split("~")
+        return [self._replace(story=f"{name}~{group}") for group in groups] or [self]
+
+
+def settings_text(settings: Mapping[str, Any]) -> str:
+    """Settings as a part of a token, such as "~acks=all,unclean=true"."""
+
+    def text(value: Any) -> str:
+        is_word = isinstance(value, str) and _value(value) == value
+        written = value if is_word else json.dumps(value, skipkeys=True, default=lambda _: "?")
+        return quote(written, safe="").replace(".", "%2E").replace("~", "%7E")
+
+    return "~" + ",".join(f"{name}={text(value)}" for name, value in settings.items())
+
+
+def settings_in(name: str) -> list[dict[str, Any]]:
+    """The groups of settings after the name of a story."""
+    groups = [[pair.partition("=") for pair in each.split(",")] for each in name.split("~")[1:]]
+    return [{key: _value(unquote(text)) for key, _, text in pairs if key} for pairs in groups]
+
+
+def _value(text: str) -> Any:
+    try:
+        return json.loads(text)
+    except ValueError:
+        return text
+
 
 def name_of(story: Story) -> str:
     """The name of a story in a token."""
@@ -184,6 +216,16 @@ def name_of(story: Story) -> str:
 
 def find(name: str) -> Story:
     """The story with this name. Raises ValueError."""
+    if groups := settings_in(name):
+        if len(groups) > 1:
+            sides = " or ".join(side.story for side in Take(name).sides)
+            raise ValueError(f"{name} names two runs; use TwoTheatres, or choose {sides}")
+        plain = find(name.partition("~")[0])
+        try:
+            signature(plain).bind(None, **groups[0])
+        except TypeError as error:
+            raise ValueError(f"the settings in {name} do not fit the story: {error}") from None
+        return partial(plain, **groups[0])
     in_notebook = vars(sys.modules["__main__"]).get(name)
     if name not in STORIES and isfunction(in_notebook) and in_notebook.__module__ == "__main__":
         return in_notebook
@@ -198,30 +240,39 @@ def find(name: str) -> Story:
     return story
 
 
-class _Reached(Exception):
-    """Stops a story at the requested moment."""
+class Reached(BaseException):
+    """Stops a story at the requested moment. Not an Exception, which a story might catch."""
+
+
+def stop() -> None:
+    raise Reached
 
 
 def play(story: Story, seed: int, acts: Iterable[Act] = (), at_ms: int | None = None) -> Simulator:
     """Play a story with these acts, to its end or to `at_ms`."""
     sim = Simulator(seed, network=LINK)
-
-    def stop() -> None:
-        raise _Reached
-
+    sim.recording.stop("it was played from a story")
     for act in acts:
         sim.call_later(act.at_ms, partial(begin, sim, act))
     if at_ms is not None:
         sim.call_later(at_ms, stop)
-    with suppress(_Reached):
+    with suppress(Reached):
         story(sim)
     return sim
 
 
-def replay(token: str, story: Story | None = None) -> Simulator:
-    """Run a token up to its moment. `story` replaces the story that the token names."""
+def replay(token: str, story: Story | Simulator | None = None) -> Simulator:
+    """Run a token up to its moment.
+
+    `story` replaces the story that the token names. For a token of `Theatre(sim)`, pass `sim`.
+    """
+    from minikafka.viz.forks import Forks  # which imports this module
+
     take = Take.parse(token)
-    sim = play(story or find(take.story), take.seed, take.acts, take.at_ms)
+    if isinstance(story, Simulator):
+        sim = Forks(story, story.seed).play(parse_acts(take.acts), take.at_ms)
+    else:
+        sim = play(story or find(take.story), take.seed, take.acts, take.at_ms)
     check_acts([act for act in take.acts if take.at_ms is None or act.at_ms < take.at_ms], [sim])
     return sim
 
@@ -257,6 +308,10 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
 
 def begin(sim: Simulator, act: Act) -> None:
     """Carry out an act. It has no effect if its nodes do not exist."""
+    if act.what in FOR_MESSAGES and sim.trace is not None and act.broker >= len(sim.trace):
+        # On a fast network, a message leaves and arrives within the millisecond of the act.
+        sim.trace.listeners.append(partial(_begin_when_sent, sim, act))
+        return
     if act.what == "lose":
         sim.lose(act.broker)
         return
@@ -299,10 +354,15 @@ def begin(sim: Simulator, act: Act) -> None:
                 keep_timeouts(sim, host)
 
 
+def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
+    if number == act.broker:
+        sim.call_later(0, partial(begin, sim, act))
+
+
 def _mend_link(sim: Simulator, one: str, two: str) -> None:
     sim.heal(one, two)
     if sim.network.latency_us(one, two) == SLOW.latency_us:
-        _set_links(sim, one, two, LINK)
+        _set_links(sim, one, two, sim.recording.options["network"] or Link())
 
 
 def _set_links(sim: Simulator, one: str, two: str, link: Link) -> None:

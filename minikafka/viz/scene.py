@@ -78,7 +78,9 @@ class Price(NamedTuple):
     acknowledged: int
     lost: int
     leaderless_s: float
-    """The time during which the leader of at least one partition was down or paused."""
+    """The time during which the leader of at least one partition was down, paused or isolated.
+
+    An isolated leader still gets requests from clients, but cannot replicate their records."""
     duplicates: int = 0
     """Records that are in a log twice, because their batch arrived twice."""
     unread_s: float = 0.0
@@ -154,6 +156,7 @@ class _SceneBuilder:
         self._topics: dict[str, str] = {}  # id -> name, without internal topics
         self._safe: dict[str, list[Row]] = {}  # [offset, epoch] of acknowledged records
         self._dead: dict[str, int] = {}  # partition -> since when its leader is down or paused
+        self._isolated: dict[str, int] = {}  # partition -> since when its leader is isolated
         self._leaders: dict[str, str] = {}
         self._epochs: dict[str, int] = {}
         self._logs: dict[tuple[str, str], dict[int, int]] = {}  # the epoch at each offset
@@ -178,7 +181,8 @@ class _SceneBuilder:
                 handler = getattr(self, f"on_{event.kind}", None)
                 if handler is not None:
                     handler(event, event.what)
-        scene.leaderless += [[since, scene.end] for since in self._dead.values()]
+        for since in (*self._dead.values(), *self._isolated.values()):
+            scene.leaderless.append([since, scene.end])
         scene.leaderless = _merged(scene.leaderless)
         for name in self._read:
             self._reads(name, scene.end, self._written.get(name, []))
@@ -307,9 +311,22 @@ class _SceneBuilder:
 
     def on_cut(self, event: Event, what: dict[str, Any]) -> None:
         self.scene.cuts.append([event.time, None, event.node, what["to"]])
+        self._check_isolation(event.time)
 
     def on_healed(self, event: Event, what: dict[str, Any]) -> None:
         _end(self.scene.cuts, event, what["to"])
+        self._check_isolation(event.time)
+
+    def _check_isolation(self, time: int) -> None:
+        """A leader is isolated if its links to all other nodes are cut, in either direction."""
+        scene = self.scene
+        cuts = [{source, target} for _, until, source, target in scene.cuts if until is None]
+        for name, leader in self._leaders.items():
+            others = (node for node in (*scene.brokers, *scene.controllers) if node != leader)
+            if self._copies[name] > 1 and all({leader, node} in cuts for node in others):
+                self._isolated.setdefault(name, time)
+            elif name in self._isolated:
+                scene.leaderless.append([self._isolated.pop(name), time])
 
     def on_slowed(self, event: Event, what: dict[str, Any]) -> None:
         self.scene.slow.append([event.time, None, event.node, what["to"]])
@@ -342,6 +359,8 @@ class _SceneBuilder:
             return
         self._leaders[name], self._epochs[name] = event.node, what["leader_epoch"]
         self._check_leader(event, what)
+        if self.scene.cuts:
+            self._check_isolation(event.time)
 
     def _check_leader(self, event: Event, what: dict[str, Any]) -> None:
         """Acknowledged records are lost if the new leader does not have them."""

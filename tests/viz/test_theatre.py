@@ -16,7 +16,8 @@ from minikafka.runtime.simulator import Simulator
 from minikafka.viz.engine import run
 from minikafka.viz.replay import ACTS, Act, failover, play, replay
 from minikafka.viz.scene import scene
-from minikafka.viz.widgets.theatre import MOST_FORKS, Theatre
+from minikafka.viz.widgets.theatre import Theatre
+from minikafka.viz.widgets.theatre_stage import MOST_FORKS
 
 from .opened import Opened
 
@@ -310,8 +311,47 @@ def test_a_finished_run_of_a_stand_alone_broker_is_shown() -> None:
     theatre = Theatre(sim, at_ms=sim.now // 1_000)
     assert theatre.price[:3] == (2, 0, 0.5) and theatre.caption == "seed 3"
     assert "Broker 1 leads t-0." in theatre.text()
-    with pytest.raises(ValueError, match="a finished run cannot fork"):
-        theatre.act("1k1")
+    theatre.act("100m1")  # the program's own restart then fails, and the run continues
+    assert theatre.price[:2] == (2, 0) and theatre.price.leaderless_s < 0.1
+    with pytest.raises(ValueError, match="A trace cannot fork"):
+        Theatre(sim.trace, acts=["1k1"])
+
+
+@pytest.mark.parametrize("fault", ["z", "i"])
+def test_a_paused_or_isolated_leader_counts_as_no_leader(fault: str) -> None:
+    def idle(sim: Simulator) -> None:
+        sim.cluster(brokers=3, broker_session_timeout_ms=3_000)
+        sim.admin().create_topics([NewTopic("t", 1, 3)])
+        sim.run(5_000)
+
+    theatre = Theatre(idle, acts=[f"3000{fault}3"])
+    old, new = theatre.sim.trace.of("leads")
+    assert old.node == "broker-3" and theatre.stories[1]["leaderless"] == [[3_000_000, new.time]]
+    theatre.act("3500m3")
+    assert theatre.price.leaderless_s == 0.5
+    theatre.play([f"3000{fault}2"])
+    assert theatre.price.leaderless_s == 0
+
+
+def test_a_preview_is_drawn_first_and_removed_if_the_story_fails(
+    browser: Any, tmp_path: Path
+) -> None:
+    def strict(sim: Simulator) -> None:
+        alone(sim)
+        assert sim.broker_hosts()[0].alive, "it is down"
+
+    theatre = Theatre(strict, at_ms=500)
+    opened = Opened.of(browser, theatre, tmp_path)
+    page = opened.page
+    page.evaluate(KERNEL)
+    opened.widget.press_sequentially("1k")
+    for is_down in (True, False):
+        theatre.request = page.evaluate("minikafka.model.get('request')")
+        page.evaluate("response => minikafka.model.set('response', response)", theatre.response)
+        opened.drawn()
+        assert ("is down" in page.locator(".mk-picture svg").get_attribute("aria-label")) == is_down
+    assert page.get_by_text("AssertionError: it is down").is_visible() and len(theatre.forks) == 1
+    opened.close()
 
 
 def test_a_consumer_shows_only_the_partitions_that_it_still_has() -> None:

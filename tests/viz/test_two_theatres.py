@@ -13,6 +13,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.admin import NewTopic
 from minikafka.runtime.simulator import Simulator
 from minikafka.viz import TwoTheatres
+from minikafka.viz.replay import Take, replay, scene_of, settings_in, settings_text
 from minikafka.viz.twins import twins
 
 from .opened import Opened
@@ -48,20 +49,38 @@ def test_what_a_reader_does_happens_in_both() -> None:
     both = TwoTheatres(till, {"acks": 1}, {"acks": "all"})
     assert [price.lost for price in both.prices] == [0, 0]
     calm = both.stories
-    both.request = {"acts": ["4000i3"]}
+    both.request = {"act": "4000i3"}
     assert both.prices[0].lost > 0 and both.response["error"] == ""
     assert all(story["cuts"] for story in both.stories)
-    both.request = {"acts": []}
+    assert [fork["words"] for fork in both.forks] == ["", "isolate broker 3"]
+    both.fork = 0
     assert both.stories == calm
+
+
+def test_a_token_reopens_both_runs_or_one(both: TwoTheatres) -> None:
+    assert both.token == f"{__name__}:till~acks=1~acks=all.7..4000i3"
+    again = TwoTheatres(both.token)
+    assert (again.names, again.stories) == (both.names, both.stories)
+    assert scene_of(replay(both.token.replace("~acks=all", ""))).price == both.prices[0]
+    with pytest.raises(ValueError, match="names two runs"):
+        replay(both.token)
+    with pytest.raises(ValueError, match="do not fit the story"):
+        replay("failover~acks=1.7.0")
+
+
+@pytest.mark.parametrize("value", [1, "1", "all", "", True, None, 0.5, "a.7.1~b,c=d:e", ["a", 2]])
+def test_a_setting_survives_its_token(value: Any) -> None:
+    token = str(Take("shop" + settings_text({"x": value, "y": 1}) + settings_text({})))
+    assert settings_in(Take.parse(token).story) == [{"x": value, "y": 1}, {}]
 
 
 def test_an_act_that_cannot_be_done_changes_nothing() -> None:
     both = TwoTheatres(till, {"acks": 1}, {"acks": "all"}, acts=["4000k1"])
     told = both.stories
-    both.request = {"acts": ["4000k1", "nonsense"]}
+    both.request = {"act": "nonsense"}
     assert both.acts == ["4000k1"] and both.stories == told
     assert "'nonsense' is not an act" in both.response["error"]
-    both.request = {"acts": ["4000k1", "5000k2"]}
+    both.request = {"act": "5000k2"}
     assert both.response["error"] == ""
 
 
@@ -95,13 +114,18 @@ def test_they_play_together_and_are_broken_together(
     lost = page.locator(".mk-numbers div:first-child strong").all_inner_texts()
     assert lost == [f"{price.lost} lost" for price in both.prices]
     assert page.get_by_role("button", name="Choose broker 1").count() == 0, "nobody is there"
+    opened.press("z")
+    opened.press("End")
+    assert page.locator(".mk-numbers div:first-child strong").all_inner_texts() == ["0 lost"] * 2
+    opened.widget.press("ArrowDown")
+    opened.press("t")
+    assert page.get_by_text(f'TwoTheatres("{__name__}:till~acks=1~acks=all.7.').is_visible()
 
     page.evaluate("minikafka.model.set('answered', minikafka.model.get('asked'))")
-    page.evaluate("minikafka.model.set('acts', [])")
     page.locator("section:nth-of-type(2) .mk-picture text", has_text="broker 2").click()
-    assert page.locator("[aria-pressed=true]").inner_text() == "2"
+    assert page.locator(".mk-acts [aria-pressed=true]").inner_text() == "2"
     opened.press("k")
-    (act,) = page.evaluate("minikafka.model.get('request').acts")
+    act = page.evaluate("minikafka.model.get('request').act")
     assert act == f"{max(story['end'] for story in both.stories) // 1_000}k2"
     assert page.get_by_text("Simulating").is_visible()
     opened.close()

@@ -6,58 +6,30 @@
     theatre.sim                              # the simulator of the selected run
     theatre.price.lost                       # the acknowledged records that this run has lost
 
-    Theatre(sim)                             # a finished run: you can play it, but not break it
+    Theatre(sim)                             # your own simulation, which you can break too
 
-When the reader kills a broker, cuts a link or drops a message, the run *forks*: the story runs
-again with the same seed and one more act. The runs form a tree, which is stored with the notebook.
+When the reader kills a broker, cuts a link or drops a message, the run *forks*: it is played again
+with one more act (viz/forks.py). The runs form a tree, which is stored with the notebook.
 """
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import traitlets
 
 from minikafka.runtime.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz.engine import run, still
-from minikafka.viz.replay import (
-    FOR_MESSAGES,
-    Act,
-    Story,
-    Take,
-    check_acts,
-    find,
-    name_of,
-    parse_acts,
-    play,
-    scene_of,
-)
-from minikafka.viz.scene import Price, Scene, scene
+from minikafka.viz.forks import CannotFork, Forks
+from minikafka.viz.replay import Act, Story, Take, find, name_of, parse_acts
+from minikafka.viz.scene import Price, scene
 from minikafka.viz.static import MARGIN, svg
-from minikafka.viz.widgets.base import Widget
-
-MOST_FORKS = 12
-"""With more runs than this, the oldest side branches are removed. The selected run and its
-ancestors always stay, so undo always works."""
+from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 
 
-class _Run(NamedTuple):
-    sim: Simulator | None
-    scene: Scene
-    encoded: str  # every fork sends all scenes, and a string is much faster to send than lists
-
-    @classmethod
-    def of(cls, source: Simulator | Trace) -> _Run:
-        sim = source if isinstance(source, Simulator) else None
-        built = scene_of(source) if isinstance(source, Simulator) else scene(source)
-        return cls(sim, built, json.dumps(built.to_json(), separators=(",", ":")))
-
-
-class Theatre(Widget, files="theatre"):
+class Theatre(Stage, files="theatre"):
     """Brokers with their logs, controllers with their votes, clients, and messages in flight.
 
     `story` is a function of a simulator, its name, a token, or a simulator that has already run.
@@ -67,20 +39,7 @@ class Theatre(Widget, files="theatre"):
     The still picture shows `at_ms`. Without it, four small pictures summarise the first fault.
     """
 
-    scenes: traitlets.List[str] = traitlets.List().tag(sync=True)
-    forks: traitlets.List[dict[str, Any]] = traitlets.List().tag(sync=True)
-    fork = traitlets.Int(0).tag(sync=True)
-    moment = traitlets.Int(0).tag(sync=True)
-    at_ms = traitlets.Int(0, min=0).tag(sync=True)
     partitions: traitlets.List[str] = traitlets.List().tag(sync=True)
-    request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The reader's latest act, such as {"id": 1, "act": "5000k3"}."""
-    response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The id of that request, and an "error" that is empty on success."""
-    scope = traitlets.Unicode().tag(sync=True)
-    """Where a token finds the story: "anywhere", "notebook" or "nowhere". Empty without a story."""
-    asked = traitlets.Unicode().tag(sync=True)
-    answered = traitlets.Unicode().tag(sync=True)
 
     def __init__(
         self,
@@ -97,108 +56,45 @@ class Theatre(Widget, files="theatre"):
         if isinstance(story, str):
             is_token = "." in story.rpartition(":")[2]
             take = Take.parse(story) if is_token else Take(story, seed)
-            story = find(take.story)
+            story, scope = find(take.story), scope_of(find(take.story.partition("~")[0]))
         elif isinstance(story, Simulator | Trace):
             take = Take("run", story.seed if isinstance(story, Simulator) else seed)
+            scope = "nowhere"
         elif callable(story):
-            take = Take(name_of(story), seed)
+            take, scope = Take(name_of(story), seed), scope_of(story)
         else:
             raise TypeError(f"a theatre needs a function, a token or a simulator, not {story!r}")
-        self._take, self._story = take, story if callable(story) else None
-        first = _Run.of(play(story, take.seed) if callable(story) else story)
-        self._runs: dict[tuple[Act, ...], _Run] = {(): first}  # a parent comes before its forks
-        known = list(dict.fromkeys(replica.name for replica in first.scene.replicas))
+        sides, first, problem = _open(story, take.seed)
+        known = list(dict.fromkeys(replica.name for replica in first.scenes[0].replicas))
         if len(partitions) > 2 or any(name not in known for name in partitions):
             raise ValueError(f"partitions must be one or two of {known}, not {partitions!r}")
         super().__init__(
+            take._replace(acts=(*take.acts, *parse_acts(acts))),
+            sides,
+            first,
             title=title,
             settings=settings,
             caption=caption or ("" if isinstance(story, Trace) else f"seed {take.seed}"),
             partitions=[*partitions],
-            scope=_scope(story) if callable(story) else "",
+            scope=scope,
+            problem=problem,
             at_ms=(take.at_ms or 0) if at_ms is None else at_ms,
         )
-        self._select(())
-        for act in parse_acts([*take.acts, *parse_acts(acts)]):
-            self.act(act)
-
-    # --- runs --------------------------------------------------------------------------------
-    def act(self, act: Act | str) -> None:
-        """Fork the selected run. Its later acts are not part of the fork. Raises ValueError."""
-        if self._story is None:
-            raise ValueError(
-                "a finished run cannot fork. Move the code that uses the simulator into a "
-                "function, `def story(sim): ...`, and call Theatre(story) instead of Theatre(sim)"
-            )
-        (new,) = parse_acts([act])
-        sim = self.sim
-        assert sim is not None
-        check_acts([new], [sim])
-        if new.what in FOR_MESSAGES and not _is_sent(sim, new):
-            raise ValueError(f"cannot {new.words}: it has not been sent by {new.at_ms} ms")
-        acts = (*(each for each in self._acts if each.at_ms <= new.at_ms), new)
-        if acts not in self._runs:
-            self._runs[acts] = _Run.of(play(self._story, self._take.seed, acts))
-        while len(self._runs) > max(MOST_FORKS, len(acts) + 1):
-            needed = {acts, *(each[:-1] for each in self._runs)}
-            del self._runs[next(each for each in self._runs if each not in needed)]
-        self._select(acts)
-
-    def _select(self, selected: tuple[Act, ...]) -> None:
-        """Send the tree of runs to the browser."""
-        order = list(self._runs)
-        with self.hold_sync():
-            self.scenes = [each.encoded for each in self._runs.values()]
-            self.forks = [
-                {
-                    "parent": order.index(acts[:-1]) if acts else -1,
-                    "at_ms": acts[-1].at_ms if acts else 0,
-                    "words": _describe(acts[-1], each.scene) if acts else "",
-                    "token": [self._take.story, str(self._take.seed), *map(str, acts)],
-                }
-                for acts, each in self._runs.items()
-            ]
-            self.fork = order.index(selected)
-
-    @property
-    def _acts(self) -> tuple[Act, ...]:
-        return list(self._runs)[self.fork]
-
-    @traitlets.observe("request")
-    def _on_request(self, _: object = None) -> None:
-        problem = ""
-        with self.hold_sync():
-            try:
-                self.act(self.request["act"])
-            except Exception as error:  # a fault can make the reader's own story raise anything
-                problem = f"{type(error).__name__}: {error}"
-            self.response = {"id": self.request.get("id"), "error": problem}
-
-    @traitlets.observe("asked")
-    def _on_asked(self, _: object = None) -> None:
-        """Tell the browser that a kernel is available to fork runs."""
-        self.answered = self.asked if self._story is not None else ""
-
-    # --- results -----------------------------------------------------------------------------
-    @property
-    def token(self) -> str:
-        """This moment as a token, which `Theatre`, `replay` and `minikafka sim --at` open."""
-        return str(self._take._replace(acts=self._acts, at_ms=self.at_ms or None))
 
     @property
     def sim(self) -> Simulator | None:
         """The simulator at the end of the selected run."""
-        return self._runs[self._acts].sim
+        return next(iter(self._run.sims), None)
 
     @property
     def price(self) -> Price:
         """The cost of the faults in the selected run."""
-        return self._runs[self._acts].scene.price
+        return self._run.scenes[0].price
 
     @property
     def stories(self) -> list[dict[str, Any]]:
         """The drawing data of each run (viz/scene.py)."""
-        return [each.scene.to_json() for each in self._runs.values()]
+        return [each.scenes[0].to_json() for each in self._runs.values()]
 
     def __repr__(self) -> str:
         count = len(self._runs)
@@ -219,27 +115,16 @@ class Theatre(Widget, files="theatre"):
         return {"story": story, "time": time, "partitions": self.partitions}
 
 
-def _is_sent(sim: Simulator, act: Act) -> bool:
-    assert sim.trace is not None
-    events = sim.trace.events[act.broker : act.broker + 1]
-    return any(event.kind == "sent" and event.time <= act.at_ms * 1_000 for event in events)
-
-
-def _scope(story: Story) -> str:
-    try:
-        if find(name_of(story)) is story:
-            return "notebook" if story.__module__ == "__main__" else "anywhere"
-    except ValueError:  # a lambda, or a function inside a function
-        pass
-    return "nowhere"
-
-
-def _describe(act: Act, scene: Scene) -> str:
-    """Describe an act with the names that the picture uses."""
-    if act.nodes:
-        names = {name.replace("controller-", "broker "): name for name in scene.controllers}
-        return re.sub(r"broker \d+", lambda m: names.get(m[0], m[0]).replace("-", " "), act.words)
-    for _, _, sender, *_, title, _, _, number in scene.messages:
-        if number == act.broker:
-            return act.words.replace(f"message {number}", f"{title} from {sender}")
-    return act.words
+def _open(source: Story | Simulator | Trace, seed: int) -> tuple[list[Forks], Run, str]:
+    """The forks of a source, its first run, and the reason if it cannot fork."""
+    if isinstance(source, Trace):
+        problem = "A trace cannot fork, because it has no program; use Theatre(sim) to break it."
+        return [], Run.of((), [scene(source)]), problem
+    if isinstance(source, Simulator):
+        first = Run.of([source])
+        try:
+            return [Forks(source, seed)], first, ""
+        except CannotFork as error:
+            return [], first, str(error)
+    forks = Forks(source, seed)
+    return [forks], Run.of([forks.play(())]), ""

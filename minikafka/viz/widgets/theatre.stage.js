@@ -3,7 +3,7 @@
 //     click or key ─► select ─► menu ─► act "5000k3" ─► request ─► kernel ─► new scenes, response
 //
 // A View shows one run. A Stage plays one or two views. Its subclass calls `open`, and has
-// `arrange(scene, width, tallest)`, `fork(act)`, `undo()` and `canUndo`.
+// `arrange(scene, width, tallest)`, `reload(preview)`, `undo()` and `canUndo`.
 
 // A message takes milliseconds and a timeout takes seconds, so no single speed shows both. The automatic
 // speed gives each message FLIGHT_MS on the screen, and plays the time between messages at IDLE_SPEED.
@@ -168,6 +168,7 @@ class Stage extends Player {
   }
 
   play() {
+    if (this.pending) return void (this.resumes = true); // the rest of the fork is not there yet
     this.select(null);
     super.play();
   }
@@ -317,14 +318,19 @@ class Stage extends Player {
     if (!this.isLive || this.pending) return;
     const { selected } = this;
     if (!selected) this.resumes = this.playing;
-    // A message must be in flight at the time of the act, so that time is rounded down.
-    const at = selected?.message ? Math.max(Math.floor(selected.sent / 1000) + 1, Math.floor(this.time / 1000)) : this.wholeMs;
-    this.seek(at);
-    this.fork(`${at}${act}`);
+    const at = selected?.message ? this.whileInFlight(selected.message) : this.wholeMs;
+    this.seek(selected?.message ? Math.max(at, selected.sent / 1000) : at);
+    this.send({ act: `${at}${act}`, preview: true });
+  }
+
+  // A whole millisecond at which a message is in flight. If there is none, the one in which it is sent.
+  whileInFlight(message) {
+    const [sent, arrived] = this.views[0].scene.messages.find(row => row.at(-1) === message);
+    const at = Math.max(Math.floor(sent / 1000) + 1, Math.floor(this.time / 1000));
+    return at * 1000 > (arrived < 0 ? this.end * 1000 : arrived) ? Math.floor(sent / 1000) : at;
   }
 
   send(request) {
-    if (this.pending) return;
     this.pause();
     this.pending = `${Math.random()}`;
     this.say("Simulating …");
@@ -333,15 +339,17 @@ class Stage extends Player {
   }
 
   onResponse() {
-    const { id, error } = this.model.get("response");
+    const { id, error, preview } = this.model.get("response");
     if (id !== this.pending) return;
+    this.reload(preview);
+    if (preview) return this.send({ act: this.model.get("request").act });
     this.pending = null;
     this.say(error || "Press play to see what happens.", Boolean(error));
     if (this.resumes && !error) this.play();
     this.resumes = false;
   }
 
-  get idleHint() { return "This is a recording. Run this chapter or cell to break the cluster yourself."; }
+  get idleHint() { return this.model.get("problem") || "This is a recording. Run this chapter or cell to break the cluster yourself."; }
 
   get hasElections() { return this.views.some(({ layout }) => Object.keys(layout?.rings ?? {}).length > 1); }
 

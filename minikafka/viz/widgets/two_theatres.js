@@ -4,7 +4,7 @@
 //     stories[1] ─► View B ┘ in a narrow window
 //
 // Each act applies to both runs: the kernel repeats them with one more act. The parts come from the
-// theatre (theatre.stage.js).
+// theatre (theatre.stage.js, theatre.tree.js).
 
 const SIDES = ["A", "B"];
 const HEAD = 24, BETWEEN = 22; // in the still picture
@@ -52,27 +52,19 @@ function loweredPath(d, by) {
   }).join(" ");
 }
 
-class TwoTheatres extends Stage {
+class TwoTheatres extends ForkingStage {
   constructor(model, root) {
-    super(model, model.get("stories"), 0.5);
+    super(model, 0.5);
     const sections = this.views.map((view, i) => {
       const name = model.get("names")[i], heading = element("h3", {}, element("span", {}, SIDES[i]), " ", element("code", {}, name));
       return element("section", { "aria-label": `${SIDES[i]}: ${name}` }, heading, view.figure);
     });
     const row = (kind, parts) => element("div", { class: `mk-pair ${kind}` }, ...parts);
     const readings = this.views.map((view, i) => element("div", { role: "group", "aria-label": `Results of ${SIDES[i]}`, "data-side": SIDES[i] }, view.counters, view.looks.node));
-    this.open(root, "mk-two", [], [row("mk-sides", sections), this.bar, this.now, this.acts, row("mk-readings", readings)],
-      { stories: () => this.load(model.get("stories")) });
+    this.open(root, "mk-two", [row("mk-sides", sections), this.bar, this.now, this.acts, row("mk-readings", readings), this.forks]);
   }
 
-  get canUndo() { return this.isLive && this.model.get("acts").length > 0; }
-
   arrange(scene, width, tallest) { return arrange(scene, width, [], this.model.get("quorum"), tallest); }
-
-  // The new runs do not have the acts that come after this one.
-  fork(act) { this.send({ acts: [...this.model.get("acts").filter(each => parseInt(each) <= parseInt(act)), act] }); }
-
-  undo() { if (this.canUndo) this.send({ acts: this.model.get("acts").slice(0, -1) }); }
 }
 
 function render({ model, el }) {

@@ -4,6 +4,7 @@
     both = TwoTheatres(shop, {"acks": 1}, {"acks": "all"}, acts=["4000i3"])
     both                                                 # play, step, and break both at once
     both.prices                                          # what the faults have cost in A and in B
+    TwoTheatres(both.token)                              # "shop~acks=1~acks=all.7..4000i3"
 
 The seed decides everything that is random, so records arrive at the same times in both runs. One
 pair of runs shows what can happen. `twins` (viz/twins.py) shows how often it happens.
@@ -20,39 +21,33 @@ from typing import Any
 import traitlets
 
 from minikafka.viz.engine import run, still
-from minikafka.viz.replay import Act, check_acts, parse_acts, play, scene_of
+from minikafka.viz.forks import Forks
+from minikafka.viz.replay import Act, Take, find, name_of, parse_acts, settings_in, settings_text
 from minikafka.viz.scene import Price
 from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.twins import differences
-from minikafka.viz.widgets.base import HERE, Widget
+from minikafka.viz.widgets.base import HERE
+from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 
 
-class TwoTheatres(Widget, files="two_theatres"):
+class TwoTheatres(Stage, files="two_theatres"):
     """Two clusters, A and B, under one playhead.
 
     `story` is a function of a simulator and of the settings `a`, or `b`. `acts` apply to both,
     such as `["4000k3"]` (viz/replay.py). The playhead starts at `at_ms`, or before the first fault;
     the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.
+
+    `story` may also be a token, which contains the settings.
     """
 
     names: traitlets.List[str] = traitlets.List().tag(sync=True)
-    stories: traitlets.List[dict[str, Any]] = traitlets.List().tag(sync=True)
-    acts: traitlets.List[str] = traitlets.List().tag(sync=True)
-    at_ms = traitlets.Int(0, min=0).tag(sync=True)
-    moment = traitlets.Int(0).tag(sync=True)
     quorum = traitlets.Bool(True).tag(sync=True)
-    request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The acts that the reader wants, such as {"id": 1, "acts": ["5000k3"]}."""
-    response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The id of that request, and an "error" that is empty on success."""
-    asked = traitlets.Unicode().tag(sync=True)
-    answered = traitlets.Unicode().tag(sync=True)
 
     def __init__(
         self,
-        story: Callable[..., object],
-        a: Mapping[str, Any],
-        b: Mapping[str, Any],
+        story: Callable[..., object] | str,
+        a: Mapping[str, Any] | None = None,
+        b: Mapping[str, Any] | None = None,
         *,
         seed: int = 7,
         acts: Sequence[str | Act] = (),
@@ -62,43 +57,38 @@ class TwoTheatres(Widget, files="two_theatres"):
         settings: str = "",
         caption: str = "",
     ) -> None:
-        self._runs = partial(story, **a), partial(story, **b)
-        self._seed = seed
-        self.prices: tuple[Price, ...] = ()
+        if isinstance(story, str):
+            take = Take.parse(story)
+            if len(take.sides) != 2 or a is not None or b is not None:
+                raise ValueError("pass only a token of two runs, such as shop~acks=1~acks=all.7.0")
+            story, (a, b) = find(take.story.partition("~")[0]), settings_in(take.story)
+        elif isinstance(a, Mapping) and isinstance(b, Mapping):
+            take = Take(name_of(story) + settings_text(a) + settings_text(b), seed)
+        else:
+            raise TypeError("two theatres need two dicts of settings, such as {'acks': 1}")
+        sides = [Forks(partial(story, **each), take.seed) for each in (a, b)]
         super().__init__(
+            take._replace(acts=(*take.acts, *parse_acts(acts))),
+            sides,
+            Run.of([side.play(()) for side in sides]),
             names=[differences(a, b), differences(b, a)],
-            at_ms=at_ms,
+            scope=scope_of(story) if settings_in(take.story) == [a, b] else "nowhere",
+            at_ms=at_ms or take.at_ms or 0,
             quorum=quorum,
             title=title,
             settings=settings,
-            caption=caption or f"seed {seed}",
+            caption=caption or f"seed {take.seed}",
         )
-        self.play(acts)
 
-    def play(self, acts: Sequence[str | Act]) -> None:
-        """Repeat both runs with these acts. If one of them raises, nothing changes."""
-        faults = parse_acts(acts)
-        sims = [play(story, self._seed, faults) for story in self._runs]
-        check_acts(faults, sims)
-        scenes = [scene_of(sim) for sim in sims]
-        self.prices = tuple(each.price for each in scenes)
-        self.acts = [str(act) for act in faults]
-        self.stories = [each.to_json() for each in scenes]
+    @property
+    def prices(self) -> tuple[Price, ...]:
+        """The cost of the faults in A and in B."""
+        return tuple(scene.price for scene in self._run.scenes)
 
-    @traitlets.observe("request")
-    def _on_request(self, _: object = None) -> None:
-        problem = ""
-        with self.hold_sync():
-            try:
-                self.play(self.request["acts"])
-            except Exception as error:  # a fault can make the reader's own story raise anything
-                problem = f"{type(error).__name__}: {error}"
-            self.response = {"id": self.request.get("id"), "error": problem}
-
-    @traitlets.observe("asked")
-    def _on_asked(self, _: object = None) -> None:
-        """Tell the browser that a kernel is available to repeat the runs."""
-        self.answered = self.asked
+    @property
+    def stories(self) -> list[dict[str, Any]]:
+        """The drawing data of A and of B (viz/scene.py)."""
+        return [scene.to_json() for scene in self._run.scenes]
 
     def __repr__(self) -> str:
         words = [

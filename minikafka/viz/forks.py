@@ -1,0 +1,180 @@
+"""Plays a story or a recorded program with different acts, each time from the nearest checkpoint.
+
+      no acts            ├────◆────◆────◆────◆────┤         ◆ a checkpoint (checkpoint.py)
+      5000k3                       └─k──◆────◆────┤
+      5000k3, 9000m3                         └─m──┤
+
+A fork has the same trace as a run from time 0 with the same acts (`replay.play`).
+
+Python cannot copy a function in the middle of a call. So a story has checkpoints only during a
+`sim.run(…)` that is its last statement: that call returns at once, and the time passes here. A
+recorded program is a list of calls, so it has checkpoints during every `sim.run(…)` and between
+all other calls.
+"""
+
+from __future__ import annotations
+
+import dis
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import cache, partial
+from types import CodeType, FrameType
+from typing import Any
+
+from minikafka.node import MS, NEVER
+from minikafka.runtime.recording import Call
+from minikafka.runtime.simulator import Simulator
+from minikafka.trace import Trace
+from minikafka.viz.checkpoint import CannotCopy, Checkpoint
+from minikafka.viz.playback import Playback, ms_of
+from minikafka.viz.replay import LINK, Act, Reached, Story, begin, stop
+
+CHECKPOINT_EVENTS = 1_000
+"""The distance between checkpoints. In a long run, it grows to a tenth of the events so far."""
+OVERTIME_MS = 15_000
+"""A fork of a recorded program ends this long after the original, even if a call still blocks."""
+
+Acts = tuple[Act, ...]
+
+
+class CannotFork(ValueError):
+    """The run of a simulator cannot be repeated."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(f"This run cannot fork, because {why}; use Theatre(story) to break it.")
+
+
+class _World(Simulator):
+    """A simulator, and what its program still has to do."""
+
+    trace: Trace
+    playback: Playback
+    next_call = 0
+    is_finished = False
+    runs_until: int | None = None
+
+    def run(self, ms: float) -> None:
+        if type(ms) in (int, float) and 0 <= ms * MS < NEVER and _ends_story(sys._getframe(1)):
+            self.runs_until = self.now + int(ms * MS)
+        else:
+            super().run(ms)
+
+    def schedule(self, at_ms: int, rank: int, call: Any) -> None:
+        """Schedule a call before all other events of its time, as `replay.play` does at time 0."""
+        pushed, self.pushed = self.pushed, rank - sys.maxsize
+        self.call_later(ms_of(at_ms * MS - self.now), call)
+        self.pushed = pushed
+
+
+class Forks:
+    """The runs of one story, or of the recorded program of one simulator."""
+
+    def __init__(self, source: Story | Simulator, seed: int) -> None:
+        """Raises CannotFork."""
+        self._source, self._seed = source, seed
+        self._calls: Sequence[Call] = ()
+        self._limit_ms = 0
+        self.checkpoints: dict[Acts, list[Checkpoint[_World]]] = {}
+        """The checkpoints of each run, from its last act on."""
+        if isinstance(source, Simulator):
+            if source.recording.problem:
+                raise CannotFork(source.recording.problem)
+            self._calls = tuple(source.recording.calls)
+            self._limit_ms = source.now // MS + OVERTIME_MS
+            _check_same(source, self.play(()))
+
+    def play(self, acts: Acts, at_ms: int | None = None) -> Simulator:
+        """Play to the end, or to `at_ms`. The acts must be sorted by time."""
+        world, done = self._start(acts, at_ms)
+        for rank, act in list(enumerate(acts))[done or 0 :]:
+            world.schedule(act.at_ms, rank, partial(begin, world, act))
+        if at_ms is not None:
+            world.schedule(at_ms, len(acts), stop)
+        checkpoints: list[Checkpoint[_World]] = []
+        with suppress(Reached):
+            if done is None and callable(self._source):
+                _call_story(self._source, world)
+            while self._advance(world):
+                if at_ms is None and (not acts or world.now > acts[-1].at_ms * MS):
+                    with suppress(CannotCopy):
+                        checkpoints.append(Checkpoint(world, world.trace))
+        if at_ms is None:
+            self.checkpoints[acts] = checkpoints
+        world.is_finished = True  # the reader may use the simulator from here on
+        return world
+
+    def _start(self, acts: Acts, at_ms: int | None) -> tuple[_World, int | None]:
+        """The latest usable checkpoint and the number of acts in it, or a new world and None."""
+        for done in reversed(range(len(acts))):
+            before_ms = acts[done].at_ms if at_ms is None else min(at_ms, acts[done].at_ms)
+            for checkpoint in reversed(self.checkpoints.get(acts[:done], ())):
+                if checkpoint.time < before_ms * MS:
+                    return checkpoint.restore(), done
+        if not isinstance(self._source, Simulator):
+            return _World(self._seed, network=LINK), None
+        world = _World(self._seed, **self._source.recording.options)
+        world.playback = Playback(self._source, world)
+        world.call_later(self._limit_ms, partial(_stop_if_unfinished, world))
+        return world, None
+
+    def _advance(self, world: _World) -> bool:
+        """Continue until the next checkpoint is due. Returns False at the end of the run."""
+        events = world.trace.events
+        due = len(events) + max(CHECKPOINT_EVENTS, len(events) // 10)
+        while len(events) < due:
+            if world.runs_until is not None:
+                left = world.runs_until - world.now
+                if left < 0 or not world.run_until(lambda: len(events) >= due, ms_of(left)):
+                    world.runs_until = None
+            elif world.next_call < len(self._calls):
+                call = self._calls[world.next_call]
+                world.next_call += 1
+                if call.function.__name__ == "run" and call.took_us:
+                    _, ms = *call.arguments, *call.keywords.values()
+                    world.runs_until = world.now + int(min(call.took_us, ms * MS))
+                else:
+                    world.playback.repeat([call])
+            else:
+                return False
+        return True
+
+
+def _stop_if_unfinished(world: _World) -> None:
+    if not world.is_finished:
+        stop()
+
+
+def _check_same(original: Simulator, repeated: Simulator) -> None:
+    """Raise CannotFork if the recording lacks something that the program did."""
+    one, two = ([event[:4] for event in sim.trace or ()] for sim in (original, repeated))
+    if one != two:
+        at_ms = min(set(one) ^ set(two), default=(0,))[0] // MS
+        raise CannotFork(
+            f"by {at_ms:,} ms its program did something that is not recorded, such as changing a "
+            "node directly or sending from a delivery callback"
+        )
+
+
+def _call_story(story: Story, world: _World) -> None:
+    story(world)
+
+
+def _ends_story(frame: FrameType | None) -> bool:
+    """Whether this function and its callers, up to the story, only return after their calls."""
+    while frame is not None and frame.f_code is not _call_story.__code__:
+        if not _only_returns(frame.f_code, frame.f_lasti):
+            return False
+        frame = frame.f_back
+    return frame is not None
+
+
+@cache
+def _only_returns(code: CodeType, offset: int) -> bool:
+    """Unknown instructions count as work, so a new version of Python can only cost checkpoints."""
+    bytecode: Any = dis.Bytecode(code)
+    if any(handler.start <= offset < handler.end for handler in bytecode.exception_entries):
+        return False
+    rest = (step.opname for step in bytecode if step.offset > offset)
+    work = next((name for name in rest if name not in ("POP_TOP", "LOAD_CONST", "NOP")), "")
+    return work in ("RETURN_VALUE", "RETURN_CONST")
