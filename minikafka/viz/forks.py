@@ -74,14 +74,14 @@ class Forks:
         """Raises CannotFork."""
         self._source, self._seed = source, seed
         self._calls: Sequence[Call] = ()
-        self._limit_ms = 0
+        self._end = 0  # of a recorded program; its forks last at least as long
         self.checkpoints: dict[Acts, list[Checkpoint[_World]]] = {}
         """The checkpoints of each run, from its last act on."""
         if isinstance(source, Simulator):
             if source.recording.problem:
                 raise CannotFork(source.recording.problem)
             self._calls = tuple(source.recording.calls)
-            self._limit_ms = source.now // MS + OVERTIME_MS
+            self._end = source.now
             _check_same(source, self.play(()))
 
     def play(self, acts: Acts, at_ms: int | None = None) -> Simulator:
@@ -115,7 +115,7 @@ class Forks:
             return _World(self._seed, network=LINK), None
         world = _World(self._seed, **self._source.recording.options)
         world.playback = Playback(self._source, world)
-        world.call_later(self._limit_ms, partial(_stop_if_unfinished, world))
+        world.call_later(self._end // MS + OVERTIME_MS, partial(_stop_if_unfinished, world))
         return world, None
 
     def _advance(self, world: _World) -> bool:
@@ -135,6 +135,8 @@ class Forks:
                     world.runs_until = world.now + int(min(call.took_us, ms * MS))
                 else:
                     world.playback.repeat([call])
+            elif world.now < self._end:
+                world.runs_until = self._end
             else:
                 return False
         return True

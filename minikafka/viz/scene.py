@@ -70,6 +70,7 @@ class Replica:
     role: list[Row] = field(default_factory=list)
     in_sync: list[Row] = field(default_factory=list)
     appends: list[Row] = field(default_factory=list)  # [time, base, end, epoch]
+    acknowledged: list[Row] = field(default_factory=list)  # [time, the end of the last such batch]
 
 
 class Price(NamedTuple):
@@ -415,6 +416,8 @@ class _SceneBuilder:
             log = self._logs.get((self._server(response), name), {})
             records = [[offset, log.get(offset)] for offset in range(base, base + what["records"])]
             self._count_lost(name, records, event.time)  # the sender may be a deposed leader
+            if replica := self._replicas.get((self._server(response), name)):
+                replica.acknowledged.append([event.time, base + what["records"]])
 
     def _server(self, message: Request | Response) -> str:
         server = message.channel.server

@@ -13,6 +13,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.admin import NewTopic
 from minikafka.runtime.simulator import Simulator
 from minikafka.viz import TwoTheatres
+from minikafka.viz.engine import run
 from minikafka.viz.replay import Take, replay, scene_of, settings_in, settings_text
 from minikafka.viz.twins import twins
 
@@ -55,6 +56,12 @@ def test_what_a_reader_does_happens_in_both() -> None:
     assert [fork["words"] for fork in both.forks] == ["", "isolate broker 3"]
     both.fork = 0
     assert both.stories == calm
+
+
+def test_a_call_out_warns_before_records_are_lost(both: TwoTheatres) -> None:
+    a, b = (run("theatre", "inWords", story=story, time=6_000_000) for story in both.stories)
+    assert "Only broker 3 has the last 15 acknowledged records of orders-0." in a
+    assert "acknowledged" not in b and "The leader of orders-0 is isolated." in b
 
 
 def test_a_token_reopens_both_runs_or_one(both: TwoTheatres) -> None:

@@ -130,7 +130,7 @@ function looksAt({ keys }, { records, segments, table, consumers }) {
   add(all.findLast(each => each.state === "discarded"), ({ key, value, offset, later, isReplaceable }) => [`Offset ${offset} is not copied.`,
     isReplaceable ? `${key} has a later record at offset ${later}.` : value === null ? "This tombstone has expired." : "It disappears when the copy replaces its segment."]);
   add(all.find(each => each.state === "mapped"), ({ key, offset }) => [`The offset map has ${key} → ${offset}.`, `The cleaner drops every earlier record of ${key}.`]);
-  add(stored.find(each => each.value === null && each.later < 0), ({ key, offset }) => [`The tombstone at offset ${offset} deletes ${key}.`, "It stays for delete.retention.ms after its first cleaning, so that consumers can see it."]);
+  add(stored.find(each => each.value === null && each.later < 0 && each.state !== "discarded"), ({ key, offset }) => [`The tombstone at offset ${offset} deletes ${key}.`, "It stays for delete.retention.ms after its first cleaning, so that consumers can see it."]);
   add(gone[0], ({ offset }) => [`Offset ${offset} is removed.`, `The log has ${stored.length} of its ${all.length} records left, with unchanged offsets.`]);
   add(stored.find(each => each.later >= 0 && each.state !== "discarded"), ({ key, offset, later, isReplaceable }) => [`Offset ${offset} is outdated, but still stored.`,
     `The last record of ${key} is at offset ${later}${isReplaceable ? ". A cleaning can remove the older one." : ", in the active segment, which the cleaner does not read."}`]);

@@ -74,7 +74,12 @@ function* partitionLooks(state, partition) {
   }
   const silent = inSync.filter(each => each !== leader && (replicas[each].life !== UP || state.isBroken(each, leader)));
   const slow = inSync.filter(each => state.isSlow(each, leader));
-  const since = rowAt(scene.replicas.find(each => each.name === name && each.broker === leader).role, time)?.[0] ?? 0;
+  const columns = scene.replicas.find(each => each.name === name && each.broker === leader), since = rowAt(columns.role, time)?.[0] ?? 0;
+  const [ackedAt = -1, ackedEnd] = rowAt(columns.acknowledged, time) ?? [];
+  const atRisk = ackedAt < since ? 0 : ackedEnd - Math.max(...brokers.filter(each => each !== leader).map(each => replicas[each].end));
+  if (atRisk > 0 && brokers.length > 1 && inSync.length - silent.length === 1)
+    yield [7, leader, `Only broker ${idOf(leader)} has the last ${atRisk > 1 ? `${atRisk} acknowledged records` : "acknowledged record"} of ${name}.`,
+      `No follower has a copy. If another broker becomes the leader now, ${atRisk > 1 ? "they are" : "it is"} lost.`];
   if (head.life === PAUSED || state.isIsolated(leader))
     yield [6, leader, `The leader of ${name} is ${head.life === PAUSED ? "paused" : "isolated"}.`, successors.length
       ? `HW stays at ${head.high}. The active controller replaces it when its heartbeats have been missing for too long.` : "No in-sync replica can replace it."];
