@@ -23,8 +23,8 @@
 # - say how a slow follower affects producers and consumers,
 # - choose `min.insync.replicas`.
 #
-# The cells build on each other. To start further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
+# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## Three copies
@@ -183,7 +183,8 @@ both
 # are late, but none is lost.
 #
 # The kitchen is late in both runs. It keeps fetching from broker 3, which returns no records and no
-# error until it is reconnected.
+# error until it is reconnected. The counter *without a leader* runs from 4 s until the new leader
+# takes over, because an isolated leader cannot commit.
 #
 # The tags `e0` and `e1` are **leader epochs**. The epoch increases with each change of the leader,
 # and each batch stores the epoch in which it was written. Broker 3 uses the epochs to find where

@@ -26,8 +26,8 @@
 # - choose the number of controllers,
 # - read the metadata log, and say why it replaced ZooKeeper.
 #
-# The cells build on each other. To start further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
+# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## An election

@@ -24,8 +24,8 @@
 # - say what `min.insync.replicas` protects and what it costs,
 # - place replicas and controllers so that a whole rack can fail.
 #
-# The cells build on each other. To start further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
+# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## A leader is killed
@@ -68,6 +68,9 @@ crash
 # 3. Press **message** until a `Produce` request is selected, and **drop** it. What does the shop
 #    do?
 # 4. **Duplicate** a `Produce` request. Why is no record written twice? (See chapter 04.)
+#
+# To keep a moment, press **token**. `Theatre("failover.7.5060.5000k3")` reopens it: the token names
+# the story, the seed, the time in ms, and the faults.
 #
 # ## A leader is isolated
 #
@@ -121,6 +124,9 @@ for order in (b"one tea", b"two teas"):
 # by default). The leader checks this periodically, so it can take up to 50 % longer. Then it asks
 # the controller to remove the follower from the ISR. The second order waits only for the two
 # remaining replicas.
+#
+# You can watch and break any simulation of your own. Add `Theatre(sim)` as the last line of that
+# cell, and resume the follower after one second. Does it still leave the ISR?
 #
 # ## The last in-sync replica fails
 #

@@ -24,8 +24,8 @@
 # - commit offsets so that no record is skipped,
 # - say when more members stop helping.
 #
-# The cells build on each other. To start further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
+# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
 
 # %%
 from minikafka.viz import GroupView

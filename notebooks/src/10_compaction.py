@@ -17,8 +17,8 @@
 # price. The log must not grow for ever. But if Kafka deleted old records, the café would lose each
 # price that has not changed for a week. A **compacted** topic keeps the last record of each key.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
+# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
 
 # %%
 import minikafka as mk
