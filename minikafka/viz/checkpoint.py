@@ -16,7 +16,6 @@ import io
 import pickle
 import sys
 from collections.abc import Iterator
-from copy import copy
 from random import Random
 from struct import Struct
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
@@ -64,10 +63,18 @@ class Checkpoint(Generic[T]):
         for number, (time, node, kind, cause, what) in enumerate(events):
             if type(what) in _MESSAGES and what.channel in copies:
                 if what not in copies:
-                    copies[what] = copy(what)
-                    copies[what].channel = copies[what.channel]
+                    copies[what] = _on_channel(what, copies[what.channel])
                 events[number] = Event(time, node, kind, cause, copies[what])
         return state
+
+
+def _on_channel(message: Any, channel: Channel) -> Any:
+    """A copy of a message on another channel. `copy.copy` is too slow for a long trace."""
+    new = object.__new__(type(message))
+    for name in message.__slots__:
+        setattr(new, name, getattr(message, name))
+    new.channel = channel
+    return new
 
 
 class _Pickler(pickle.Pickler):

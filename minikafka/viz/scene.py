@@ -208,7 +208,7 @@ class _SceneBuilder:
             replica.in_sync = rows(lane.in_sync)
             roles = [[time, "leads", epoch] for time, epoch in rows(lane.epoch) if epoch >= 0]
             roles += [[time, "follows", epoch] for time, epoch in rows(lane.follows) if epoch >= 0]
-            replica.role = sorted(roles, key=lambda row: row[0])
+            replica.role = sorted(roles, key=lambda row: (row[0], row[2]))  # by time, then epoch
             self.scene.replicas.append(replica)
             for reader, steps in lane.readers.items():
                 places = self.scene.positions.setdefault(reader, {})

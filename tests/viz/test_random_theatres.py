@@ -104,7 +104,8 @@ def test_the_picture_fits_and_no_texts_overlap(browser: Any, seed: int, tmp_path
     opened.close()
 
 
-@pytest.mark.parametrize("seed", [*SEEDS, 1798158908])  # the only replica loses power
+# In the two extra runs, an only replica loses power, and a broker changes its role twice at once.
+@pytest.mark.parametrize("seed", [*SEEDS, 1798158908, 1798172657])
 def test_lost_records_are_those_that_a_consumer_does_not_find(seed: int) -> None:
     sim, partitions, sent = random_run(seed)
     sim.run(3_000)
