@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from minikafka.group import coordinator
 from minikafka.group.classic import State
-from minikafka.group.coordinator import Commit
+from minikafka.group.offsets import Commit
 from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
+from minikafka.wire.messages.describe_groups import DescribeGroupsRequest
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
@@ -131,7 +131,7 @@ def test_the_work_for_a_member_does_not_grow_with_the_group() -> None:
 def test_the_offsets_of_a_topic_that_is_deleted_during_loading_are_deleted(
     broker: Conversation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(coordinator, "SLICE_BYTES", 1)
+    monkeypatch.setattr("minikafka.group.shard.SLICE_BYTES", 1)
     assert [commit(broker, "g", offset) for offset in (7, 8)] == [ErrorCode.NONE] * 2
     broker.stop()
     broker.start()
@@ -259,3 +259,8 @@ def test_offsets_with_their_own_retention_time_stay_while_the_group_may_need_the
     world.leave(member_id, lambda result: None)
     world.pass_time(2000)
     assert not world.shard.offsets.of(GROUP)
+
+
+def test_a_dead_group_has_authorized_operations_as_in_kafka(broker: Conversation) -> None:
+    (group,) = broker.ask(DescribeGroupsRequest(["nobody"], True), 5).groups
+    assert (group.group_state, group.authorized_operations) == ("Dead", 0b1101_0100_1000)
