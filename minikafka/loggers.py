@@ -44,7 +44,7 @@ EVENTS = {
     "partitions_created": (BROKER, Level.INFO),
     "settings_without_effect": (BROKER, Level.WARN),
     "stays_alone": (BROKER, Level.WARN),
-    "hindrance": (BROKER, Level.WARN),
+    "join_problem": (BROKER, Level.WARN),
     "quorum_role": (BROKER, Level.INFO),
     "quorum_truncated": (BROKER, Level.WARN),
     "quorum_records_refused": (BROKER, Level.WARN),

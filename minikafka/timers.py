@@ -42,11 +42,11 @@ class Timer:
 class Timers:
     """All timers of a node. Invariant: `len` counts those that are still to fire."""
 
-    __slots__ = ("_heap", "_made", "_waiting")
+    __slots__ = ("_heap", "_waiting", "created_count")
 
     def __init__(self) -> None:
         self._heap: list[tuple[int, int, Timer]] = []
-        self._made = 0  # keeps timers of the same time in the order in which they were set
+        self.created_count = 0  # also orders timers with the same time
         self._waiting = 0
 
     def __len__(self) -> int:
@@ -55,9 +55,9 @@ class Timers:
     def at(self, time: int, call: Call) -> Timer:
         """Call `call` in the first turn at or after `time`."""
         timer = Timer(time, call)
-        self._made += 1
+        self.created_count += 1
         self._waiting += 1
-        heappush(self._heap, (time, self._made, timer))
+        heappush(self._heap, (time, self.created_count, timer))
         return timer
 
     def cancel(self, timer: Timer) -> None:

@@ -225,6 +225,7 @@ class Broker(Node):
         self.groups = GroupCoordinator(
             config, self.timers, self.random, self.emit, self.changed, self.image
         )
+        self.groups.clock_lead_us = self.clock_lead_us
         self._is_open = True
 
     def stop(self, now: int) -> None:

@@ -8,7 +8,7 @@ from typing import IO, Any
 
 import click
 
-from minikafka.cli.common import Address, settings
+from minikafka.cli.common import Address, settings, warn
 
 OPTIONS = {
     "node.id": "--node-id",
@@ -86,7 +86,7 @@ def broker(
     """
     gc.disable()  # modules are not garbage, and scanning them takes a tenth of the start
     from minikafka.broker.config import BrokerConfig
-    from minikafka.broker.file import read_file
+    from minikafka.broker.file import likely_mistakes, read_file
     from minikafka.loggers import Level, Loggers
     from minikafka.properties import read_properties
     from minikafka.runtime.accepting import CannotListen
@@ -106,6 +106,8 @@ def broker(
         found, without_effect = read_file(source, dict(configs))
         written = {**read_properties(source), **dict(configs)}
         given.update(found)
+        for mistake in likely_mistakes(found):
+            warn(mistake)
     if node_id is not None:
         given["node.id"] = node_id
     if data is not None:

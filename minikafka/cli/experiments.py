@@ -68,16 +68,17 @@ def sim(
 def show_moment(token: str, trace: IO[str] | None) -> None:
     """Replay a run of the theatre up to the moment of a token, and print the cluster's state."""
     from minikafka.viz import picture
-    from minikafka.viz.replay import replay
+    from minikafka.viz.replay import Take, replay
 
     try:
-        world = replay(token)
+        worlds = [(side.story, replay(str(side))) for side in Take.parse(token).sides]
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--at") from None
-    if trace is not None and world.trace is not None:
-        trace.writelines(f"{line}\n" for line in world.trace.lines())
-    click.echo(f"{world.now / 1000:g} ms")
-    click.echo(picture(world))
+    for name, world in worlds:
+        if trace is not None and world.trace is not None:
+            trace.writelines(f"{line}\n" for line in world.trace.lines())
+        click.echo(f"{world.now / 1000:g} ms" + (f", {name}" if len(worlds) > 1 else ""))
+        click.echo(picture(world))
 
 
 # --- hostile input -----------------------------------------------------------------

@@ -62,9 +62,10 @@ def has_quoted_field(line: bytes, separator: bytes) -> bool:
     """Whether the key or the value looks like a quoted CSV field from a spreadsheet.
 
     A value such as "tea" is more likely JSON. CSV quotes a value only if it has to: when the value
-    contains a quote, which is then doubled, or continues on the next line.
+    contains the separator or a quote, which is then doubled, or continues on the next line.
     """
     key, _, value = line.partition(separator)
     return key.startswith(b'"') or (
-        value.startswith(b'"') and (b'""' in value[1:-1] or value.count(b'"') == 1)
+        value.startswith(b'"')
+        and (separator in value or b'""' in value[1:-1] or value.count(b'"') == 1)
     )

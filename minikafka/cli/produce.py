@@ -87,11 +87,13 @@ def produce(
             warn("type one record per line; Ctrl-D ends the input")
         longest = producer.config.max_request_size
 
-        def send(line: bytes) -> DeliveryFuture:
+        def send(line: bytes) -> DeliveryFuture | None:
             if len(line) > longest:
                 raise click.ClickException(f"longer than max.request.size = {longest}")
-            key, value = split(line, key_separator)
             advance(len(line) + 1)
+            if key_separator and not binary and is_blank(line, key_separator):
+                return None
+            key, value = split(line, key_separator)
             return producer.send(topic, value, key=key, headers=common, partition=partition)
 
         source = "standard input" if file.name == "<stdin>" else file.name
@@ -104,7 +106,10 @@ def produce(
 
 
 def send_lines(
-    producer: Producer, lines: Iterator[bytes], source: str, send: Callable[[bytes], DeliveryFuture]
+    producer: Producer,
+    lines: Iterator[bytes],
+    source: str,
+    send: Callable[[bytes], DeliveryFuture | None],
 ) -> None:
     """Send lines until one fails, and wait for the outcome of all that were sent."""
     sent, number = 0, 0
@@ -120,7 +125,8 @@ def send_lines(
     try:
         try:
             for number, line in enumerate(lines, 1):
-                send(line).add_callback(partial(on_done, number))
+                if (future := send(line)) is not None:
+                    future.add_callback(partial(on_done, number))
                 if problems:
                     break
         except (click.ClickException, KafkaError) as error:
@@ -148,19 +154,27 @@ QUOTED = (
     "quotation marks are sent as part of the key and the value; if a spreadsheet has added them, "
     "save the file without them"
 )
+BLANK = "blank lines have no key, and are skipped"
+NOT_DATA = "this looks like a spreadsheet's empty row or sep= line, but is sent as a record"
 
 
 def checked(lines: Iterator[bytes], source: str, separator: bytes | None) -> Iterator[bytes]:
-    """Pass the lines on. Warn about the first that is not text and the first with quoted fields."""
-    wanted = {NOT_TEXT, QUOTED}
+    """Pass the lines on. Each kind of suspicious line causes one warning."""
+    checks: dict[str, Callable[[bytes], bool]] = {NOT_TEXT: lambda line: not is_text(line)}
+    if separator:
+        checks[QUOTED] = lambda line: has_quoted_field(line, separator)
+        checks[BLANK] = lambda line: is_blank(line, separator)
+        checks[NOT_DATA] = lambda line: line != b"" and line.rstrip(separator) in (b"", b"sep=")
     for number, line in enumerate(lines, 1):
-        if NOT_TEXT in wanted and not is_text(line):
-            wanted.remove(NOT_TEXT)
-            warn(f"{source}: line {number}: {NOT_TEXT}")
-        if separator and QUOTED in wanted and has_quoted_field(line, separator):
-            wanted.remove(QUOTED)
-            warn(f"{source}: line {number}: {QUOTED}")
+        for warning, applies in checks.items():
+            if applies(line):
+                checks = {text: check for text, check in checks.items() if text != warning}
+                warn(f"{source}: line {number}: {warning}")
         yield line
+
+
+def is_blank(line: bytes, separator: bytes) -> bool:
+    return separator not in line and not line.strip()
 
 
 def split(line: bytes, separator: bytes | None) -> tuple[bytes | None, bytes]:

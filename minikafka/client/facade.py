@@ -52,7 +52,9 @@ class Facade:
                 "to read a topic, call consumer.subscribe('my-topic') with a group_id, or "
                 "consumer.assign([('my-topic', 0)])"
             )
-        return super().__new__(cls)
+        recording = getattr(configs.get("world"), "recording", None)  # of a simulator
+        client: Self = recording.new_client(cls) if recording else super().__new__(cls)
+        return client
 
     def __init__(self, node: ClientNode, world: World | None) -> None:
         if world is not None and not hasattr(world, "host"):

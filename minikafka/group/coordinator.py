@@ -66,6 +66,7 @@ class GroupCoordinator:
         self.emit = emit
         self.changed = changed
         self.image = image
+        self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
         self.partition_count = 0  # of `__consumer_offsets`
         self.shards: dict[int, Shard] = {}
         self._loading: deque[Shard] = deque()

@@ -517,6 +517,7 @@ class Shard:
 
     def expire(self, now: int) -> None:
         """Delete expired offsets, offsets of deleted topics, and empty groups without offsets."""
+        date_ms = (now - self.coordinator.clock_lead_us()) // MS
         records: list[GroupRecord] = []
         for group_id, group in self.groups.items():
             committed = self.offsets.of(group_id)
@@ -528,7 +529,7 @@ class Shard:
                 if tp not in pending
                 and (
                     self._is_of_deleted_topic(offset.value)
-                    or (tp[0] not in in_use and self._is_old(group, offset.value, now // MS))
+                    or (tp[0] not in in_use and self._is_old(group, offset.value, date_ms))
                 )
             }
             records += self.offsets.plan_removal(group_id, old.__contains__)

@@ -15,6 +15,7 @@ from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
 from minikafka.runtime.disk import MemoryFiles
 from minikafka.runtime.loop import Loop
 from minikafka.runtime.network import message_bytes
+from minikafka.runtime.recording import recorded
 from minikafka.trace import NO_CAUSE
 
 if TYPE_CHECKING:
@@ -57,6 +58,7 @@ class SimulatedHost:
         self._calling = False
         self._departing = 0, 0  # heap numbers (after, last] of the current turn's messages
         self._sim = sim
+        self.recording = sim.recording
         self._make = make
         self.hardware = sim.hardware
         self.busy_until = 0  # outgoing messages leave at this time
@@ -91,6 +93,7 @@ class SimulatedHost:
         node.start(sim.now)
         self.turn()
 
+    @recorded
     def crash(self, *, torn: bool = False) -> None:
         """Lose power: memory and everything unflushed is gone; peers see a connection reset.
 
@@ -102,6 +105,7 @@ class SimulatedHost:
             now = self._sim.now
             self.files.crash(self._sim.random_for(f"{self.name}/torn/{now}") if torn else None)
 
+    @recorded
     def kill(self) -> None:
         """End the process as SIGKILL does. All its writes survive, flushed or not."""
         self._die("killed", {})
@@ -117,12 +121,14 @@ class SimulatedHost:
         for channel in list(self.channels):
             sim.close(channel, by=self, reason="connection reset")
 
+    @recorded
     def pause(self) -> None:
         """Stop working, as SIGSTOP does. Connections stay open, and incoming messages wait."""
         if self.alive and not self.is_paused:
             self._sim.record(self.name, "paused", {})
             self.is_paused = True
 
+    @recorded
     def resume(self) -> None:
         """Continue after `pause`. The node sees that time has passed."""
         if self.is_paused:
@@ -130,12 +136,14 @@ class SimulatedHost:
             self.is_paused = False
             self.turn()
 
+    @recorded
     def restart(self) -> None:
         """Start again after `crash` or `close`, from what is on the disk."""
         if self.alive:
             raise ValueError(f"{self.name} is running")
         self.boot()
 
+    @recorded
     def close(self) -> None:
         """Stop cleanly: the node flushes and closes its files; peers see their connections end."""
         if not self.alive:

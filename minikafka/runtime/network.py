@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.node import Channel, Closed, Message, Request, Response, Unmuted
 from minikafka.runtime.hardware import Link
+from minikafka.runtime.recording import Recording, recorded
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
@@ -81,12 +82,14 @@ class Network:
     def __init__(self, seed: int, default: Link) -> None:
         self._seed = seed
         self._default = default
+        self.recording: Recording | None = None
         self._links: dict[tuple[str, str], Link] = {}
         self._randoms: dict[tuple[str, str], Random] = {}
         self._open: dict[tuple[str, str], list[Direction]] = {}
         self.held: dict[tuple[str, str], list[Parcel]] = {}
         """The messages that wait on each cut direction, by (source, target)."""
 
+    @recorded
     def set_link(self, source: str, target: str, link: Link) -> None:
         """Change one direction, including its open channels. Takes node names or addresses."""
         for name in (source, target):

@@ -162,7 +162,7 @@ def _claim(files: RealFiles, node_id: int, membership: Membership) -> Membership
 
     def ask(servers: Sequence[str]) -> str:
         name = f"broker-{node_id}"
-        return cluster_id_of(servers, lambda why: tell(name, "hindrance", {"why": why}))
+        return cluster_id_of(servers, lambda why: tell(name, "join_problem", {"why": why}))
 
     random = Random(os.urandom(16))
     return claim(files, node_id, membership, random, time.time_ns() // 1_000, ask)

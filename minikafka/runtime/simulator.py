@@ -40,6 +40,7 @@ from minikafka.runtime.disk import MemoryFiles
 from minikafka.runtime.hardware import Hardware, Link
 from minikafka.runtime.machine import SimulatedBroker, SimulatedHost
 from minikafka.runtime.network import ENDED, BytesOnWire, Network, Path, message_bytes
+from minikafka.runtime.recording import Recording, recorded
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_answer
 
@@ -97,6 +98,11 @@ class Simulator:
         self.pushed = 0
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
         self._names: dict[str, int] = {}
+        options = {"bytes_on_wire": bytes_on_wire, "network": network, "hardware": hardware}
+        self.recording = self.network.recording = Recording(self, options)
+        """The program's calls, which `Theatre(sim)` repeats to fork this run."""
+        if not trace or type(self) is not Simulator:
+            self.recording.stop("its simulator does not record calls")
 
     def __repr__(self) -> str:
         return f"Simulator(seed {self.seed}, {self.now / MS:g} ms, {self.count} events)"
@@ -118,8 +124,11 @@ class Simulator:
             raise TypeError(f"listen must be a string such as 'server:9092', not {listen!r}")
         if files is not None and disk is None:
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
+        if self.recording.current is not None:
+            self.recording.stop("its program has added a node of its own")
         return self._admit(lambda: node, listen, disk)
 
+    @recorded
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
         """A broker named broker-N at "broker-N:9092"; `configs` are Kafka's, in snake case."""
         from minikafka.broker.broker import Broker
@@ -132,6 +141,7 @@ class Simulator:
         self._hosts[address] = host
         return host
 
+    @recorded
     def cluster(
         self, brokers: int = 3, controllers: int = 0, racks: Sequence[str] = (), **configs: Any
     ) -> list[SimulatedBroker]:
@@ -207,18 +217,21 @@ class Simulator:
         """Like `cluster_hosts`, but without dedicated controllers."""
         return [host for host in self.cluster_hosts() if host.address]
 
+    @recorded
     def producer(self, **configs: Any) -> Producer:
         from minikafka.producer.producer import Producer
 
         configs.setdefault("client_id", self._name("producer"))
         return Producer(self._bootstrap(), world=self, **configs)
 
+    @recorded
     def consumer(self, **configs: Any) -> Consumer:
         from minikafka.consumer.consumer import Consumer
 
         configs.setdefault("client_id", self._name("consumer"))
         return Consumer(self._bootstrap(), world=self, **configs)
 
+    @recorded
     def admin(self, **configs: Any) -> Admin:
         from minikafka.admin import Admin
 
@@ -253,6 +266,7 @@ class Simulator:
         return Random(f"{self.seed}/{name}")
 
     # --- faults ------------------------------------------------------------------------
+    @recorded
     def cut(self, source: str, target: str, *, both_ways: bool = True) -> None:
         """Block all messages between two nodes, given by name, until `heal`.
 
@@ -266,6 +280,7 @@ class Simulator:
             self.record(ends[0], "cut", {"to": ends[1]})
             self.network.cut(*ends)
 
+    @recorded
     def heal(self, source: str | None = None, target: str | None = None) -> None:
         """Undo `cut` between two nodes, in both directions. Without names, undo all cuts."""
         every = list(self.network.held)
@@ -276,6 +291,7 @@ class Simulator:
                 for action, parcel, cause in self.network.heal(*ends):
                     self.push(at, action, parcel, cause)
 
+    @recorded
     def lose(self, sent: int) -> bool:
         """Lose a message that is in flight, given by the number of its "sent" event.
 
@@ -291,6 +307,7 @@ class Simulator:
         self._lose(source, message.channel, message, sent)
         return True
 
+    @recorded
     def delay(self, sent: int, ms: float) -> bool:
         """Delay a message in flight by `ms` milliseconds. Later messages do not overtake it.
 
@@ -310,6 +327,7 @@ class Simulator:
         heapify(self._heap)
         return True
 
+    @recorded
     def repeat(self, sent: int) -> bool:
         """Let a request arrive a second time, as if a proxy had sent it again.
 
@@ -353,10 +371,12 @@ class Simulator:
         return None
 
     # --- time ------------------------------------------------------------------------
+    @recorded
     def run(self, ms: float) -> None:
         """Let `ms` milliseconds of virtual time pass."""
         self.run_until(None, milliseconds(ms, "ms"))
 
+    @recorded
     def call_later(self, delay_ms: float, call: Callable[[], None]) -> None:
         """Call `call` when `delay_ms` of virtual time have passed: a program's own timer.
 
@@ -370,6 +390,7 @@ class Simulator:
         at = self.now + int(delay_ms * MS)
         heappush(self._heap, (at, self.pushed, call, _SCHEDULED_CALL, NO_CAUSE))
 
+    @recorded
     def arrivals(
         self, per_ms: float, call: Callable[[], object], name: str | None = None
     ) -> Callable[[], None]:
@@ -413,6 +434,8 @@ class Simulator:
 
         Raises Deadlock when there is no timeout and nothing can happen any more.
         """
+        if self.recording.current is not None:  # `@recorded` would slow down every blocking call
+            return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))
         if done is not None and not callable(done):
             function("done", done, "future.done")
         if timeout_ms is None or milliseconds(timeout_ms) >= LONGEST_MS:

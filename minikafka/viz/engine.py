@@ -23,7 +23,9 @@ WIDGETS = Path(__file__).parent / "widgets"
 
 SHARED = ("drawing", "glyphs", "frame", "player", "bytes")
 BORROWED = {
-    "two_theatres": [f"theatre.{part}" for part in ("state", "layout", "picture", "looks", "stage")]
+    "two_theatres": [
+        f"theatre.{part}" for part in ("state", "layout", "picture", "looks", "stage", "tree")
+    ]
 }
 """The parts that each widget borrows from other widgets."""
 

@@ -80,6 +80,7 @@ def test_without_a_directory_a_file_means_kafkas_own(
     monkeypatch.setattr(serve, "run_broker", lambda config, *rest: started.append(config))
     file = tmp_path / "server.properties"
     file.write_text("num.partitions=3")
+    monkeypatch.setattr("minikafka.runtime.journal.show_on_stderr", lambda form: None)
     command.main(["--config", str(file)], standalone_mode=False)
     assert started[0].log_dirs == ("/tmp/kafka-logs",)
     with pytest.raises(click.UsageError, match="--data DIR"):

@@ -124,6 +124,7 @@ QUOTED = {
     "every field": (b'"table 4";"two teas"\n', True),
     "a key with the separator in it": (b'a;b\n"table; 4";two teas\n', True),
     "a value with quotes in it": (b'a;"the ""best"" tea"\n', True),
+    "a value with the separator in it": (b'a;"tea; milk"\n', True),
     "a value of two lines": (b'a;"two\nb;teas"\n', True),
     "JSON": (b'a;"two teas"\nb;{"tea": ""}\nc;""\n', False),
     "inches": (b'a;5" pipe\n', False),
@@ -145,13 +146,28 @@ def test_quotes_of_a_spreadsheet_are_sent_with_a_warning(
     assert done.errors.count("\n") == warned
 
 
+@pytest.mark.parametrize(
+    ("data", "keys", "warning"),
+    [
+        (b"a,1\r\n\r\n  \r\nb,2\r\n\r\n", [b"a", b"b"], "line 2: blank lines"),
+        (b"sep=,\na,1\n", [b"sep=", b"a"], "line 1: this looks like a spreadsheet's"),
+        (b"a,1\n,,\n", [b"a", b""], "line 2: this looks like a spreadsheet's"),
+    ],
+)
+def test_lines_without_data_cause_one_warning(data, keys, warning, call, address, topic, tmp_path):
+    file = tmp_path / "orders.csv"
+    file.write_bytes(data)
+    done = call("produce", topic, str(file), "--key-separator", ",", "-b", address)
+    assert (done.code, [key for key, _ in stored(address, topic)]) == (0, keys)
+    assert warning in done.errors and done.errors.count("\n") == 1
+
+
 WRONG = {
     "no separator": (
         b"k:1\nk:2\nOrders of Monday\nk:3\n",
         3,
         'separator ":" in "Orders of Monday"',
     ),
-    "an empty line": (b"k:1\n\n", 2, 'separator ":" in ""'),
     "too long": (b"k:1\nk:" + b"x" * 5_000 + b"\n", 2, "longer than max.request.size = 2000"),
     "too long as a record": (b"k:1\nk:" + b"x" * 1_950 + b"\n", 2, "max.request.size is 2000"),
 }

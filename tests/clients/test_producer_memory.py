@@ -67,7 +67,7 @@ def test_a_full_buffer_takes_less_than_one_and_a_half_times_its_size(
 
 @pytest.mark.parametrize("size_bytes", [100, 1_000])
 def test_a_program_may_keep_every_future(size_bytes: int) -> None:
-    sim = Simulator(seed=1)
+    sim = Simulator(seed=1, trace=False)  # with a trace, it also records each call
     sim.broker()
     sim.admin().create_topics([NewTopic("t", partitions=16)])
     producer = sim.producer(buffer_memory=BUFFER_BYTES, linger_ms=60_000, acks=1, max_block_ms=1)

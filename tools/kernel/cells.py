@@ -19,6 +19,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
+from types import ModuleType
 from typing import Any
 
 import comm
@@ -41,7 +42,9 @@ class Kernel:
 
     def __init__(self, send: Callable[[str], None]) -> None:
         self._send = send
-        self._variables: dict[str, Any] = {"__name__": "__main__", "display": self._display}
+        sys.modules["__main__"] = ModuleType("__main__")  # a token finds its story there
+        self._variables = vars(sys.modules["__main__"])
+        self._variables["display"] = self._display
         self._skipped_names: set[str] = set()
         self._outputs: list[Output] = []
         self._printed = _Printed()

@@ -29,6 +29,6 @@ def handle(broker: Broker, now: int, request: Request) -> FetchResponse | None:
     fetch = DelayedFetch(broker, request, context, now)
     results = fetch.read(now)
     if fetch.is_ready(results):
-        return fetch.answer(results, now)
+        return fetch.build_response(results, now)
     fetch.park()
     return None
