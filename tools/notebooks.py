@@ -102,7 +102,11 @@ def run(source: Edition) -> Notebook:
     }
     notebook.nbformat_minor = 5
     client = NotebookClient(
-        notebook, timeout=120, record_timing=False, resources={"metadata": {"path": str(NOTEBOOKS)}}
+        notebook,
+        timeout=120,
+        record_timing=False,
+        coalesce_streams=True,
+        resources={"metadata": {"path": str(NOTEBOOKS)}},
     )
     client.execute(env={**os.environ, "MINIKAFKA_PROGRESS": ""})
     return notebook
@@ -119,7 +123,6 @@ def execute(source: Edition) -> Notebook:
         for data in _bundles(cell):
             if len(data) > 1:
                 data.pop(WIDGET_VIEW, None)  # it refers to a kernel that has ended
-            data.get(PLOTLY, {}).pop("config", None)  # older versions name their server here
     return notebook
 
 

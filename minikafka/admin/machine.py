@@ -155,7 +155,7 @@ class AdminNode(ClientNode):
     def work(self, now: int) -> None:
         for task in list(self._tasks):
             if task.deadline <= now:
-                why = f"no answer to {task.body.NAME} in time{task.last_error}{self.trouble}"
+                why = f"no response to {task.body.NAME} in time{task.last_error}{self.trouble}"
                 self._finish(task, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why))
                 continue
             self.wake_at(task.deadline)

@@ -31,7 +31,7 @@ RECEIVE_BYTES = 1 << 16
 
 
 def requests(
-    address: str, topic: str, connection_count: int, under_way: int, count: int, pid: int
+    address: str, topic: str, connection_count: int, in_flight: int, count: int, pid: int
 ) -> dict[str, float]:
     """Measure single-record requests/s and the broker's CPU µs per request. Run it with `apart`.
 
@@ -43,7 +43,7 @@ def requests(
         (answer_bytes,) = {line.ask(body, VERSION)[1] for line in lines}
         frame, before = lines[0].frame(body, VERSION), lines[0].end_offset(topic)
         with Watch(pid) as watch:
-            exchange([line.sock for line in lines], frame, answer_bytes, under_way, count)
+            exchange([line.sock for line in lines], frame, answer_bytes, in_flight, count)
         added = lines[0].end_offset(topic) - before
     if added != count:
         raise RuntimeError(f"{count} requests were sent and {added} records arrived")
@@ -51,7 +51,7 @@ def requests(
 
 
 def exchange(
-    sockets: list[socket.socket], frame: bytes, answer_bytes: int, under_way: int, count: int
+    sockets: list[socket.socket], frame: bytes, answer_bytes: int, in_flight: int, count: int
 ) -> None:
     """Send `count` frames over the sockets in turn. Each response triggers the next frame."""
     by_number = {sock.fileno(): sock for sock in sockets}
@@ -61,7 +61,7 @@ def exchange(
             poller.register(number, select.EPOLLIN)
         while received_bytes < count * answer_bytes:
             answered = received_bytes // answer_bytes
-            due = min(count - sent, under_way - (sent - answered))
+            due = min(count - sent, in_flight - (sent - answered))
             each, more = divmod(due, len(sockets))
             for place in range(len(sockets) if each else more):
                 frames = frame * (each + (place < more))

@@ -222,8 +222,8 @@ def by_connections(plan: Plan, directory: Path) -> Iterator[Point]:
         for number, size in in_turn(plan.rounds, plan.connections):
             with topic(server, f"connections-{number}-{size}") as name:
                 figures: Figures = {}
-                for how, under_way in (("busy", BUSY), ("calm", CALM)):
-                    done = apart(crowd.requests, to, name, size, under_way, count, pid)
+                for how, in_flight in (("busy", BUSY), ("calm", CALM)):
+                    done = apart(crowd.requests, to, name, size, in_flight, count, pid)
                     figures |= {how: done["requests_s"], f"{how}_cpu_us": done["cpu_us"]}
                 figures["rss_mb"] = server.rss_bytes() / MB
             yield Point("connections", size, figures)

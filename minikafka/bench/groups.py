@@ -54,7 +54,7 @@ MEASURES = {
 }
 TOPIC = "groups"
 COMMITS = 5_000
-UNDER_WAY = 10
+IN_FLIGHT = 10
 SUBSCRIPTION = b"\0\0" + b"\0\0\0\1" + b"\0\6groups" + b"\xff\xff\xff\xff"
 """Version 0, one topic, no user data."""
 ASSIGNMENT = bytes(6) + b"\xff\xff\xff\xff"
@@ -247,12 +247,12 @@ def commits(address: str, group: str, count: int) -> float:
     wanted = OffsetCommitRequestTopic(name=TOPIC, partitions=[partition])
     body = OffsetCommitRequest(group_id=group, topics=[wanted])
     with ExitStack() as stack:
-        lines = [stack.enter_context(Line(address)) for _ in range(UNDER_WAY)]
+        lines = [stack.enter_context(Line(address)) for _ in range(IN_FLIGHT)]
         await_coordinator(lines[0], group)
         answer, answer_bytes = lines[0].ask(body, 8)
         require(answer.body.topics[0].partitions[0].error_code, ErrorCode.NONE)
         frame, started = lines[0].frame(body, 8), time.perf_counter()
-        exchange([line.sock for line in lines], frame, answer_bytes, UNDER_WAY, count)
+        exchange([line.sock for line in lines], frame, answer_bytes, IN_FLIGHT, count)
         return count / (time.perf_counter() - started)
 
 

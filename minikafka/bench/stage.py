@@ -98,14 +98,14 @@ class Machines:
         return data
 
     @classmethod
-    def of(cls, told: Mapping[str, Any]) -> Machines:
+    def of(cls, fields: Mapping[str, Any]) -> Machines:
         """The inverse of `to_json`."""
 
         def part(kind: type[Any], name: str) -> Any:
-            return kind(**{n: inf if value is None else value for n, value in told[name].items()})
+            return kind(**{n: inf if value is None else value for n, value in fields[name].items()})
 
         parts = {"client": part(Hardware, "client"), "broker": part(Hardware, "broker")}
-        return cls(**{**told, **parts, "link": part(Link, "link")})
+        return cls(**{**fields, **parts, "link": part(Link, "link")})
 
 
 class Stage(Protocol):

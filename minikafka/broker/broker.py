@@ -120,8 +120,8 @@ class Broker(Node):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_changed", "config", "groups", "image", "mutes", "purgatory", "quorum", "quotas",
-        "refusals", "replicas", "request_counts", "sessions", "static", "timers",
+        "_changed", "config", "groups", "image", "loggers", "mutes", "purgatory", "quorum",
+        "quotas", "refusals", "replicas", "request_counts", "sessions", "static", "timers",
     )  # fmt: skip
 
     files: Files

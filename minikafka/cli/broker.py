@@ -90,7 +90,7 @@ def broker(
     from minikafka.loggers import Level, Loggers
     from minikafka.properties import read_properties
     from minikafka.runtime.accepting import CannotListen
-    from minikafka.runtime.journal import FORMS, show_on_stderr, tell
+    from minikafka.runtime.journal import FORMS, log_event, show_on_stderr
     from minikafka.runtime.serve import run_broker
 
     gc.freeze()
@@ -151,7 +151,7 @@ def broker(
         show_on_stderr(FORMS[form])
         event = "settings_without_effect"
         if without_effect and event not in Loggers(Level[log_level]).unwanted:
-            tell(f"broker-{node_id}", event, {"settings": ", ".join(without_effect)})
+            log_event(f"broker-{node_id}", event, {"settings": ", ".join(without_effect)})
         run_broker(config, None, data, on_ready, Level[log_level], metrics, membership, attached)
     except ModuleNotFoundError as error:
         hint = "run pip install 'minikafka[metrics]'"

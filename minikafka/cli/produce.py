@@ -87,12 +87,10 @@ def produce(
             warn("type one record per line; Ctrl-D ends the input")
         longest = producer.config.max_request_size
 
-        def send(line: bytes) -> DeliveryFuture | None:
+        def send(line: bytes) -> DeliveryFuture:
             if len(line) > longest:
                 raise click.ClickException(f"longer than max.request.size = {longest}")
             advance(len(line) + 1)
-            if key_separator and not binary and is_blank(line, key_separator):
-                return None
             key, value = split(line, key_separator)
             return producer.send(topic, value, key=key, headers=common, partition=partition)
 
@@ -109,7 +107,7 @@ def send_lines(
     producer: Producer,
     lines: Iterator[bytes],
     source: str,
-    send: Callable[[bytes], DeliveryFuture | None],
+    send: Callable[[bytes], DeliveryFuture],
 ) -> None:
     """Send lines until one fails, and wait for the outcome of all that were sent."""
     sent, number = 0, 0
@@ -125,8 +123,7 @@ def send_lines(
     try:
         try:
             for number, line in enumerate(lines, 1):
-                if (future := send(line)) is not None:
-                    future.add_callback(partial(on_done, number))
+                send(line).add_callback(partial(on_done, number))
                 if problems:
                     break
         except (click.ClickException, KafkaError) as error:
@@ -154,7 +151,6 @@ QUOTED = (
     "quotation marks are sent as part of the key and the value; if a spreadsheet has added them, "
     "save the file without them"
 )
-BLANK = "blank lines have no key, and are skipped"
 NOT_DATA = "this looks like a spreadsheet's empty row or sep= line, but is sent as a record"
 
 
@@ -163,7 +159,7 @@ def checked(lines: Iterator[bytes], source: str, separator: bytes | None) -> Ite
     checks: dict[str, Callable[[bytes], bool]] = {NOT_TEXT: lambda line: not is_text(line)}
     if separator:
         checks[QUOTED] = lambda line: has_quoted_field(line, separator)
-        checks[BLANK] = lambda line: is_blank(line, separator)
+        lines = without_blank_end(lines, separator)
         checks[NOT_DATA] = lambda line: line != b"" and line.rstrip(separator) in (b"", b"sep=")
     for number, line in enumerate(lines, 1):
         for warning, applies in checks.items():
@@ -173,8 +169,16 @@ def checked(lines: Iterator[bytes], source: str, separator: bytes | None) -> Ite
         yield line
 
 
-def is_blank(line: bytes, separator: bytes) -> bool:
-    return separator not in line and not line.strip()
+def without_blank_end(lines: Iterator[bytes], separator: bytes) -> Iterator[bytes]:
+    """Drop the blank lines that editors leave at the end. Other blank lines lack a key."""
+    blank_count = 0
+    for line in lines:
+        if separator not in line and not line.strip():
+            blank_count += 1
+            continue
+        yield from [b""] * blank_count
+        blank_count = 0
+        yield line
 
 
 def split(line: bytes, separator: bytes | None) -> tuple[bytes | None, bytes]:

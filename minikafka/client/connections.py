@@ -199,7 +199,7 @@ class Connections:
             return
         trouble = self._trouble
         for connection in late:
-            reason = f"no answer to {connection.in_flight[0].what} in time"
+            reason = f"no response to {connection.in_flight[0].what} in time"
             if trouble is not None:
                 trouble.cannot_reach(now, connection.address, reason)
             self.give_up(now, connection, reason)
@@ -363,9 +363,11 @@ class Connections:
         if throttle_ms > 0:
             connection.throttled_until = now + throttle_ms * MS
             self.node.emit("throttled", address=connection.address, throttle_time_ms=throttle_ms)
-        if self._trouble is not None and self._trouble.unreachable:
-            self._trouble.reached(now, connection.address)
-        calls.popleft().then(now, response.body)
+        call, trouble = calls.popleft(), self._trouble
+        # If the next response is overdue as well, the broker has not recovered yet.
+        if trouble and trouble.unreachable and not (calls and calls[0].overdue_at <= now):
+            trouble.reached(now, connection.address)
+        call.then(now, response.body)
 
     def _on_sent(self, now: int, calls: deque[_Call], correlation_id: int) -> None:
         """Finish a sent request that gets no response. Earlier requests may still be waiting."""

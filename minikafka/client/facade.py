@@ -3,7 +3,7 @@
 On real sockets, a client also issues warnings through Python's `logging`:
 
     producer: cannot reach 127.0.0.1:9092 (Connection refused); trying again
-    producer: 127.0.0.1:9092 answers again after 4.2 s
+    producer: 127.0.0.1:9092 responds again after 4.2 s
 
 The logger is `minikafka.client`. If the program has not configured `logging`, these lines go to
 standard error. To send them elsewhere, add a handler:

@@ -215,8 +215,8 @@ class Metadata:
             return 0 if self._urgent else self._not_before
         return max(self._expires_at, self._not_before)
 
-    def asked(self, whom: object) -> None:
-        self.asked_of = whom
+    def asked(self, connection: object) -> None:
+        self.asked_of = connection
         self._needed = self._urgent = False
 
     def failed(self, now: int, random: Random) -> None:

@@ -1,8 +1,8 @@
 """A client's warnings about brokers and topics, and what it adds to its errors.
 
     cannot reach 127.0.0.1:9092 (Connection refused); trying again
-    127.0.0.1:9092 answers again after 4.2 s
-    no answer from 127.0.0.1:9092 yet; still waiting
+    127.0.0.1:9092 responds again after 4.2 s
+    no response from 127.0.0.1:9092 yet; still waiting
     127.0.0.1:9092 has left the cluster; continuing with the others
     topic orders does not exist; waiting for it
 
@@ -60,7 +60,7 @@ class Trouble:
         if self.warn is None:
             return ""
         # `list` copies in one step, since the caller may not hold the lock.
-        reasons = dict.fromkeys(self._node.connecting_to(), "no answer yet")
+        reasons = dict.fromkeys(self._node.connecting_to(), "no response yet")
         reasons |= {address: issue.why for address, issue in list(self.unreachable.items())}
         return "".join(f"; {address}: {why}" for address, why in reasons.items())
 
@@ -72,19 +72,19 @@ class Trouble:
     def waits(self, now: int, since: int, address: str) -> None:
         """Note that a response is overdue."""
         issue = self.unreachable.setdefault(address, _Issue(since, self.calls))
-        issue.why = issue.why or "no answer yet"
-        self._maybe_warn(issue, f"no answer from {address} yet; still waiting")
+        issue.why = issue.why or "no response yet"
+        self._maybe_warn(issue, f"no response from {address} yet; still waiting")
 
     def left(self, address: str) -> None:
         """Note that this broker has left the cluster."""
         issue = self.unreachable.pop(address, None)
         if issue is not None and issue.was_issued:
-            self.tell(f"{address} has left the cluster; continuing with the others")
+            self.report(f"{address} has left the cluster; continuing with the others")
 
     def reached(self, now: int, address: str) -> None:
         issue = self.unreachable.pop(address, None)
         if issue is not None and issue.was_issued:
-            self.tell(f"{address} answers again after {(now - issue.since) / 1e6:.1f} s")
+            self.report(f"{address} responds again after {(now - issue.since) / 1e6:.1f} s")
 
     def waits_for(self, now: int, absent: Iterable[str]) -> None:
         """Update the list of missing topics and partitions that the client waits for."""
@@ -98,9 +98,9 @@ class Trouble:
         matters = self.waiting or self.calls != issue.calls or self._node.has_work()
         if matters and not issue.was_issued:
             issue.was_issued = True
-            self.tell(text)
+            self.report(text)
 
-    def tell(self, text: str) -> None:
+    def report(self, text: str) -> None:
         """Issue this warning, when the node's turn is over."""
         if self.warn is not None:
             self._node.calls.append(partial(self.warn, text))

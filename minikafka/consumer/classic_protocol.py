@@ -198,7 +198,7 @@ class ClassicMembership(Membership):
         self.node.metadata.request_update()
         if self.in_poll and not self._is_explained:
             self._is_explained = True
-            self.node.trouble.tell(
+            self.node.trouble.report(
                 f"still waiting to join group {self.group_id}: its other members have to call poll "
                 "first. Close consumers that are no longer used. One that has crashed is removed "
                 "after its session.timeout.ms"

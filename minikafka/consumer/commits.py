@@ -257,7 +257,7 @@ class Commits(_Tasks):
             return
         self.node.emit("auto_commit_failed", group=self.membership.group_id, reason=str(error))
         if error.code not in NO_SUCH_TOPIC:  # a deleted topic needs no offsets
-            self.node.trouble.tell(f"an automatic commit has failed: {error}")
+            self.node.trouble.report(f"an automatic commit has failed: {error}")
 
     def last_version(self, partitions: Iterable[TopicPartition]) -> int | None:
         """Prefer topic ids: positions in a deleted topic are wrong for a new one of that name."""

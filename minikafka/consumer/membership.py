@@ -326,7 +326,7 @@ class Membership(ABC):
             "lower max.poll.records or raise max.poll.interval.ms"
         )
         self._leave_idle(now, "poll was not called within max.poll.interval.ms", why)
-        self.node.trouble.tell(why)
+        self.node.trouble.report(why)
 
     def _maybe_leave_interrupted(self, now: int) -> None:
         """Leave a rebalancing group if the program has not resumed polling after Ctrl-C.

@@ -18,14 +18,14 @@ from functools import lru_cache
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol
 
-from minikafka.group.classic_member import Reply
-from minikafka.group.shard import Shard, ShardLog
 from minikafka.replica.partition import Partition
 from minikafka.timers import Timers
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.broker.config import BrokerConfig
+    from minikafka.group.classic_member import Reply
+    from minikafka.group.shard import Shard
     from minikafka.quorum.image import MetadataImage
 
 TOPIC = "__consumer_offsets"
@@ -82,6 +82,8 @@ class GroupCoordinator:
         If the topic gets more partitions, groups stay where they are until the next start, as in
         Kafka. Then most of them have moved, and are lost.
         """
+        from minikafka.group.shard import Shard, ShardLog  # 10 ms that only groups need
+
         if not self.partition_count:
             self.partition_count = partition_count
         for partition in partitions:

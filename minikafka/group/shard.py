@@ -168,6 +168,9 @@ class Shard:
 
     def respond(self, now: int, reply: Reply, result: Any) -> None:
         """Call `reply` with the result as soon as everything written so far is committed."""
+        if self.decisions.is_settled and not isinstance(result, KafkaError):
+            reply(now, result)
+            return
 
         def then(now: int, error: KafkaError | None) -> None:
             response = result if error is None else error
@@ -415,30 +418,22 @@ class Shard:
         retention_ms, now_ms = request.retention_time_ms, now // MS
         limit = 2 * self.config.offset_metadata_max_bytes  # Kafka counts UTF-16 units, not bytes
         results, records = [], []
-        for each in commits:
-            if each.metadata and len(each.metadata.encode("utf-16-le")) > limit:
+        expires = -1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS)
+        for topic, topic_id, partition, offset, leader_epoch, metadata in commits:
+            if metadata and len(metadata.encode("utf-16-le")) > limit:
                 results.append(ErrorCode.OFFSET_METADATA_TOO_LARGE)
                 continue
             results.append(ErrorCode.NONE)
-            value = OffsetCommitValue(
-                offset=each.offset,
-                leader_epoch=each.leader_epoch,
-                metadata=each.metadata,
-                commit_timestamp=now_ms,
-                expire_timestamp=-1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS),
-                topic_id=each.topic_id,
-            )
-            records.append(
-                GroupRecord(OffsetCommitKey(group_id, each.topic, each.partition), value)
-            )
+            value = OffsetCommitValue(offset, leader_epoch, metadata, now_ms, expires, topic_id)
+            records.append(GroupRecord(OffsetCommitKey(group_id, topic, partition), value))
         self.write(records, now)
-        for record in records:
-            self.emit(
+        for key, value, _ in records:
+            self.coordinator.emit(
                 "committed",
                 group=group_id,
-                topic=record.key.topic,
-                partition=record.key.partition,
-                offset=record.value.offset,
+                topic=key.topic,
+                partition=key.partition,
+                offset=value.offset,
             )
         return results
 

@@ -104,7 +104,7 @@ class Cleaner:
         """End the cleaning of this log, if there is one."""
         if log in self.cleanings:
             self.cleanings.pop(log).close()
-            log.say("cleaning_aborted", reason=reason)
+            log.emit_event("cleaning_aborted", reason=reason)
 
     def checkpoint(self) -> None:
         """Write the first dirty offsets, if they have changed."""
@@ -160,7 +160,7 @@ class Cleaner:
         map_bytes = int(buffer_bytes * config.log_cleaner_io_buffer_load_factor)
         high_watermark = self.directory.high_watermark(log)
         self.cleanings[log] = Cleaning(log, end_offset, high_watermark, map_bytes)
-        log.say(
+        log.emit_event(
             "cleaning_started",
             dirty_offset=log.first_dirty_offset,
             end_offset=end_offset,
@@ -174,7 +174,7 @@ class Cleaner:
         try:
             io_bytes = cleaning.step(now, self.config.log_cleaner_io_buffer_size)
         except (RecordError, KafkaError) as error:
-            log.say("cleaning_failed", reason=str(error))
+            log.emit_event("cleaning_failed", reason=str(error))
             self._paused_until[log] = now + RETRY_US
         else:
             throttle_us = int(io_bytes * 1e6 / self.config.log_cleaner_io_max_bytes_per_second)
@@ -187,12 +187,12 @@ class Cleaner:
 
     def _finish(self, log: Log, cleaning: Cleaning, now: int) -> None:
         if cleaning.end_offset <= cleaning.dirty_offset:
-            log.say("cleaning_aborted", reason="the end of a transaction is not committed")
+            log.emit_event("cleaning_aborted", reason="the end of a transaction is not committed")
             self._paused_until[log] = now + self._backoff_us
             return
         log.cleaned_to = cleaning.end_offset
         self.checkpoint()
-        log.say(
+        log.emit_event(
             "cleaned",
             end_offset=cleaning.end_offset,
             removed_records=cleaning.removed_count,

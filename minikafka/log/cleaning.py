@@ -125,7 +125,9 @@ class Cleaning:
         yield from self._scan_headers()
         yield from self._map_keys()
         if self.end_offset > self.dirty_offset:
-            self.log.say("keys_mapped", keys=self.latest.key_count, end_offset=self.end_offset)
+            self.log.emit_event(
+                "keys_mapped", keys=self.latest.key_count, end_offset=self.end_offset
+            )
             self.log.allow_gaps()
             for group in self._groups():
                 yield from self._clean_group(group)
@@ -232,7 +234,7 @@ class Cleaning:
         swap(log, group, copies, self._now)
         base_offsets = tuple(segment.base_offset for segment in group)
         size_bytes = sum(copy.size_bytes for copy in copies)
-        log.say("segments_swapped", base_offsets=base_offsets, size_bytes=size_bytes)
+        log.emit_event("segments_swapped", base_offsets=base_offsets, size_bytes=size_bytes)
         yield SLICE_US
 
     def _clean_batch(self, batch: bytes, header: BatchHeader) -> Generator[int, None, bytes]:
@@ -291,15 +293,15 @@ class Cleaning:
             for *_, encoded in chunk:
                 records += shifted(encoded, header.base_timestamp - horizon_ms)
             yield RECORD_US * len(chunk)
-        if self.log.tells_appends:
+        if self.log.emits_appends:
             offsets = {"base_offset": header.base_offset, "last_offset": header.last_offset}
-            self.log.say("delete_horizon", **offsets, horizon_ms=horizon_ms)
+            self.log.emit_event("delete_horizon", **offsets, horizon_ms=horizon_ms)
         return rebuilt(header, bytes(records), count, max_time_delta, horizon_ms)
 
     def _remove(self, offset: int, reason: str) -> None:
         self.removed_count += 1
-        if self.log.tells_appends:
-            self.log.say("record_discarded", offset=offset, reason=reason)
+        if self.log.emits_appends:
+            self.log.emit_event("record_discarded", offset=offset, reason=reason)
 
     def _must_keep(self, header: BatchHeader) -> bool:
         """Whether the log needs this batch even without records; see the module docstring."""

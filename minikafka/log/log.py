@@ -126,7 +126,7 @@ class Log:
         self.was_damaged = False  # whether recovery had to truncate it
         self.directory = directory
         self.emit = emit
-        self.tells_appends = emit is not None
+        self.emits_appends = emit is not None
         """Whether to emit events for single batches and records. Only a trace needs them."""
         topic, _, partition = directory.rpartition("-")
         self.topic = topic
@@ -362,8 +362,8 @@ class Log:
         data = view[position : position + size_bytes]
         is_indexed = segment.append(data, offset, last_offset, timestamp)
         self.log_end_offset = last_offset + 1
-        if self.tells_appends:
-            self.say(
+        if self.emits_appends:
+            self.emit_event(
                 "append",
                 base_offset=offset,
                 last_offset=last_offset,
@@ -396,7 +396,7 @@ class Log:
                 self.unflushed_ends.append(end)
         segment = self.add_segment(self.log_end_offset, now_ms)
         self.producers.take_snapshot(self.log_end_offset)
-        self.say("roll", base_offset=segment.base_offset)
+        self.emit_event("roll", base_offset=segment.base_offset)
         if self.cleaner is not None and self.config.compact:
             self.cleaner.wake()
         return segment
@@ -526,7 +526,7 @@ class Log:
         self.epochs.truncate_from_end(self.log_end_offset)
         rebuild_producers(self, now)
         self.forget_unflushed_ends()
-        self.say("truncate", offset=self.log_end_offset)
+        self.emit_event("truncate", offset=self.log_end_offset)
         return True
 
     def start_anew_at(self, offset: int, now: int) -> None:
@@ -539,7 +539,7 @@ class Log:
         self.epochs.truncate_from_end(0)
         self.producers.forget_all()
         self.forget_unflushed_ends()
-        self.say("truncate", offset=offset)
+        self.emit_event("truncate", offset=offset)
 
     def _prepare_truncation(self, offset: int) -> None:
         """Records from `offset` on may be replaced, and the new ones will be dirty."""
@@ -563,7 +563,7 @@ class Log:
             )
         self.log_start_offset = offset
         self.epochs.truncate_from_start(offset)
-        self.say("log_start_offset", offset=offset, reason=reason)
+        self.emit_event("log_start_offset", offset=offset, reason=reason)
         return True
 
     def apply_retention(self, now: int, high_watermark: int, clock_lead_us: int = 0) -> int:
@@ -581,7 +581,7 @@ class Log:
         segment = self.segments.pop(index)
         del self.base_offsets[index]
         self.delete_files([segment], now)
-        self.say("segment_deleted", base_offset=segment.base_offset, reason=reason)
+        self.emit_event("segment_deleted", base_offset=segment.base_offset, reason=reason)
 
     def delete_files(self, segments: list[Segment], now: int) -> None:
         """Close segments and delete their files. `now` in µs.
@@ -638,7 +638,7 @@ class Log:
         if offset >= self.log_end_offset:  # otherwise the unflushed records may be older than now
             self.unflushed_since = now
         self.forget_unflushed_ends()
-        self.say("flush", offset=offset)
+        self.emit_event("flush", offset=offset)
 
     def forget_unflushed_ends(self) -> None:
         """Remove the `.unflushed` files of segments that were flushed or truncated since."""
@@ -695,8 +695,8 @@ class Log:
         )
 
     def _on_rebuilt(self, base_offset: int, reason: str) -> None:
-        self.say("index_rebuilt", base_offset=base_offset, reason=reason)
+        self.emit_event("index_rebuilt", base_offset=base_offset, reason=reason)
 
-    def say(self, kind: str, **fields: object) -> None:
+    def emit_event(self, kind: str, **fields: object) -> None:
         if self.emit is not None:
             self.emit(kind, topic=self.topic, partition=self.partition, **fields)

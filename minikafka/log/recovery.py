@@ -125,7 +125,7 @@ def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
     """
     reason = f"the log begins at {log.log_start_offset}, beyond its end {log.log_end_offset}"
     if clean:
-        log.say("file_damaged", file=LOG_START_OFFSETS, reason=reason)
+        log.emit_event("file_damaged", file=LOG_START_OFFSETS, reason=reason)
         log.log_start_offset = log.base_offsets[0]
         return
     stray = aside(log.files, log.directory, now, STRAY_SUFFIX)
@@ -137,7 +137,7 @@ def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
             log.files.rename(f"{log.directory}/{name}", f"{stray}/{name}")
     log.segments.clear()
     log.base_offsets.clear()
-    log.say("stray", directory=log.directory, renamed=stray, reason=reason)
+    log.emit_event("stray", directory=log.directory, renamed=stray, reason=reason)
     log.start_anew_at(log.log_start_offset, now)
 
 
@@ -174,7 +174,7 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
                 log.remove_segment(len(log.segments) - 1, "recovery", now)
             break
     if log.segments:
-        log.say(
+        log.emit_event(
             "recovered",
             truncated_bytes=size_bytes - log.size_bytes,
             log_start_offset=max(log.log_start_offset, log.base_offsets[0]),
@@ -219,7 +219,7 @@ def _save_tail(log: Log, file: File, position: int) -> None:
         copy.append(file.read(start, READ_BYTES))
         copy.flush()
     copy.close()
-    log.say("file_damaged", file=file.path, reason=f"the rest is kept in {copy.path}")
+    log.emit_event("file_damaged", file=file.path, reason=f"the rest is kept in {copy.path}")
 
 
 def _below(
@@ -277,7 +277,7 @@ def _load_tail(log: Log) -> int:
         damage = _check_segment(log, segment, was_closed=True).damage
         log.was_damaged |= damage is not None
         offset = segment.load_tail()
-        log.say(
+        log.emit_event(
             "recovered",
             truncated_bytes=size_bytes - segment.size_bytes,
             log_start_offset=max(log.log_start_offset, log.base_offsets[0]),
@@ -347,4 +347,4 @@ def _reporting_damage(log: Log, segment: Segment) -> Iterator[None]:
     try:
         yield
     except RecordError as error:
-        log.say("damaged", base_offset=segment.base_offset, reason=str(error))
+        log.emit_event("damaged", base_offset=segment.base_offset, reason=str(error))

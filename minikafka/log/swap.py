@@ -77,7 +77,7 @@ def complete_swaps(log: Log, names: list[str]) -> None:
         scan = copy.reindex(copy.checked())
         copy.close()
         if scan.damage is not None:
-            log.say("file_damaged", file=path + SWAP_SUFFIX, reason=scan.damage)
+            log.emit_event("file_damaged", file=path + SWAP_SUFFIX, reason=scan.damage)
             continue
         covered = [each for each in _offsets(names, "") if base_offset < each < scan.next_offset]
         for offset in (base_offset, *covered):
@@ -85,7 +85,7 @@ def complete_swaps(log: Log, names: list[str]) -> None:
                 if log.files.exists(old := f"{log.directory}/{file_name(offset)}{suffix}"):
                     log.files.remove(old)
         log.files.rename(path + SWAP_SUFFIX, path)
-        log.say("swap_completed", base_offset=base_offset)
+        log.emit_event("swap_completed", base_offset=base_offset)
 
 
 def _offsets(names: list[str], ending: str, suffixes: tuple[str, ...] = (LOG_SUFFIX,)) -> list[int]:

@@ -246,10 +246,10 @@ class Meter:
 class Meters:
     """The meter of a producer, and one for each topic (by name) and each broker (by id)."""
 
-    __slots__ = ("_shared", "of_all", "parts")
+    __slots__ = ("_shared", "parts", "total")
 
     def __init__(self, window_ms: int, count: int) -> None:
-        self.of_all = Meter(window_ms, count)
+        self.total = Meter(window_ms, count)
         self.parts = defaultdict[str | int, Meter](partial(Meter, window_ms, count))
         self._shared: dict[str | int, tuple[int, Counts]] = {}  # each with its end time
 
@@ -258,7 +258,7 @@ class Meters:
         shared = self._shared.get(part)
         if shared is None or now >= shared[0]:
             counts = Counts()
-            ends_at = min(meter.share(now, counts) for meter in (self.of_all, self.parts[part]))
+            ends_at = min(meter.share(now, counts) for meter in (self.total, self.parts[part]))
             shared = self._shared[part] = ends_at, counts
         return shared[1]
 

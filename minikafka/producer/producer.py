@@ -300,7 +300,7 @@ class Producer(Facade):
             accumulator.line.append(waiting)
         elif not needs_memory and waiting in accumulator.line:
             accumulator.line.remove(waiting)
-            accumulator.meters.of_all.at(now).waited_us += now - waiting.since
+            accumulator.meters.total.at(now).waited_us += now - waiting.since
 
     def _timeout_error(
         self, topic: str, partition: int | None, record: Record | None = None
@@ -313,7 +313,8 @@ class Producer(Facade):
                 metadata.give_up_partition(topic, partition)
             info = metadata.topics.get(topic)
             if info is None or not info.partitions:
-                metadata.forget(topic)
+                if info is not None and self.config.max_block_ms:  # else the next call needs it
+                    metadata.forget(topic)
                 what = f"topic {topic} is unknown"
             elif (missing := metadata.missing(topic, partition or 0)) is not None:
                 what = missing.message
@@ -325,7 +326,7 @@ class Producer(Facade):
                         f": the record's batch takes {max(self.config.batch_size, least)} bytes, "
                         f"{self._node.accumulator.free_bytes} are free"
                     )
-                    self._node.accumulator.meters.of_all.at(now).exhausted += 1
+                    self._node.accumulator.meters.total.at(now).exhausted += 1
         return KafkaError(
             ErrorCode.REQUEST_TIMED_OUT,
             f"{what} after max.block.ms = {self.config.max_block_ms}{more}{self._node.trouble}",

@@ -95,7 +95,7 @@ class SenderNode(ClientNode):
         )
         waiting = len(accumulator.line)
         meters = accumulator.meters
-        metrics = meters.of_all.metrics(now, in_flight, waiting, total, free)
+        metrics = meters.total.metrics(now, in_flight, waiting, total, free)
         parts = meters.parts.items()
         topics = {part: meter.of_topic(now) for part, meter in parts if isinstance(part, str)}
         nodes = {part: meter.of_node(now) for part, meter in parts if isinstance(part, int)}
@@ -450,7 +450,7 @@ class SenderNode(ClientNode):
             return
         if error.code is ErrorCode.MESSAGE_TOO_LARGE and batch.count > 1:
             self.accumulator.split(batch)
-            self.accumulator.meters.of_all.at(now).splits += 1
+            self.accumulator.meters.total.at(now).splits += 1
             return
         if error.code.refresh:
             self.metadata.request_update()

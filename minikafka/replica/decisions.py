@@ -94,6 +94,11 @@ class Decisions(Generic[R]):
     def __len__(self) -> int:
         return len(self._waiting)
 
+    @property
+    def is_settled(self) -> bool:
+        """Whether all decisions are committed, so that a response need not wait."""
+        return not self._waiting and self.log.log_end_offset <= self.log.high_watermark
+
     def propose(
         self, records: Sequence[R], now: int, then: Then, deadline: int | None = None
     ) -> None:

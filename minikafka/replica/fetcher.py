@@ -230,7 +230,7 @@ class Fetcher:
             try:
                 partition.log.append_copied(data, now)
             except KafkaError as error:
-                partition.log.say("not_copied", leader=self.leader, reason=error.message)
+                partition.log.emit_event("not_copied", leader=self.leader, reason=error.message)
                 return False
             self.replicas.copying.count(partition.topic, partition.index, len(data), now)
             del self.partitions[partition]

@@ -68,7 +68,7 @@ class ReplicaManager:
         image: MetadataImage,
         now: int,
         emit: Emit,
-        tells_appends: bool,
+        emits_appends: bool,
         timers: Timers,
         changed: Callable[[Partition], None],
     ) -> None:
@@ -76,7 +76,7 @@ class ReplicaManager:
         self.config = config
         self.image = image
         self.emit = emit
-        self.tells_appends = tells_appends  # whether to emit appends and high watermarks
+        self.emits_appends = emits_appends  # whether to emit appends and high watermarks
         self.timers = timers
         self.changed = changed
         self.node_id = config.node_id
@@ -164,7 +164,7 @@ class ReplicaManager:
         for index, image in topic.partitions.items():
             if self.node_id not in image.replicas:
                 if index in partitions:
-                    partitions[index].log.say("replica_removed")
+                    partitions[index].log.emit_event("replica_removed")
                     self._delete([partitions.pop(index)], now)
                 continue
             is_first = index not in partitions
@@ -174,8 +174,8 @@ class ReplicaManager:
                     config = self.config.topic(self.image.topic_configs(topic.name))
                     self._throttle_topic(topic.name, config)
                 log = self.logs.create(topic.name, index, uuid_text(topic.topic_id), config, now)
-                log.tells_appends = self.tells_appends
-                emit = self.emit if self.tells_appends else None
+                log.emits_appends = self.emits_appends
+                emit = self.emit if self.emits_appends else None
                 restored = self._restored.pop((topic.name, index), 0)
                 partitions[index] = Partition(topic.name, index, image, log, emit, restored)
             if has_changed and self.cluster is not None:
@@ -193,7 +193,9 @@ class ReplicaManager:
             elif isr is not None:
                 self._emit_isr_change(partition, isr)
         elif partition.become_follower(image):
-            partition.log.say("follows", leader=image.leader, leader_epoch=image.leader_epoch)
+            partition.log.emit_event(
+                "follows", leader=image.leader, leader_epoch=image.leader_epoch
+            )
         for leader, fetcher in self.fetchers.items():
             if leader != image.leader:
                 fetcher.remove(partition)
@@ -328,7 +330,7 @@ class ReplicaManager:
         return is_settled
 
     def _emit_leadership(self, partition: Partition, image: PartitionImage) -> None:
-        partition.log.say(
+        partition.log.emit_event(
             "leads",
             leader_epoch=image.leader_epoch,
             isr=image.isr,
@@ -337,7 +339,7 @@ class ReplicaManager:
 
     def _emit_isr_change(self, partition: Partition, before: tuple[int, ...]) -> None:
         if partition.isr != before:
-            partition.log.say("isr_changed", isr=partition.isr, before=before)
+            partition.log.emit_event("isr_changed", isr=partition.isr, before=before)
 
     def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
         """The follower from which a consumer in this rack should read; None: from the leader.

@@ -27,8 +27,8 @@ PAUSE_S = 0.2
 NOTICE_AFTER_S = 3.0
 
 
-def cluster_id_of(servers: Sequence[str], tell: Callable[[str], None]) -> str:
-    """Ask controllers for the id of their cluster. `tell` gets the reason for a long delay."""
+def cluster_id_of(servers: Sequence[str], warn: Callable[[str], None]) -> str:
+    """Ask controllers for the id of their cluster. `warn` gets the reason for a long delay."""
     began, has_warned = time.monotonic(), False
     while True:
         problems = []
@@ -41,8 +41,8 @@ def cluster_id_of(servers: Sequence[str], tell: Callable[[str], None]) -> str:
                 problems.append(f"{server} (not a controller)")
         if not has_warned and time.monotonic() > began + NOTICE_AFTER_S:
             has_warned = True
-            tell(
-                "no controller answers at controller.quorum.bootstrap.servers: "
+            warn(
+                "no controller responds at controller.quorum.bootstrap.servers: "
                 + ", ".join(problems)
             )
         time.sleep(PAUSE_S)

@@ -32,7 +32,7 @@ _stderr_form: list[Form] = []
 """The format of events on standard error. If the list is empty, events go to `logging`."""
 
 
-def tell(node: str, kind: str, fields: Mapping[str, Any]) -> None:
+def log_event(node: str, kind: str, fields: Mapping[str, Any]) -> None:
     """Log one event of a node. An error in the program's log handler does not harm the node."""
     name, level = EVENTS.get(kind, OTHERS)
     with suppress(Exception):
@@ -45,7 +45,7 @@ def tell(node: str, kind: str, fields: Mapping[str, Any]) -> None:
             arguments = node, kind, _LazyFields(fields)
             # `logger.log` would look up the caller's line, which is its slowest step.
             record = logger.makeRecord(
-                logger.name, level, __file__, 0, "%s: %s %s", arguments, None, "tell", extra
+                logger.name, level, __file__, 0, "%s: %s %s", arguments, None, "log_event", extra
             )
             logger.handle(record)
 

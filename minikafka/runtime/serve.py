@@ -20,7 +20,7 @@ from minikafka.broker.listeners import WILDCARDS, Endpoint
 from minikafka.log.files import RealFiles
 from minikafka.loggers import Level, Loggers
 from minikafka.runtime.accepting import CannotListen, own_name, written
-from minikafka.runtime.tcp import Driver, tell
+from minikafka.runtime.tcp import Driver, log_event
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:
@@ -66,7 +66,7 @@ def run_broker(
         ignored = f"controller.quorum.{'voters' if membership.voters else 'bootstrap.servers'}"
         why = f"a stand-alone broker has written this directory; {ignored} is ignored"
         why += " until `minikafka storage convert` makes it the first node of a cluster"
-        tell(broker.name, "stays_alone", {"directory": data, "why": why})
+        log_event(broker.name, "stays_alone", {"directory": data, "why": why})
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # `nohup` ignores SIGHUP
             signal.signal(number, lambda *_: driver.stop())
@@ -162,7 +162,7 @@ def _claim(files: RealFiles, node_id: int, membership: Membership) -> Membership
 
     def ask(servers: Sequence[str]) -> str:
         name = f"broker-{node_id}"
-        return cluster_id_of(servers, lambda why: tell(name, "join_problem", {"why": why}))
+        return cluster_id_of(servers, lambda why: log_event(name, "join_problem", {"why": why}))
 
     random = Random(os.urandom(16))
     return claim(files, node_id, membership, random, time.time_ns() // 1_000, ask)

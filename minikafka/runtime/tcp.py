@@ -177,7 +177,7 @@ class Driver:
         node.trace = trace
         node.clock_lead_us = self._clock.lead_us
         if self._served:  # only servers log their events
-            node.journal = tell
+            node.journal = log_event
         if files is not None:
             node.files = files
 
@@ -642,7 +642,7 @@ class Driver:
 
     def _log(self, kind: str, fields: Mapping[str, Any]) -> None:
         if kind not in self.node.loggers.unwanted:
-            tell(self.node.name, kind, fields)
+            log_event(self.node.name, kind, fields)
 
     # --- the trace ---------------------------------------------------------------------
     def _now(self) -> int:
@@ -659,11 +659,11 @@ class Driver:
             self._log(kind, {})
 
 
-def tell(node: str, kind: str, fields: Mapping[str, Any]) -> None:
-    """Call `journal.tell`. It is imported on first use, because `logging` is slow to import."""
-    from minikafka.runtime.journal import tell
+def log_event(node: str, kind: str, fields: Mapping[str, Any]) -> None:
+    """Call `journal.log_event`. It is imported on first use, because `logging` loads slowly."""
+    from minikafka.runtime.journal import log_event
 
-    tell(node, kind, fields)
+    log_event(node, kind, fields)
 
 
 def _reason(error: OSError) -> str:

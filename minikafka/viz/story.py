@@ -211,7 +211,7 @@ class Story:
 
 def tell(trace: Trace, *, topics: list[str] | None = None) -> Story:
     """The story of these topics' logs. The default is all topics except internal ones (`__…`)."""
-    return _StoryBuilder(trace, topics).tell()
+    return _StoryBuilder(trace, topics).build()
 
 
 class _Produced(NamedTuple):
@@ -250,7 +250,7 @@ class _StoryBuilder:
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
 
-    def tell(self) -> Story:
+    def build(self) -> Story:
         self._make_lanes()
         self._note_first_asked()
         for ident, event in enumerate(self.trace):

@@ -350,9 +350,9 @@ class _Walk:
                 piece = self.value(f"[{index}]", kind.element, version, flexible, flexible)
                 if not was_full:
                     pieces.append(piece)
-                    told, left_out = index + 1, self.at
+                    listed, left_out = index + 1, self.at
             if left_out < self.at:
-                pieces.append(_rest(count - told, "element", left_out, self.at))
+                pieces.append(_rest(count - listed, "element", left_out, self.at))
         words = "null" if count < 0 else "empty" if not count else f"{count}"
         return Piece(name, start, self.at, words, "compact array" if flexible else "array", pieces)
 
@@ -479,12 +479,12 @@ def _explain_header(pieces: list[Piece]) -> None:
 
 def _summary(records: list[Piece], count: int) -> str:
     """`2 records, bob: tea, null: scone`."""
-    told = []
+    listed = []
     for record in records:
         values = {piece.name: piece.value for piece in record.pieces}
-        told.append(f"{values.get('key', 'null')}: {values.get('value', 'null')}")
+        listed.append(f"{values.get('key', 'null')}: {values.get('value', 'null')}")
     more = ", …" if count > len(records) else ""
-    return f"{count} record{'s' * (count != 1)}, {', '.join(told)}{more}"
+    return f"{count} record{'s' * (count != 1)}, {', '.join(listed)}{more}"
 
 
 _FORMS = {

@@ -318,12 +318,12 @@ reveal("04.e", round(100 * errors["p50_ms"]), within=5)
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
-from IPython.display import SVG
+from IPython.display import display_svg
 
 from minikafka.viz.static import svg, themed
 
 apache = table | {"brokers": {"apache": table["brokers"]["apache"]}}
-SVG(themed(svg(trade.chart(apache, 832))))
+display_svg(themed(svg(trade.chart(apache, 832))), raw=True)
 
 # %% [markdown]
 # Squares are measurements, and rings are predictions. The simulator predicts waiting well, because

@@ -80,7 +80,7 @@ class Conversation:
         client = client or self.me
         self.send(body, version, client, **header)
         assert client.closed is None, f"connection closed: {client.closed}"
-        assert client.answers, f"no answer to {body}"
+        assert client.answers, f"no response to {body}"
         return client.answers.pop(0)
 
     def send(

@@ -77,7 +77,7 @@ def test_connections_take_turns() -> None:
     threads = [Thread(target=answer, args=(number,)) for number in range(3)]
     for thread in threads:
         thread.start()
-    crowd.exchange([sock for sock, _ in pairs], b"f", 2, under_way=2, count=12)
+    crowd.exchange([sock for sock, _ in pairs], b"f", 2, in_flight=2, count=12)
     for (sock, peer), thread in zip(pairs, threads, strict=True):
         sock.close()
         thread.join()

@@ -149,7 +149,6 @@ def test_quotes_of_a_spreadsheet_are_sent_with_a_warning(
 @pytest.mark.parametrize(
     ("data", "keys", "warning"),
     [
-        (b"a,1\r\n\r\n  \r\nb,2\r\n\r\n", [b"a", b"b"], "line 2: blank lines"),
         (b"sep=,\na,1\n", [b"sep=", b"a"], "line 1: this looks like a spreadsheet's"),
         (b"a,1\n,,\n", [b"a", b""], "line 2: this looks like a spreadsheet's"),
     ],
@@ -247,3 +246,14 @@ def test_a_large_file_takes_no_memory(tmp_path: Path) -> None:
             _, peak_bytes = tracemalloc.get_traced_memory()
             tracemalloc.stop()
         assert peak_bytes < 10_000_000
+
+
+def test_blank_lines_of_a_keyed_file_are_allowed_only_at_the_end(call, address, topic, tmp_path):
+    file = tmp_path / "orders.csv"
+    command = "produce", topic, str(file), "--key-separator", ",", "-b", address
+    file.write_bytes(b"a,1\r\n\r\n  \r\n")
+    assert call(*command).code == 0
+    file.write_bytes(b"b,2\n\nc,3\n")
+    done = call(*command)
+    assert done.code == 1 and "line 2" in done.errors
+    assert [key for key, _ in stored(address, topic)] == [b"a", b"b"]

@@ -124,7 +124,7 @@ def test_a_connection_that_does_not_come_about_is_given_up() -> None:
     b = bench(socket_connection_setup_timeout_ms=1_000)
     ask(b)
     b.wait(1_201)
-    assert "no answer to ApiVersions in time" in b.closed[0].reason
+    assert "no response to ApiVersions in time" in b.closed[0].reason
 
 
 def test_a_request_without_an_answer_ends_its_connection_and_is_put_again() -> None:

@@ -188,3 +188,13 @@ def test_windows_pass_and_totals_stay() -> None:
     assert sent(99_000) == (45, 0, None)
     meter.at(99_000 * MS).batch(1, 100, 1.0, 0)
     assert sent(99_000) == (46, 1, 100)
+
+
+def test_a_producer_that_never_blocks_still_gets_metadata():
+    sim = Simulator()
+    sim.broker()
+    producer = sim.producer(max_block_ms=0)
+    with pytest.raises(KafkaError, match="topic t is unknown"):
+        producer.send("t", b"too early")
+    sim.run(1_000)
+    assert producer.send("t", b"v").result().offset == 0

@@ -72,8 +72,8 @@ def test_a_broker_dies_and_comes_back(tmp_path: Path, caplog: pytest.LogCaptureF
         broker = serve(tmp_path, address)
         assert meanwhile.result(120_000).offset == 1
         assert [record.value for record in consumer.poll(120_000)] == [b"meanwhile"]
-        soon(lambda: lines("writer", f"{address} answers again after"))
-        soon(lambda: lines("reader", f"{address} answers again after"))
+        soon(lambda: lines("writer", f"{address} responds again after"))
+        soon(lambda: lines("reader", f"{address} responds again after"))
     assert {record.name for record in caplog.records} == {"minikafka.client"}
     assert {record.levelno for record in caplog.records} == {logging.WARNING}
     broker.close()
@@ -89,12 +89,12 @@ def test_a_broker_that_hangs_is_named(tmp_path: Path, caplog: pytest.LogCaptureF
         try:
             soon(lambda: consumer.poll(100) or caplog.messages)
             assert caplog.messages == [
-                f"consumer: no answer from {broker.address} yet; still waiting"
+                f"consumer: no response from {broker.address} yet; still waiting"
             ]
         finally:
             os.kill(broker.pid, signal.SIGCONT)
         soon(lambda: consumer.poll(100) or len(caplog.messages) > 1)
-        assert f"{broker.address} answers again after" in caplog.messages[1]
+        assert f"{broker.address} responds again after" in caplog.messages[1]
 
 
 def test_a_topic_that_is_waited_for_is_named(
@@ -140,7 +140,7 @@ def test_an_error_names_the_address_that_has_not_answered() -> None:
     """It accepts connections and says nothing, as a broker does that reads a large log."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
-        wanted = f"{address}: no answer yet"
+        wanted = f"{address}: no response yet"
         admin = Admin(address, default_api_timeout_ms=300)
         with admin, pytest.raises(KafkaError, match=wanted):
             admin.list_topics()

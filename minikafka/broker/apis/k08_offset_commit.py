@@ -32,10 +32,10 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
     response, commits, pending = OffsetCommitResponse(), [], []
     for topic in body.topics:
         key = topic.name if request.version < TOPIC_ID_VERSION else topic.topic_id
-        topic_entry = OffsetCommitResponseTopic(name=topic.name, topic_id=topic.topic_id)
+        topic_entry = OffsetCommitResponseTopic(topic.name, topic.topic_id, [])
         response.topics.append(topic_entry)
         for each in topic.partitions:
-            entry = OffsetCommitResponsePartition(partition_index=each.partition_index)
+            entry = OffsetCommitResponsePartition(each.partition_index)
             topic_entry.partitions.append(entry)
             try:
                 image = existing(broker, key, each.partition_index)

@@ -90,9 +90,9 @@ class GroupView extends Player {
 
   events() { return this.steps; }
 
-  tell() {
+  savePosition() {
     this.model.set("at_ms", whole(this.place));
-    super.tell();
+    super.savePosition();
   }
 
   build(root) {
@@ -238,7 +238,7 @@ class GroupView extends Player {
   moveTo(time) {
     this.pause();
     this.seek(time);
-    this.tell();
+    this.savePosition();
   }
 
   onClick(event) {

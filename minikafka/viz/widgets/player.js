@@ -126,7 +126,7 @@ class Player {
       this.pause();
       this.seek(this.range.value === this.range.max ? this.end : +this.range.value);
     });
-    this.range.addEventListener("change", () => this.tell());
+    this.range.addEventListener("change", () => this.savePosition());
     this.ticks = document.createElementNS(SVG, "svg");
     this.ticks.setAttribute("aria-hidden", "true");
     this.clock = element("output", { class: "mk-clock" });
@@ -155,14 +155,14 @@ class Player {
     if (!this.playing) return;
     this.playing = false;
     showPlaying(this);
-    this.tell();
+    this.savePosition();
   }
 
   step(by) {
     this.pause();
     const isBetween = this.place > this.places[this.moment] + 1e-6;
     this.go(this.moment + (by < 0 && isBetween ? 0 : by));
-    this.tell();
+    this.savePosition();
   }
 
   go(moment) { this.seek(this.places[this.clamp(Math.max(0, moment))], false); }
@@ -175,7 +175,7 @@ class Player {
   }
 
   // Let the kernel know where the reader stopped.
-  tell() { this.model.set("moment", this.moment); this.model.save_changes(); }
+  savePosition() { this.model.set("moment", this.moment); this.model.save_changes(); }
 
   faster() {
     this.speed = this.paces[(this.paces.indexOf(this.speed) + 1) % this.paces.length];
@@ -266,8 +266,8 @@ class Player {
       " ": onButton ? null : () => this.toggle(),
       ArrowRight: () => this.step(1), ArrowLeft: () => this.step(-1),
       PageDown: () => this.step(1), PageUp: () => this.step(-1), // a presenter's remote
-      Home: () => { this.pause(); this.seek(0); this.tell(); },
-      End: () => { this.pause(); this.seek(this.end); this.tell(); },
+      Home: () => { this.pause(); this.seek(0); this.savePosition(); },
+      End: () => { this.pause(); this.seek(this.end); this.savePosition(); },
       ...this.keys(),
     }[event.key];
     actOn(event, act);

@@ -174,7 +174,7 @@ class SegmentBrowser extends Player {
     this.model.set("by", by);
     this.model.set("value", value);
     this.renew();
-    this.tell();
+    this.savePosition();
   }
 
   renew() {

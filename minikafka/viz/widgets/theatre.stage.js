@@ -122,7 +122,7 @@ class Stage extends Player {
     this.root.addEventListener("keydown", event => this.onKey(event));
     for (const view of this.views) this.watchPointer(view);
     this.listeners = { ...listeners, response: () => this.onResponse(),
-      at_ms: () => { if (model.get("at_ms") !== this.toldMs) this.seek(this.toldMs = model.get("at_ms")); },
+      at_ms: () => { if (model.get("at_ms") !== this.savedMs) this.seek(this.savedMs = model.get("at_ms")); },
       answered: () => { this.isLive ||= model.get("answered") === greeting; this.showActs(); } };
     for (const name in this.listeners) model.on(`change:${name}`, this.listeners[name]);
     parent.append(this.root);
@@ -197,9 +197,9 @@ class Stage extends Player {
     this.speedButton.title = "Speed. Auto slows down while a message is in flight; 1 is real time.";
   }
 
-  tell() {
-    this.model.set("at_ms", this.toldMs = this.wholeMs);
-    super.tell();
+  savePosition() {
+    this.model.set("at_ms", this.savedMs = this.wholeMs);
+    super.savePosition();
   }
 
   // -- drawing ------------------------------------------------------------------------------------
@@ -267,7 +267,7 @@ class Stage extends Player {
     if (thing && !this.selected) this.resumes = this.playing;
     if (thing) this.pause();
     this.selected = isSame(thing, this.selected) ? null : thing;
-    this.say("");
+    this.showStatus("");
     this.showMenu();
     this.redraw();
   }
@@ -294,7 +294,7 @@ class Stage extends Player {
       this.seek(at / 1000);
       return this.select({ ...message, view });
     }
-    this.say("No more messages are sent in this run.");
+    this.showStatus("No more messages are sent in this run.");
   }
 
   get possibleActs() { return this.selected && this.isLive ? actsFor(this.selected, lookAt(this.selected.view.scene, this.time)) : []; }
@@ -333,9 +333,9 @@ class Stage extends Player {
   send(request) {
     this.pause();
     this.pending = `${Math.random()}`;
-    this.say("Simulating …");
+    this.showStatus("Simulating …");
     this.model.set("request", { ...request, id: this.pending });
-    this.tell();
+    this.savePosition();
   }
 
   onResponse() {
@@ -344,7 +344,7 @@ class Stage extends Player {
     this.reload(preview);
     if (preview) return this.send({ act: this.model.get("request").act });
     this.pending = null;
-    this.say(error || "Press play to see what happens.", Boolean(error));
+    this.showStatus(error || "Press play to see what happens.", Boolean(error));
     if (this.resumes && !error) this.play();
     this.resumes = false;
   }
@@ -355,7 +355,7 @@ class Stage extends Player {
 
   moreButtons() { return []; }
 
-  say(note, isError = false) {
+  showStatus(note, isError = false) {
     this.note = note;
     this.isError = isError;
     this.showActs();
@@ -388,7 +388,7 @@ class Stage extends Player {
 
   toggleFullScreen() {
     const change = document.fullscreenElement ? document.exitFullscreen() : this.root.requestFullscreen();
-    change.catch(() => this.say("This page does not allow full screen."));
+    change.catch(() => this.showStatus("This page does not allow full screen."));
   }
 
   keys() {

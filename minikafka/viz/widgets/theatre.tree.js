@@ -44,7 +44,7 @@ class ForkingStage extends Stage {
     const { parent, at_ms } = this.current;
     this.goFork(parent);
     this.seek(at_ms);
-    this.tell();
+    this.savePosition();
   }
 
   copyToken() {
@@ -53,7 +53,7 @@ class ForkingStage extends Stage {
     const scope = this.model.get("scope"), written = `acts=${JSON.stringify(acts).replaceAll(",", ", ")}, at_ms=${this.wholeMs}`;
     const use = { anywhere: `${name}("${token}") or minikafka sim --at ${token}`, notebook: `${name}("${token}") in this notebook`,
       nowhere: `${name}(…, ${written})` }[scope];
-    this.say(`Open this moment with ${use}`);
+    this.showStatus(`Open this moment with ${use}`);
     navigator.clipboard?.writeText(scope === "nowhere" ? written : token).catch(() => {}); // without permission, the reader copies it from the note
   }
 
@@ -77,7 +77,7 @@ class ForkingStage extends Stage {
       const [left, top] = pointIn(svg, size, event), row = Math.floor(top / FORK_TALL);
       this.goFork(row);
       this.seek(forks.find(each => each.parent === row && Math.abs(x(each.at_ms) - left) < 7)?.at_ms ?? (left - 6) / (width - 12) * this.end);
-      this.tell();
+      this.savePosition();
     });
     patch(svg, picture.shapes);
     const names = forks.map(({ at_ms, words }, i) => button(i ? `${clockText(at_ms * 1000)} · ${words}` : "the original run", () => this.goFork(i),
