@@ -86,9 +86,9 @@ class Fetched:
         self._buffer = buffer
         self._batches: deque[tuple[int, BatchHeader]] = deque()
         try:
-            self._batches.extend(
-                found for found in batches(buffer) if found[1].next_offset > position
-            )
+            for found in batches(buffer):  # only batches at the start can be too old
+                if self._batches or found[1].next_offset > position:
+                    self._batches.append(found)
         except RecordError:
             if not self._batches:
                 raise  # otherwise the next fetch begins with it
@@ -113,8 +113,10 @@ class Fetched:
         taken. `position` then stays before that batch.
         """
         taken: list[ConsumerRecord] = []
-        while len(taken) < count and not self.is_empty:
+        while len(taken) < count:
             if self._at == len(self._records):
+                if not self._batches:
+                    break
                 try:
                     self._open_batch()
                 except RecordError as error:

@@ -145,7 +145,7 @@ class ProducerBatch(BatchBuilder):
         reserved_bytes: int,
         owner: Any = None,
     ) -> None:
-        super().__init__(compression, level=level)
+        BatchBuilder.__init__(self, compression, level=level)  # faster than `super()`
         self.key = key
         self.opened_at = opened_at
         self.reserved_bytes = reserved_bytes
@@ -480,8 +480,7 @@ class Accumulator:
         batch.
         """
         queue = self.queue(key)
-        batch = self.open_batch(queue, record)
-        if batch is not None:
+        if queue.open is not None and (batch := self.open_batch(queue, record)) is not None:
             return batch
         size_bytes = self.batch_size
         if HEADER_BYTES + most_bytes > size_bytes:
@@ -492,10 +491,11 @@ class Accumulator:
         batch = queue.open = ProducerBatch(
             queue.key, self._compression, self._level, now, size_bytes, self.owner()
         )
+        left_bytes = self.batch_size - HEADER_BYTES
         if self._compression:
             batch.expected_ratio = max(1.0, self._ratio(queue.key[0]))
-        left_bytes = int((self.batch_size - HEADER_BYTES) / batch.expected_ratio)
-        batch.room_bytes = min(left_bytes, self._largest_bytes)
+            left_bytes = int(left_bytes / batch.expected_ratio)
+        batch.room_bytes = left_bytes if left_bytes < self._largest_bytes else self._largest_bytes
         self.busy[queue.key] = queue
         if now + self.delivery_timeout_us < self.expiry_at:
             self.expiry_at = now + self.delivery_timeout_us
@@ -565,7 +565,8 @@ class Accumulator:
         batch.on_wire = True
         queue.in_flight += 1
         # The next request begins with another partition, so that all get their turn.
-        self.busy[queue.key] = self.busy.pop(queue.key)
+        if len(self.busy) > 1:
+            self.busy[queue.key] = self.busy.pop(queue.key)
 
     def split(self, batch: ProducerBatch) -> None:
         """Replace a rejected batch with its two halves."""

@@ -114,7 +114,8 @@ class DeliveryFuture:
         block. Exceptions from a callback are only traced. After the producer is closed, the
         callback runs at once in the caller's thread.
         """
-        function("callback", callback, "print")
+        if not callable(callback):
+            function("callback", callback, "print")
         producer: Producer = self._batch.owner
         producer.add_callback(self._batch, self._index, partial(producer.tell, self, callback))
 

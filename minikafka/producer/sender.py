@@ -22,8 +22,9 @@ Not done: transactions.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
+from operator import itemgetter
 from typing import Any
 
 from minikafka.client.connections import Connection
@@ -54,6 +55,8 @@ LAST_VERSION_WITH_NAMES = 12  # from Produce 13 on, topics are named by id (KIP-
 
 SEQUENCE_ERRORS = (ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID)
 """The broker lacks earlier sequence numbers, or has forgotten this producer."""
+
+_SECOND = itemgetter(1)
 
 
 class SenderNode(ClientNode):
@@ -417,7 +420,7 @@ class SenderNode(ClientNode):
 
     def _end_attempt(self, batch: ProducerBatch) -> PartitionQueue:
         """Mark a batch as no longer in flight, whatever the outcome."""
-        queue = self.accumulator.queue(batch.key)
+        queue = self._queues[batch.key]
         queue.in_flight -= 1
         queue.refused += not batch.done  # until it is sent again, or removed
         batch.on_wire = False
@@ -498,7 +501,7 @@ class SenderNode(ClientNode):
     def _call_back(self, batch: ProducerBatch) -> None:
         """Schedule the callbacks of a batch for after the turn (`Node.calls`)."""
         if batch.callbacks:
-            self._call_later(batch, [call for _, call in batch.callbacks])
+            self._call_later(batch, map(_SECOND, batch.callbacks))
             batch.callbacks = []
 
     def add_callback(self, batch: ProducerBatch, index: int, call: Callable[[], None]) -> bool:
@@ -513,7 +516,7 @@ class SenderNode(ClientNode):
             batch.callbacks.append((index, call))
         return batch.done
 
-    def _call_later(self, what: object, calls: list[Callable[[], None]]) -> None:
+    def _call_later(self, what: object, calls: Iterable[Callable[[], None]]) -> None:
         self._pending_callbacks[what] = None
         self.calls += calls
         # This runs after the callbacks. Removing one key from a dict needs no lock.

@@ -212,7 +212,7 @@ class Story:
                 partition_index=wanted.index, error_code=code, high_watermark=end, records=data
             )
             told.append((wanted, one))
-        return self.begun[number].answer(told, self.bench.now) if is_ready else None
+        return self.begun[number].build_response(told, self.bench.now) if is_ready else None
 
     def finish(self) -> None:
         for state in self.bench.node.partitions.values():
