@@ -64,20 +64,20 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
     respond with the versions that it supports (KIP-511). Other APIs and versions that are not in
     `served` raise MalformedFrame.
     """
-    end = len(frame)
-    if end < _REQUEST_HEADER.size:
+    start, end = _REQUEST_HEADER.size, len(frame)
+    if end < start:
         raise MalformedFrame(f"a request of {end} bytes is shorter than its header")
     # Decoding a RequestHeader message would take as long as decoding a small request.
     api_key, version, correlation_id, length = _REQUEST_HEADER.unpack_from(frame)
     versions = served.get(api_key)
     if versions is None:
         raise MalformedFrame(f"API {api_key} (v{version}) is not served here")
-    client_id, position = None, _REQUEST_HEADER.size
+    client_id, position = None, start
     if length >= 0:
         position += length
         if position > end:
             raise MalformedFrame(f"a request of {end} bytes has a client id of {length}")
-        client_id = frame[_REQUEST_HEADER.size : position].decode("utf-8", "replace")
+        client_id = frame[start:position].decode("utf-8", "replace")
     cls, (first, last) = REQUESTS[api_key], versions
     body: Message
     if first <= version <= last:

@@ -6,6 +6,9 @@ KIP-951 (the current leader), KIP-392 (reading from the nearest replica), KIP-90
 followers).
 
 The reading and the waiting are in delayed_fetch.py, the sessions in sessions.py.
+
+Not done: the list of aborted transactions. In a log that Apache Kafka has written, a consumer with
+`read_committed` also gets the records of aborted transactions.
 """
 
 from __future__ import annotations
