@@ -162,7 +162,7 @@ class Node:
 
     compression_type = "none"
     compressed_bytes = 0
-    """How many bytes were compressed with that codec. The simulator needs it, because no message
+    """Reports how many bytes a codec has compressed. The simulator needs it, because no message
     shows how long compression takes."""
 
     def __init__(self, name: str) -> None:

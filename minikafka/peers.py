@@ -28,7 +28,7 @@ class Peers(Protocol):
 
         `then` is called once, in a later turn: with the response, or with a KafkaError if the node
         cannot be reached, its connection ends, or `timeout_ms` have passed. After an error, the
-        request may still have had its effect.
+        request may still have taken effect.
 
         Each `lane` is a separate connection, and its requests are answered in order. So a request
         that may have to wait must not share a lane with urgent ones.
@@ -44,4 +44,4 @@ class _NoPeers:
 
 
 NO_PEERS: Peers = _NoPeers()
-"""The peers of a node that has none."""
+"""A placeholder for a node without peers."""

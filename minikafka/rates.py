@@ -1,7 +1,7 @@
 """Measures a rate, such as bytes per second, and how long it stays above a limit.
 
       16,000 B in the last 10 s are 1,600 B/s. If the limit is 1,000 B/s, the client has to wait
-      for 6 s: then it is 16,000 B in 16 s.
+      for 6 s: the rate is then 16,000 B in 16 s.
 
 The quotas of clients (broker/quotas.py) and of replication (replica/throttle.py) use this. Times
 are in µs.

@@ -12,7 +12,8 @@ A timeout that is often extended, such as the session of a group's member, does 
 each time. Let the old timer fire, check whether the timeout has really passed, and if not, set the
 next timer.
 
-A timer that is set for `now` fires in the same turn. So a call that always sets one never ends.
+A timer that is set for `now` fires in the same turn. So a callback that always sets one causes an
+infinite loop.
 """
 
 from __future__ import annotations

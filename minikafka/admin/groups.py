@@ -194,7 +194,7 @@ def deleted(response: Any) -> None:
 
 
 def by_topic(partitions: Mapping[TopicPartition, V]) -> dict[str, dict[int, V]]:
-    """Requests name each topic once, with its partitions below it."""
+    """Requests name each topic once, followed by its partitions."""
     topics: dict[str, dict[int, V]] = {}
     for (topic, partition), value in partitions.items():
         topics.setdefault(topic, {})[partition] = value

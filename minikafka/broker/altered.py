@@ -5,7 +5,7 @@
       broker ""     the default for all brokers                    log.retention.ms, …
       group g       overrides the broker's defaults for g          consumer.session.timeout.ms, …
 
-Changes are ordinary metadata records. They are on the disk before the response leaves, and take
+Changes are ordinary metadata records. They are on the disk before the response is sent, and take
 effect in the turn in which they are committed (`Broker.decide`). A change is rejected if it could
 not take effect, or would invalidate another config: see dynamic.py.
 

@@ -159,7 +159,7 @@ class BrokerConfig(
 
     max_connections_per_ip: int = int_(
         LARGEST[ConfigType.INT],
-        "How many connections one address may have; one more is closed at once.",
+        "How many connections one address may have; any more are closed at once.",
         at_least(0),
     )
     max_connections_per_ip_overrides: str = string(

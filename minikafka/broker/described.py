@@ -141,7 +141,7 @@ def group_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntr
 
 
 def other_values(static: BrokerConfig) -> dict[str, Value]:
-    """The values of the broker configs without effect. An invalid value counts as unset."""
+    """The values of the ignored broker configs. An invalid value counts as unset."""
     values = {}
     for key in other_keys():
         try:
@@ -152,7 +152,7 @@ def other_values(static: BrokerConfig) -> dict[str, Value]:
 
 
 def _other_synonyms(layers: Layers, key: ConfigKey) -> list[Synonym]:
-    """The value of a config without effect in the broker's file, and its default."""
+    """The value of an ignored config in the broker's file, and its default."""
     given = {"broker.id": str(layers.static.node_id), **layers.static.without_effect}
     synonyms = [Synonym(key.name, given[key.name], Source.BROKER)] if key.name in given else []
     if key.default is not None:

@@ -46,7 +46,7 @@ MISTAKES = (
 def read_file(
     source: str | bytes, more: Mapping[str, str] = {}
 ) -> tuple[dict[str, str], list[str]]:
-    """The settings of a file, and the names of its settings without effect. Raises ConfigError.
+    """The settings of a file, and the names of those that have no effect. Raises ConfigError.
 
     `more` overrides the file. It follows the same rules, but all its names must be known.
     """

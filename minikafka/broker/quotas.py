@@ -14,7 +14,7 @@ fetch over its quota gets a response without records, and is not charged for the
 its own limits (replica/throttle.py).
 
 Partition changes (KIP-599) use a token bucket instead, because they come in bursts. A request
-passes while any tokens are left, and may leave a debt. During a debt, newer clients get
+passes while any tokens are left, and may leave a debt. Until it is repaid, newer clients get
 THROTTLING_QUOTA_EXCEEDED.
 
 All clients of a user share that user's quota. A default quota applies to each client id separately.
@@ -49,7 +49,7 @@ MAX_METERS = 10_000
 """Clients choose their own ids, so the number of meters is limited. At the limit, all are reset."""
 
 Scope = tuple[str | None, str | None]
-"""Who shares a meter: a user and a client id; None where it does not matter."""
+"""The user and client id that a meter applies to. None matches any value."""
 
 
 class Bucket:

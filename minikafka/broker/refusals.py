@@ -8,7 +8,7 @@ Differs: Kafka refuses the batch after a temporarily refused one with OUT_OF_ORD
 librdkafka then sends the unacknowledged batches of all partitions under a new epoch, so those that
 were already written are written twice. Here that batch gets the same error as the one before it.
 Differs: if the refused batch was a producer's first, Kafka accepts the next one, and the records
-change their order. Here the next one is refused, too.
+are reordered. Here the next one is refused, too.
 """
 
 from __future__ import annotations

@@ -104,7 +104,7 @@ Results = list[tuple[Wanted, PartitionData]]
 
 
 class FetchSession:
-    """What one client wants. Invariant: `epoch` is the one its next request must carry."""
+    """A client's fetch state. Invariant: `epoch` is the one its next request must carry."""
 
     __slots__ = ("by_id", "created", "epoch", "last_used", "privileged", "session_id", "wanted")
 

@@ -106,7 +106,7 @@ NEW_MEMBER_TIMEOUT_MS = 300_000
 """The session timeout while a new member awaits its first JoinGroup response (no heartbeats)."""
 
 CONSUMER = "consumer"
-"""The protocol type of consumers. Kafka Connect, for instance, has another."""
+"""The protocol type of consumers. Kafka Connect, for instance, uses a different type."""
 
 
 class Client(NamedTuple):

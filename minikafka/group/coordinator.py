@@ -80,7 +80,7 @@ class GroupCoordinator:
         """Become the coordinator for the given partitions of `__consumer_offsets`.
 
         If the topic gets more partitions, groups stay where they are until the next start, as in
-        Kafka. Then most of them have moved, and are lost.
+        Kafka. After that, most groups map to a different partition and are lost.
         """
         from minikafka.group.shard import Shard, ShardLog  # 10 ms that only groups need
 

@@ -10,7 +10,7 @@ A committed offset is the offset of the next record to read. An offset that was 
 transaction takes effect when the transaction commits. Until then, a client that asks for stable
 offsets gets an error and tries again (KIP-447).
 
-An offset that no group needs is deleted after `offsets.retention.minutes`. When this time begins
+An offset that no group needs is deleted after `offsets.retention.minutes`. The start of that period
 depends on the group: see ClassicGroup.unused_since_ms. See Kafka's OffsetMetadataManager.
 """
 

@@ -10,7 +10,7 @@
 
 Two rules ensure that a partition never has two owners. A member enters the new epoch only after it
 has revoked the partitions that are not in its target. And it gets a partition only when no other
-member owns it. A reads 0 and 1 all the time. See Kafka's CurrentAssignmentBuilder.
+member owns it. A keeps reading 0 and 1 throughout. See Kafka's CurrentAssignmentBuilder.
 """
 
 from __future__ import annotations

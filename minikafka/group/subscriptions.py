@@ -6,7 +6,7 @@
 The log holds a hash of the ids and sizes of these topics. When a topic is created, grows or is
 deleted, the hash changes, and the group gets a new epoch. A new coordinator notices that too.
 
-Differs: Kafka uses another hash function. So a group gets one more epoch when it moves between
+Differs: Kafka uses a different hash function. So a group gets one more epoch when it moves between
 Kafka and minikafka; its members keep their partitions.
 """
 

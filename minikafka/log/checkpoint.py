@@ -159,8 +159,8 @@ def read_topic_id(files: Files, path: str, emit: Emit = None) -> str | None:
     An invalid UUID counts as damage. If it counted as the id of another topic, the log would be set
     aside, and the partition would be empty. A log without an id gets the id of the topic with its
     name. That is safe, because deleting a topic renames its directories. (Kafka marks the whole
-    data directory as failed.) Damage that gives another valid id cannot be detected, so that log is
-    set aside as a stray.
+    data directory as failed.) Damage that produces a different valid id cannot be detected, so that
+    log is set aside as a stray.
     """
     return read_checked(files, path, _topic_id, emit)
 

@@ -10,8 +10,8 @@ A cleaning has three passes:
 1. Read the batch headers, to learn which transactions were aborted.
 2. Read the keys of the dirty part into the offset map. If the map gets full, the cleaning ends at
    that offset, and the next cleaning continues there.
-3. Copy the segments without the obsolete records, and swap the copies in (swap.py). Small
-   neighbours become one segment. The oldest come first, so a tombstone never disappears before
+3. Copy the segments without the obsolete records, and swap the copies in (swap.py). Adjacent small
+   segments are merged. The oldest come first, so a tombstone never disappears before
    the values that it deletes.
 
 A tombstone (∅, a null value) stays for `delete.retention.ms` after its first cleaning, so that

@@ -112,7 +112,7 @@ class LogConfig(Config, kind="topic"):
         UNLIMITED,
         "Flush to the disk when the oldest unflushed record is this old. The broker looks for "
         "such logs every log.flush.scheduler.interval.ms, and by default never. If both are set, "
-        "a power failure loses at most the records of both times together.",
+        "a power failure loses at most the records written within the sum of the two intervals.",
         at_least(0),
     )
     follower_replication_throttled_replicas: tuple[str, ...] = list_(
@@ -254,7 +254,7 @@ class LogConfig(Config, kind="topic"):
 
     @property
     def roll_ms(self) -> int:
-        """The age at which a segment is full; compaction needs closed segments in time."""
+        """The age at which a segment is full; segments must close in time for compaction."""
         return min(self.segment_ms, self.max_compaction_lag_ms) if self.compact else self.segment_ms
 
 
@@ -366,7 +366,7 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     log_cleaner_threads: int = int_(1, "How many logs are cleaned at the same time.", at_least(1))
     log_flush_offset_checkpoint_interval_ms: int = int_(
         60_000,
-        "How often the recovery points are written, from where a crashed log is checked. "
+        "How often the recovery points, where crash recovery starts, are written. "
         "It flushes no log.",
         at_least(0),
         importance=Importance.HIGH,
@@ -380,7 +380,7 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     log_flush_start_offset_checkpoint_interval_ms: int = int_(
         60_000,
         "How often the log start offsets are written. A crash before that brings deleted "
-        "records back, as far as their files are still there.",
+        "records back, if their files still exist.",
         at_least(0),
         importance=Importance.HIGH,
     )

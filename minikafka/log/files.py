@@ -71,7 +71,7 @@ class File(Protocol):
         ...
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
-        """The same bytes for sending. A real file returns their location without reading them."""
+        """Like `read`, but for sending: a real file returns only the location of the bytes."""
         ...
 
     def truncate(self, size: int) -> None:
@@ -95,7 +95,7 @@ class Files(Protocol):
 
     @property
     def boot_id(self) -> str:
-        """Changes with each start of the machine; "" if unknown. While it is the same, no write can
+        """Changes on every reboot; "" if unknown. While it is the same, no write can
         have been lost, flushed or not.
         """
         ...
@@ -334,7 +334,7 @@ class RealFile:
 
 
 def naming(path: str, error: OSError) -> OSError:
-    """The same error with the file's path, which the error of a failed write lacks."""
+    """Add the file's path to the error, because a failed write does not report it."""
     return OSError(error.errno, error.strerror, path)
 
 

@@ -571,7 +571,7 @@ class Log:
         return apply_retention(self, now, high_watermark, (now - clock_lead_us) // MS)
 
     def segment_end(self, index: int) -> int:
-        """The offset after the last one of a segment."""
+        """The end offset of a segment (exclusive)."""
         if index + 1 < len(self.base_offsets):
             return self.base_offsets[index + 1]
         return self.log_end_offset
@@ -586,9 +586,9 @@ class Log:
     def delete_files(self, segments: list[Segment], now: int) -> None:
         """Close segments and delete their files. `now` in µs.
 
-        The files are renamed at once, so that another segment may have their names. They are
-        removed after `file.delete.delay.ms`, or by the next start. The log file is renamed first,
-        because a start also removes indexes that have no log.
+        The files are renamed at once, so that a new segment can reuse their names. They are
+        removed after `file.delete.delay.ms`, or at the next startup. The log file is renamed first,
+        because startup also removes indexes that have no log.
         """
         paths = []
         for segment in segments:

@@ -112,7 +112,7 @@ def rebuilt(
     max_time_delta: int = 0,
     horizon_ms: int | None = None,
 ) -> bytes:
-    """The batch of `header` with other records; by default with none.
+    """Rebuild the batch of `header` with the given records (none by default).
 
     `max_time_delta` is relative to the old base timestamp. With a new `horizon_ms`, the records
     must already be `shifted`.

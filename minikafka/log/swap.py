@@ -14,8 +14,8 @@ The copy does not say which segments it replaces. After a crash, those that begi
 offset are removed. Later segments, from which nothing was copied, may stay. That is safe: they are
 as they were before, and the next cleaning removes them.
 
-More than 2 GiB need several copies, and each begins where the previous one ends. Step 2 renames the
-first copy last, which commits them all.
+More than 2 GiB of data needs several copies, and each begins where the previous one ends. Step 2
+renames the first copy last, which commits them all.
 
 The names are Kafka's (LocalLog.replaceSegments, LogLoader), so this also completes Kafka's swaps.
 """

@@ -9,7 +9,7 @@ middle of writing would leave half an append behind when it fails.
 
 Reading each record would take most of a broker's time. So records are read only for compacted
 topics (every record needs a key), for topics that limit the age of records, and if a header has a
-timestamp in the future or claims log-append time. A compressed batch of a client is always
+timestamp in the future or claims log-append time. A compressed batch from a client is always
 decompressed and its records are counted, so that the producer, and not the consumers, gets the
 error for invalid data. If a topic has its own codec (`compression.type=zstd`), batches in other
 codecs are compressed again, which is the most expensive case.

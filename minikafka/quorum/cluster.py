@@ -27,7 +27,7 @@ MIN_ISR = "min.insync.replicas"
 
 
 class Quorum(Protocol):
-    """The voters of the metadata log, as far as the controller may change them."""
+    """The operations that the controller may perform on the metadata quorum's voters."""
 
     @property
     def kraft_version(self) -> int: ...
@@ -67,7 +67,7 @@ class Cluster:
         return int(self._config(topic, MIN_ISR) or vars(self.config)["min_insync_replicas"])
 
     def allows_unclean_election(self, topic: str) -> bool:
-        """Whether a replica that may lack records may lead, if there is no other."""
+        """Whether an out-of-sync replica may become the leader as a last resort."""
         value = self._config(topic, "unclean.leader.election.enable")
         if value is None:
             return bool(vars(self.config)["unclean_leader_election_enable"])

@@ -60,7 +60,7 @@ class Leader:
 
     @property
     def high_watermark(self) -> int:
-        """-1 until a record of this epoch is committed: others may know a higher one."""
+        """-1 until a record of this epoch is committed, as other nodes may know a higher value."""
         return self.raft.high_watermark if self.raft.high_watermark > self.epoch_start else -1
 
     def begin(self, granting: list[int], now: int) -> None:

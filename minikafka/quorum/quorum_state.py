@@ -3,7 +3,7 @@
       {"leaderId":102,"leaderEpoch":1,"votedId":102,"votedDirectoryId":"LB9N…","data_version":1}
 
 A voter has one vote in each epoch. If it forgot that it had voted and voted again, two candidates
-could win the same epoch. So the new file is on the disk before a response leaves (currentTerm and
+could win the same epoch. So the new file is on the disk before a response is sent (currentTerm and
 votedFor in the Raft paper, §5.1). See Kafka's FileQuorumStateStore and ElectionState.
 
 Version 0 is written while `kraft.version` is 0. It has no directory ids, but a list of the voters,

@@ -21,7 +21,7 @@ In KRaft, followers fetch like those of any partition. So a new leader must anno
 
 Before a node begins an epoch, it asks for *pre-votes* (KIP-996): would you vote for me? Voters that
 hear from a leader say no. So a node that was cut off for a while does not depose the leader with a
-higher epoch when it is back.
+higher epoch when it reconnects.
 
 A lone voter leads at once, without a message, and its records are committed when `append` returns.
 So a stand-alone broker keeps its metadata in the same way: as a quorum of one.
@@ -781,7 +781,7 @@ class Raft:
     def _election_response(
         self, api: ModuleType, request: Message, error: ErrorCode, **more: bool
     ) -> Message:
-        """The response of Vote, BeginQuorumEpoch or EndQuorumEpoch, which are alike."""
+        """The response to Vote, BeginQuorumEpoch or EndQuorumEpoch, which share a layout."""
         result = api.PartitionResult(
             error_code=error, leader_id=self.leader_id, leader_epoch=self.epoch, **more
         )

@@ -87,7 +87,7 @@ class Reconfiguration:
             case "UpdateRaftVoter":
                 self._update(request, now, reply)
             case _:
-                raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"not for a quorum: {request!r}")
+                raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"not a voter change: {request!r}")
 
     def _add(self, request: AddRaftVoterRequest, now: int, reply: Reply) -> None:
         """Make an observer a voter."""

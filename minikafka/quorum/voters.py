@@ -7,11 +7,11 @@
 
 One voter is added or removed at a time (Raft's thesis, §4.1). A majority of the old set and a
 majority of the new one then have a voter in common, so they cannot elect two leaders. That is why a
-set counts from its record on, committed or not, and why the next change has to wait until this one
-is committed (KIP-853).
+set takes effect as soon as its record is appended, and why the next change has to wait until this
+one is committed (KIP-853).
 
-A voter is a node *and* its directory. A node that comes back with an empty disk has another
-directory id, and counts as a different voter, because it has forgotten its votes.
+A voter is a node *and* its directory. A node that comes back with an empty disk has a new directory
+id, and counts as a different voter, because it has forgotten its votes.
 """
 
 from __future__ import annotations

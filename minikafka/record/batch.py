@@ -255,8 +255,8 @@ def verify(buffer: Buffer, position: int, header: BatchHeader) -> None:
 def _hop(buffer: Buffer, position: int, end: int, header: BatchHeader) -> None:
     """Skip from record to record by their lengths; `record_count` steps must end at `end`.
 
-    A negative length (an odd zigzag) is refused at the end. Its step goes forward, too, so invalid
-    data cannot make this loop longer.
+    A negative length (an odd zigzag) is refused at the end. It still advances the position, so
+    invalid data cannot prolong the loop.
     """
     left = header.record_count
     odd = 0

@@ -47,7 +47,7 @@ NO_TIMES = array("q")
 
 
 class BatchBuilder:
-    """Collects records and makes one batch of them.
+    """Collects records and builds a batch from them.
 
         builder = BatchBuilder(Compression.LZ4)
         builder.append(1_700_000_000_000, b"key", b"value")   # 0, its offset delta
@@ -225,7 +225,7 @@ def encode(
 
 
 def _size_of(key: bytes | None, value: bytes | None, headers: Sequence[Header]) -> int:
-    """How many bytes key, value and headers take with their lengths."""
+    """The size in bytes of the key, value and headers, including their length prefixes."""
     size = len(_encode_headers(headers)) if headers else 1
     for data in (key, value):
         size += 1 if data is None else varint_size(len(data)) + len(data)

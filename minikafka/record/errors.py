@@ -1,4 +1,4 @@
-"""The errors of invalid record batches.
+"""Exceptions for invalid record batches.
 
     RecordError
     ├── CorruptBatch             the bytes contradict each other

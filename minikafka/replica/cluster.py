@@ -19,7 +19,7 @@ NO_EPOCH = -1
 
 
 class Cluster(Protocol):
-    """The rest of the cluster, as far as a broker knows it now."""
+    """A broker's current view of the rest of the cluster."""
 
     peers: Peers
 

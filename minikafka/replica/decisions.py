@@ -138,7 +138,7 @@ class Decisions(Generic[R]):
             self._finish(proposal, now, None)
 
     def resign(self, now: int, error: KafkaError) -> None:
-        """Another broker decides from now on: end all waiting proposals with `error`."""
+        """Another broker has taken over: fail all pending proposals with `error`."""
         waiting, self._waiting = self._waiting, deque()
         for proposal in waiting:
             self._finish(proposal, now, error)

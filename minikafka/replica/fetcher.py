@@ -94,7 +94,7 @@ class Fetcher:
         self._dropped[self._key(partition)] = None
 
     def _pause(self, partitions: Iterable[Partition], now: int, longest_us: int = NEVER) -> None:
-        """Leave these out for replica.fetch.backoff.ms, but at most for `longest_us`."""
+        """Skip these partitions for replica.fetch.backoff.ms, capped at `longest_us`."""
         paused = [each for each in partitions if each in self.partitions]
         self._paused.update(paused)
         for partition in paused:

@@ -9,9 +9,9 @@ When a follower fetches from offset 8, the leader learns that it has everything 
 sync as long as it was at the end of the log within the last `replica.lag.time.max.ms`. How many
 records it lacks does not matter: a burst would push out healthy followers.
 
-The leader proposes an ISR, and the controller decides. Until the response comes, either may be
-true. So a record is committed only when both sets have it (the *maximal* ISR, KIP-497): whichever
-replica is elected, it has all that was ever committed.
+The leader proposes an ISR, and the controller decides. Until the response arrives, either the old
+or the new ISR may be in effect. So a record is committed only when both sets have it (the *maximal*
+ISR, KIP-497): whichever replica is elected, it has every committed record.
 
 The leader also waits for a follower that has almost caught up but is not in sync yet. Otherwise,
 the high watermark would keep running away from it. See Kafka's Partition and Replica.

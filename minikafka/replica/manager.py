@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from minikafka.log.files import Files
 
 TopicKey = str | bytes
-"""How requests name a topic: by its name, or (since KIP-516) by its 16 bytes of id."""
+"""How requests name a topic: by its name, or (since KIP-516) by its 16-byte id."""
 
 NO_LEADER = -1
 
@@ -141,7 +141,7 @@ class ReplicaManager:
             images = self.image.topics if isinstance(topic, str) else self.image.topics_by_id
             if topic in images and index in images[topic].partitions:  # type: ignore[index]
                 raise KafkaError(
-                    ErrorCode.NOT_LEADER_OR_FOLLOWER, f"partition {index} is elsewhere"
+                    ErrorCode.NOT_LEADER_OR_FOLLOWER, f"partition {index} is not on this broker"
                 )
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"no partition {index}")
         return partition
@@ -237,7 +237,7 @@ class ReplicaManager:
         return self.cluster
 
     def join(self, cluster: Cluster, now: int) -> None:
-        """Replicate: lead and follow as the image says, which must be up to date from now on.
+        """Start replicating with the roles in the image, which must be up to date from now on.
 
         Called once, when the broker has registered and has read the metadata to its end.
         """
@@ -342,7 +342,7 @@ class ReplicaManager:
             partition.log.emit_event("isr_changed", isr=partition.isr, before=before)
 
     def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
-        """The follower from which a consumer in this rack should read; None: from the leader.
+        """The follower that a consumer in this rack should read from, or None for the leader.
 
         Of the in-sync followers that have `offset`, this is the one with the longest log.
         """

@@ -195,7 +195,7 @@ class Partition:
         return self.log.log_end_offset if is_follower else self.high_watermark
 
     def check_leader_epoch(self, epoch: int) -> None:
-        """Refuse a client with another epoch: FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH."""
+        """Reject a mismatched epoch with FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH."""
         if epoch == self.leader_epoch or epoch == NO_EPOCH:
             return
         older = epoch < self.leader_epoch
@@ -233,7 +233,7 @@ class Partition:
         return min(own_end_offset, end_offset) if own_epoch == epoch else own_end_offset
 
     def learn_high_watermark(self, offset: int) -> bool:
-        """Take the leader's high watermark. Returns whether this replica's has moved.
+        """Adopt the leader's high watermark. Returns whether the local value has changed.
 
         A new leader may report a lower one, which is ignored.
         """

@@ -202,7 +202,7 @@ class _Walk:
         self.open.pop()
 
     def given_up(self, why: str) -> Piece:
-        """Close all groups. The innermost gets the unread rest."""
+        """Close all groups. The innermost gets the remaining bytes."""
         start, found = self.open[-1][1:]
         last = Piece(UNREAD, found[-1].end if found else start, len(self.data), why)
         for name, start, pieces in reversed(self.open):

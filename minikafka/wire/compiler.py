@@ -259,7 +259,7 @@ class _Source:
         return repr(field.default)
 
     def bind(self, name: str, value: Any) -> str:
-        """Let the source use a value; returns its name, which differs if `name` is taken."""
+        """Expose a value to the generated code. Returns `name`, or a new name if it is taken."""
         while self.env.setdefault(name, value) is not value:
             name += "_"
         return name
@@ -565,7 +565,7 @@ class _Encoder(_Source):
             self("hand_on(parts, out, r)" if kind.name == "records" else "w(s)")
 
     def length(self, name: str, kind: Kind, compact: bool) -> None:
-        """Write the length of what `name` holds, with the run before it."""
+        """Write the pending fixed-size values, followed by the length of `name`."""
         if not compact:
             self.fixed(kind.code if isinstance(kind, VariableKind) else "i", f"len({name})")
             self.flush()

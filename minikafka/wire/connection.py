@@ -15,8 +15,8 @@ Like Apache Kafka, both ends accept some incorrect frames. They ignore bytes aft
 and unknown tagged fields, and replace each invalid byte of a text with U+FFFD. All other errors
 raise MalformedFrame and end the connection: after a wrong length, the next frame cannot be found.
 
-A driver with a receive buffer of its own cuts the frames itself, and uses only `decode_request` and
-`encode_response`.
+A driver with a receive buffer of its own does the framing itself, and uses only `decode_request`
+and `encode_response`.
 """
 
 from __future__ import annotations
@@ -147,7 +147,7 @@ def _has_tags(cls: type[Message], version: int) -> bool:
 
 
 class _Frames:
-    """Cuts a stream into frames."""
+    """Splits a stream into frames."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit

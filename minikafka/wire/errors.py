@@ -78,7 +78,7 @@ class ErrorCode(IntEnum):
     NOT_ENOUGH_REPLICAS = 19, "Fewer replicas are in sync than min.insync.replicas.", _LATER
     NOT_ENOUGH_REPLICAS_AFTER_APPEND = (
         20,
-        "The batch is in the log, but then too few replicas were in sync.",
+        "The batch was appended, but too few replicas remained in sync.",
         _LATER,
     )
     INVALID_REQUIRED_ACKS = 21, "acks must be -1, 0 or 1."

@@ -124,7 +124,7 @@ def name_leaders(broker: Broker, request: Request, response: ProduceResponse) ->
 
 
 def check_records(records: Bytes | None, version: int, transactional_id: str | None) -> None:
-    """Check what the log does not: that this version of the API allows this kind of batch.
+    """Check that this API version allows this kind of batch, which the log does not check.
 
     Raises KafkaError. See Kafka's ProduceRequest.validateRecords.
     """
@@ -137,7 +137,7 @@ def check_records(records: Bytes | None, version: int, transactional_id: str | N
         raise NotOneBatch(code, f"batches must have magic {MAGIC}, not {magic}")
     if version < ZSTD_VERSION and attributes & CODEC_MASK == ZSTD:
         raise KafkaError(
-            ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"no zstd before version {ZSTD_VERSION}"
+            ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"zstd requires version {ZSTD_VERSION}"
         )
     if attributes & TRANSACTIONAL:
         if transactional_id is None:

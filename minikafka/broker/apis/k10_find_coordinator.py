@@ -2,7 +2,7 @@
 
 Versions: 0 to 6. KIPs: KIP-98 (transactions), KIP-699 (many keys at once, from 4).
 
-Groups are stored in the topic `__consumer_offsets`, which the first of these requests creates.
+Groups are stored in the topic `__consumer_offsets`, which is created on the first request.
 Apache Kafka answers that request with an error, and the client tries again; here the response waits
 until the topic exists.
 

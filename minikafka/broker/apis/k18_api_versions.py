@@ -86,7 +86,7 @@ def handle(broker: Broker, now: int, request: Request) -> ApiVersionsResponse | 
 
 
 def advertised_min(key: int, served_min: int) -> int:
-    """Produce claims versions that are refused: librdkafka needs to see them (KAFKA-18659)."""
+    """Produce advertises unsupported versions, because librdkafka expects them (KAFKA-18659)."""
     return produce.ADVERTISED_MIN_VERSION if key == produce.ProduceRequest.API_KEY else served_min
 
 

@@ -2,7 +2,7 @@
 
 Versions: 1 to 6. KIPs: KIP-4, KIP-322 (deletion may be disabled), KIP-516 (ids).
 
-The response means that the deletion is decided and on the disk; the directories are renamed at once
+The response means that the deletion is committed and on disk; the directories are renamed at once
 and removed after `log.segment.delete.delay.ms`. Fetches that wait for such a topic are answered
 with an error.
 """

@@ -213,7 +213,7 @@ class ProducerIdsRecord(Message, api_key=15, versions="0", flexible="0+"):
 
 
 class BrokerRegistrationChangeRecord(Message, api_key=17, versions="0-3", flexible="0+"):
-    """A broker was fenced (1) or unfenced (-1), shuts down (1), or has other directories."""
+    """A broker was fenced (1) or unfenced (-1), is shutting down (1), or changed directories."""
 
     broker_id: int = int32()
     broker_epoch: int = int64()

@@ -1,6 +1,6 @@
 """OffsetFetch (9): return the committed offsets of a group.
 
-Versions 1-10. 2 asks for all topics with null and has an error for the group, 5 leader epochs
+Versions 1-10. 2 asks for all topics with null and has an error for the group, 5 adds leader epochs
 (KIP-320), 6 is flexible, 7 waits for transactions (KIP-447), 8 asks for several groups
 (KIP-709), 9 has members of the new protocol (KIP-848), 10 topic ids.
 """
