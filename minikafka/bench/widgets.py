@@ -5,7 +5,7 @@
     first         ms from the start of the page load until the picture is drawn, the best of three
     p50, p95      ms between two frames while it plays; 16.7 matches a 60 Hz display
     work          ms of the browser's main thread for each frame
-    rerun         ms of the kernel for a slider's release, the median (Microscope)
+    rerun         median kernel time in ms after a slider is released (Microscope)
     page_, lab_   ms from a slider's release until the new picture is painted, in a page and in
                   JupyterLab, where the kernel runs it: the median, p95 and the worst
 
@@ -166,7 +166,7 @@ def _measured(browser: Browser, file: Path, plays_ms: int, rounds: int) -> dict[
 
 
 def _played(tab: Page, plays_ms: int) -> tuple[list[float], float]:
-    """Times between frames, and the main thread's work for one, in ms."""
+    """Times between frames, and the main thread's work per frame, in ms."""
     session = tab.context.new_cdp_session(tab)
     session.send("Performance.enable")
     tab.locator(".mk-widget").press("Home")

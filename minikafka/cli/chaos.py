@@ -55,7 +55,7 @@ def play(seed: int) -> tuple[int, str | None]:
 @click.option(
     "--faults", type=click.File(), help="Read the faults from this file. Needs a single seed."
 )
-@click.option("--shrink", is_flag=True, help="Leave out the faults that a failure does not need.")
+@click.option("--shrink", is_flag=True, help="Keep only the faults needed to reproduce a failure.")
 @as_json
 def chaos(seeds: range, processes: int, faults: IO[str] | None, shrink: bool, json_: bool) -> None:
     """Test a simulated cluster with random faults.

@@ -8,8 +8,8 @@
       member till-2-bb92c475  client till-2  host /127.0.0.1
         topic orders  partition 2  committed 0     end 10  lag 10
 
-Partitions that no member reads at the moment are listed above the members. A group of the consumer
-protocol (KIP-848) also shows its epoch, and during a rebalance the target of each member.
+Partitions that no member reads at the moment are listed above the members. A group that uses the
+consumer protocol (KIP-848) also shows its epoch, and during a rebalance the target of each member.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ def several(what: str, given: object, one: type | tuple[type, ...]) -> list[Any]
 
 
 def topic_names(given: object) -> list[str]:
-    """One topic name or several."""
+    """One or more topic names."""
     return [topic_name(name) for name in several("topics", given, str)]
 
 

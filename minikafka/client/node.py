@@ -101,7 +101,7 @@ class ClientNode(Node):
         self.connecting_to = connections.connecting
 
     def work(self, now: int) -> None:
-        """Send whatever can be sent, and `wake_at` the time of whatever has to wait."""
+        """Send whatever can be sent, and call `wake_at` for work that has to wait."""
         raise NotImplementedError
 
     def has_work(self) -> bool:

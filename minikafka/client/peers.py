@@ -77,7 +77,7 @@ class ConnectedPeers:
         return connections.wake
 
     def _send_waiting(self, now: int, node_id: int, lane: str) -> bool:
-        """Send the requests that wait for this node. Returns whether one has failed."""
+        """Send the requests queued for this node. Returns whether any failed."""
         connections, waiting = self.connections, self._waiting.pop((node_id, lane))
         address = self._address_of(node_id)
         if address is None:

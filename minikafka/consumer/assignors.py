@@ -22,10 +22,10 @@ even (Harvey et al., "Semi-matchings for bipartite graphs and load balancing", 2
 partitions only directly. So it can miss an even assignment if members read different topics.
 
 **Cooperative** (KIP-429): a partition moves in two rebalances. In the first one its owner gives it
-up. In the second one the new owner gets it. All other partitions are read meanwhile.
+up. In the second one the new owner gets it. Members keep reading all other partitions.
 
-Members exchange subscriptions and assignments in Kafka's format, so a group can have members of
-different clients.
+Members exchange subscriptions and assignments in Kafka's format, so a group can mix different
+client libraries.
 
 Not done: racks (KIP-881); custom assignors.
 

@@ -98,7 +98,7 @@ class _Assignors:
         )
 
     def __str__(self) -> str:
-        return f"one or several of {', '.join(ASSIGNORS)}"
+        return f"one or more of {', '.join(ASSIGNORS)}"
 
 
 class _Protocol:
@@ -162,7 +162,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         True, "Let the broker create missing topics, if auto.create.topics.enable allows it."
     )
     default_api_timeout_ms: int = int_(
-        60_000, "The timeout of calls that wait for a response and are given none.", at_least(0)
+        60_000, "The default timeout for calls that wait for a response.", at_least(0)
     )
     group_id: str | None = string(
         None,
@@ -210,7 +210,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         at_least(1),
     )
     enable_auto_commit: bool = boolean(
-        True, "Let poll commit the positions after the records of earlier polls."
+        True, "Automatically commit, during poll, the positions reached by earlier polls."
     )
     auto_commit_interval_ms: int = int_(5_000, "How often enable.auto.commit commits.", at_least(0))
 

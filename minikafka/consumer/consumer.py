@@ -204,7 +204,7 @@ class Consumer(Facade):
         return list(group.topics) if group is not None else []
 
     def unsubscribe(self) -> None:
-        """Leave the group and read nothing. This also drops the partitions of `assign`.
+        """Leave the group and read nothing. This also drops the partitions set by `assign`.
 
         With enable.auto.commit, the positions are committed first.
         """
@@ -593,14 +593,14 @@ class Consumer(Facade):
     ) -> dict[TopicPartition, int]:
         """The offset that the next record to become readable will have.
 
-        That is the high watermark; with read_committed the last stable offset.
+        That is the high watermark, or the last stable offset with read_committed.
         """
         return self._ends(partitions, LATEST, timeout_ms)
 
     def offsets_for_times(
         self, times: Mapping[tuple[str, int], int], timeout_ms: float | None = None
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
-        """For each partition the first record with a timestamp (ms) at or after the given one."""
+        """Find each partition's first record at or after the given timestamp (ms)."""
         mapping("times", times, "{('my-topic', 0): 1700000000000}")
         chosen = {TopicPartition.of(tp): timestamp for tp, timestamp in times.items()}
         for tp, timestamp in chosen.items():

@@ -11,8 +11,8 @@ its partitions together. The fetch has its own connection, since the broker may 
 response for fetch.max.wait.ms, and requests behind it would have to wait too (client/node.py).
 
 **Busy and quiet partitions.** While records of a busy partition wait for poll, a fetch of the quiet
-ones could wait for fetch.max.wait.ms, and delay the next fetch of the busy one. So while records of
-a broker are unread, it gets a fetch only if another of its partitions is known to have more
+ones could wait for fetch.max.wait.ms, and delay the next fetch of the busy one. So while a broker's
+fetched records are unread, it gets a fetch only if another of its partitions is known to have more
 records. Then it responds at once. (Kafka sends no fetch at all then, since KAFKA-17182.)
 
 **After a seek.** A response is dropped if the position has changed since the fetch was sent.
@@ -23,7 +23,7 @@ The consumer stops fetching it. In the next poll its partitions start like newly
 group.protocol=consumer, the coordinator revokes the old partitions and assigns the new ones.
 
 **Fairness.** A partition whose records were taken goes to the end of the queue, in requests and in
-poll. So each has its turn, though fetch.max.bytes limits responses and max.poll.records limits
+poll. So each gets a turn, even though fetch.max.bytes limits responses and max.poll.records limits
 polls.
 
 **Differences from Kafka.** Kafka's consumers send fetches only during poll. This machine also does

@@ -140,7 +140,7 @@ class Membership(ABC):
     def subscribe(
         self, topics: Iterable[str], pattern: re.Pattern[str] | SubscriptionPattern | None
     ) -> None:
-        """Read these topics from the next poll on, or all topics whose whole name matches."""
+        """From the next poll, read these topics or all whose whole name matches the pattern."""
         self.topics = sorted(set(topics))
         self.pattern = pattern
         self._knows_matches = False

@@ -10,9 +10,9 @@
 A chapter counts as edited when its cells differ. Outputs are ignored, because JupyterLab stores new
 ones whenever somebody runs a notebook.
 
-JupyterLab shows stored scripts and SVG only in a trusted notebook. The opening needs the first, and
-the dark theme needs the second. So each new copy is signed with the reader's Jupyter key. Only text
-from the package is signed, never a file that was found in the folder.
+JupyterLab shows stored scripts and SVG only in a trusted notebook. The opening needs scripts, and
+the dark theme needs SVG. So each new copy is signed with the reader's Jupyter key. Only text from
+the package is signed, never a file that was found in the folder.
 """
 
 from __future__ import annotations

@@ -76,7 +76,7 @@ class SenderNode(ClientNode):
         self._used_at: dict[str, int] = {}  # when a topic's last batch was opened
         self._sticky: dict[str, StickyPartition] = {}
         self._stuck_since: dict[int, int] = {}
-        """For each broker with a due batch: since when it has accepted no request."""
+        """For each broker with a due batch: the time when it stopped accepting requests."""
         self._asking_id = False
         self._id_attempts = 0
         self._id_not_before = 0

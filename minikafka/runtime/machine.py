@@ -95,7 +95,7 @@ class SimulatedHost:
 
     @recorded
     def crash(self, *, torn: bool = False) -> None:
-        """Lose power: memory and everything unflushed is gone; peers see a connection reset.
+        """Lose power: memory and unflushed data are lost; peers see a connection reset.
 
         The current turn does not finish: its messages are not sent, although its flushed writes may
         be on the disk. With `torn`, a random part of the unflushed data survives.

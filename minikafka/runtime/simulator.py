@@ -329,7 +329,7 @@ class Simulator:
 
     @recorded
     def repeat(self, sent: int) -> bool:
-        """Let a request arrive a second time, as if a proxy had sent it again.
+        """Deliver a request a second time, as if a proxy had sent it again.
 
         The copy uses its own connection, which closes when the copy arrives, so its response is
         dropped. Returns False if the message is not in flight, or is a response.

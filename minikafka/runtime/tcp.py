@@ -185,7 +185,7 @@ class Driver:
     def listen(self, host: str, port: int) -> str:
         """Add a listener, and return "host:port" with the actual port.
 
-        Host "" is every address of this machine. Raises CannotListen, an OSError.
+        An empty host means every address of this machine. Raises CannotListen, an OSError.
         """
         address = self._acceptor.listen(host, port)
         self.address = self.address or address

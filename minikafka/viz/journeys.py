@@ -5,7 +5,7 @@
       broker-1            ▣ LEO 3  ⚑ HW 3                ╱   ⏸ Fetch waits: 0 of 1 bytes ━━━
                             ╲ …
 
-A message is two events, its sending and its delivery, and the second has the first as its cause. A
+A message consists of two events: the send, and the delivery that it causes. A
 message without a delivery is lost, or still in flight when the trace ends. Waits are pairs of
 events too: a parked fetch and its completion, a batch from its opening to its acknowledgement.
 

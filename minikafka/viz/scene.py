@@ -90,7 +90,7 @@ class Price(NamedTuple):
 
 @dataclass
 class Scene:
-    """Everything that the theatre shows of one run."""
+    """Everything that the theatre shows for one run."""
 
     brokers: list[str] = field(default_factory=list)
     controllers: list[str] = field(default_factory=list)  # without the broker role

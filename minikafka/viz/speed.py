@@ -27,7 +27,7 @@ from minikafka.viz.shapes import Picture
 
 NAME = "speed"
 NOISE_RANGE = 0.88, 1.12
-"""Ratios between two runs of Apache Kafka, by the best of six rounds."""
+"""Ratios between two runs of Apache Kafka, using the best of six rounds."""
 
 GROUPS = (
     ("write", ("produce_100", "produce_1024")),

@@ -181,7 +181,7 @@ class HashedKey:
 
 @dataclass(slots=True)
 class Story:
-    """Everything a log strip shows of one run."""
+    """Everything a log strip shows for one run."""
 
     lanes: list[Lane]
     moments: Moments
@@ -698,7 +698,7 @@ class _StoryBuilder:
         flights.end[produced.flight] = self.moment(event, index, words)
 
     def _request_of(self, append: int, lane: Lane) -> _Produced | None:
-        """The part of a produce request that an append carried out."""
+        """The part of a produce request that caused an append."""
         for ident in reversed(self.trace.causes(append)):
             if ident in self.produced:
                 return self.produced[ident].get((lane.topic, lane.partition))

@@ -46,7 +46,7 @@ def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdi
 
 
 def hour_of_retention(answer: Mapping[str, Any]) -> Verdict:
-    """02.3: kept for an hour, gone after 80 minutes."""
+    """02.3: keep records for an hour, and delete them within 80 minutes."""
     sim = Simulator(seed=22)
     broker = sim.broker()
     try:

@@ -24,7 +24,7 @@ def _read_a_frame(answer: tuple[Any, Any, Any]) -> Verdict:
 
 
 def _cut_a_stream(answer: Callable[[bytes], tuple[list[bytes], bytes]]) -> Verdict:
-    """03.2: whole frames and the rest, wherever the stream was cut."""
+    """03.2: return the complete frames and leftover bytes, wherever the stream was cut."""
     whole = [b"one", b"", b"three" * 100, bytes(70_000)]
     stream = b"".join(len(frame).to_bytes(4, "big") + frame for frame in whole)
     ends = [7, 11, 515, len(stream)]

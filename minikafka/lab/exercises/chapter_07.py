@@ -63,7 +63,7 @@ VOTES: tuple[tuple[dict[str, Any], dict[str, Any], bool, str], ...] = (
 
 
 def votes(answer: Callable[[dict[str, Any], dict[str, Any]], object]) -> Verdict:
-    """07.1: one vote a term, and never for a log that is behind."""
+    """07.1: vote once per term, and never for a candidate whose log is behind."""
     for me, candidate, wanted, why in VOTES:
         if bool(answer(dict(me), dict(candidate))) is not wanted:
             said = "no" if wanted else "yes"

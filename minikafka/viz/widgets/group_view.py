@@ -34,7 +34,8 @@ class GroupView(Played, files="group_view"):
 
     `source` is a list of acts `(ms, what, member)`, where `what` is "join", "leave", "kill", "slow"
     or "mend". `options` are those of GroupRun: `members`, `partitions`, `seconds`, `records_per_s`,
-    `seed` and `configs`. Or `source` is a simulator or a trace, of which `group` is shown.
+    `seed` and `configs`. Or `source` is a simulator or a trace, and `group` selects the group to
+    show.
 
     The playhead starts at `at_ms`, or in the longest period in which a partition was unread.
     """
@@ -136,7 +137,7 @@ class GroupView(Played, files="group_view"):
         return still_svg("group_view", width=width, story=self.story, time=self.at_ms)
 
     def text(self) -> str:
-        """The same as text."""
+        """The same picture in text form."""
         return str(engine.run("group_view", "inWords", story=self.story, time=self.at_ms))
 
 

@@ -10,8 +10,9 @@ both. Settings have Kafka's names in snake case. `latency_ms`, `mb_per_s`, `fsyn
 `handle_us` describe the machines.
 
 When the reader releases a slider, the kernel runs the simulation again. For pages without a kernel,
-the widget stores a grid of runs for two settings: FETCHING if it is about them, or else BATCHING.
-To keep sliders fast, a high arrival rate shortens the run to about MAX_RECORDS records.
+the widget stores a grid of runs for two settings: FETCHING if the widget is about fetch settings,
+otherwise BATCHING. To keep sliders fast, a high arrival rate shortens the run to about MAX_RECORDS
+records.
 """
 
 from __future__ import annotations

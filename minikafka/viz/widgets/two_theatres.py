@@ -33,7 +33,7 @@ from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 class TwoTheatres(Stage, files="two_theatres"):
     """Two clusters, A and B, under one playhead.
 
-    `story` is a function of a simulator and of the settings `a`, or `b`. `acts` apply to both,
+    `story` is a function that takes a simulator and the settings `a` or `b`. `acts` apply to both,
     such as `["4000k3"]` (viz/replay.py). The playhead starts at `at_ms`, or before the first fault;
     the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.
 
@@ -102,7 +102,7 @@ class TwoTheatres(Stage, files="two_theatres"):
         return svg(still("two_theatres", width=width - 2 * MARGIN, quorum=self.quorum, **self._now))
 
     def text(self) -> str:
-        """The same as text."""
+        """The same picture in text form."""
         words: str = run("two_theatres", "inWords", **self._now)
         return words
 
