@@ -49,7 +49,7 @@ class Checkpoint(Generic[T]):
         pickler = _Pickler(file, trace)
         try:
             pickler.dump((state, trace, pickler.traced))  # the list is complete when it is reached
-        except (pickle.PicklingError, TypeError, ValueError, RecursionError) as error:
+        except Exception as error:  # the objects of a program can raise anything when pickled
             raise CannotCopy(str(error)) from error
         self._data, self._shared, self._traced = file.getvalue(), pickler.used, pickler.traced
 

@@ -19,13 +19,14 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache, partial
+from itertools import zip_longest
 from types import CodeType, FrameType
 from typing import Any
 
-from minikafka.node import MS, NEVER
+from minikafka.node import MS, NEVER, Request
 from minikafka.runtime.recording import Call
 from minikafka.runtime.simulator import Simulator
-from minikafka.trace import Trace
+from minikafka.trace import Event, Trace
 from minikafka.viz.checkpoint import CannotCopy, Checkpoint
 from minikafka.viz.playback import Playback, ms_of
 from minikafka.viz.replay import LINK, Act, Reached, Story, begin, stop
@@ -149,13 +150,21 @@ def _stop_if_unfinished(world: _World) -> None:
 
 def _check_same(original: Simulator, repeated: Simulator) -> None:
     """Raise CannotFork if the recording lacks something that the program did."""
-    one, two = ([event[:4] for event in sim.trace or ()] for sim in (original, repeated))
-    if one != two:
-        at_ms = min(set(one) ^ set(two), default=(0,))[0] // MS
-        raise CannotFork(
-            f"by {at_ms:,} ms its program did something that is not recorded, such as changing a "
-            "node directly or sending from a delivery callback"
-        )
+    for one, two in zip_longest(original.trace or (), repeated.trace or ()):
+        if one is None or two is None or not _is_same(one, two):
+            at_ms = min(event.time for event in (one, two) if event) // MS
+            raise CannotFork(
+                f"by {at_ms:,} ms its program did something that is not recorded, such as changing "
+                "a node or a sent object, sending from a delivery callback, or keeping state in a "
+                "partitioner or serializer"
+            )
+
+
+def _is_same(one: Event, two: Event) -> bool:
+    """Requests hold what a program has chosen: its records, partitions and offsets."""
+    if type(one.what) is type(two.what) is Request and one.what.body != two.what.body:
+        return False
+    return one[:4] == two[:4]
 
 
 def _call_story(story: Story, world: _World) -> None:

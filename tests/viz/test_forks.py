@@ -8,8 +8,10 @@ from __future__ import annotations
 import os
 import random
 from contextlib import suppress
-from itertools import islice
+from functools import cache
+from itertools import count, islice
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -210,3 +212,54 @@ def test_a_run_that_cannot_be_repeated_says_why(monkeypatch: Any) -> None:
 def test_without_a_trace_nothing_is_recorded() -> None:
     sim = mk.Simulator(trace=False)
     assert type(shop(sim)) is mk.Producer and not sim.recording.calls
+
+
+def test_a_fork_gets_the_arguments_as_they_were() -> None:
+    sim, first = one_record()
+    sim.admin().create_topics(mk.NewTopic(name, 1, 1) for name in "ab")
+    producer = type(first)("broker-1:9092", world=sim, value_serializer=lambda v: bytes(v["n"]))
+    order = {"n": [0]}
+    for number in range(2):
+        order["n"][0] = number
+        producer.send("a", order).result()
+    reader = replay("run.0.", sim).consumer(auto_offset_reset="earliest")
+    reader.assign([("a", 0)])
+    assert [record.value for record in reader.poll(500)] == [b"\0", b"\1"]
+
+
+def test_a_run_whose_records_would_differ_does_not_fork() -> None:
+    sim, numbers = one_record()[0], count()
+    sim.producer(value_serializer=lambda _: b"%d" % next(numbers)).send("t", "tea").result()
+    assert "state in a partitioner or serializer" in Theatre(sim).problem
+
+
+def test_a_fork_does_not_commit_a_record_that_raised() -> None:
+    sim, _ = one_record()
+    with suppress(KeyError), sim.consumer(group_id="g", auto_offset_reset="earliest") as reader:
+        reader.subscribe("t")
+        for record in reader:
+            raise KeyError(record)
+    assert_same(replay("run.0.", sim), sim)
+
+
+def test_the_class_of_a_recorded_client_can_be_patched() -> None:
+    _, producer = one_record()
+    with mock.patch.object(mk.Producer, "send") as send:
+        producer.send("t", b"milk")
+    send.assert_called_once_with("t", b"milk")
+    assert producer.send("t", b"tea").result().offset == 1
+
+
+def test_a_recording_of_large_values_is_discarded(monkeypatch: Any) -> None:
+    monkeypatch.setattr(recording, "MOST_BYTES", 1 << 20)
+    sim, producer = one_record()
+    for _ in range(2):
+        producer.send("t", bytes(600_000))
+    assert "more than 1 MiB" in sim.recording.problem and not sim.recording.calls
+
+
+def test_a_serializer_that_cannot_be_copied_only_costs_checkpoints(monkeypatch: Any) -> None:
+    monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 10)
+    sim, _ = one_record()
+    sim.producer(value_serializer=cache(lambda text: text.encode())).send("t", "tea").result()
+    assert_same(replay("run.0.", sim), sim)
