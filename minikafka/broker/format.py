@@ -63,7 +63,7 @@ def format_directory(files: Files, identity: Identity, voters: VoterSet, now: in
     with another directory.
     """
     if files.exists(META_PROPERTIES):
-        raise WrongDirectory("this directory is formatted already; remove it to start over")
+        raise WrongDirectory("this directory is already formatted; remove it to start over")
     if voters:
         snapshots = Snapshots(files, METADATA_DIRECTORY)
         snapshot = snapshots.create(FIRST_VOTERS)

@@ -49,7 +49,7 @@ def sim(
     if scenario not in scenarios.SCENARIOS:
         names = ", ".join(scenarios.SCENARIOS)
         wrong = f"no scenario {scenario}" if scenario else "name a scenario"
-        raise click.UsageError(f"{wrong}; there are: {names}")
+        raise click.UsageError(f"{wrong}; choose from: {names}")
     try:
         world = scenarios.run(scenario, seed)
     except AssertionError as error:
@@ -255,7 +255,7 @@ def bench_failover(
     from minikafka.bench import failover
 
     if unknown := sorted({*faults} - {*failover.FAULTS}):
-        raise click.UsageError(f"no fault {unknown[0]}; there are: {', '.join(failover.FAULTS)}")
+        raise click.UsageError(f"no fault {unknown[0]}; choose from: {', '.join(failover.FAULTS)}")
     if apache and {*faults} & {*failover.CLOCKS}:
         raise click.UsageError("the clock of Apache Kafka cannot be set forward")
     run_benchmark(failover, failover.Plan(rounds, faults or failover.KILLS, apache), file)

@@ -247,7 +247,7 @@ def new_offsets(
     if position.kind == "distance":
         for tp in partitions:
             if tp not in before:
-                raise click.ClickException(f"no offset is committed for {tp} to count from")
+                raise click.ClickException(f"{tp} has no committed offset to shift")
         wanted = {tp: before[tp] + position.number for tp in partitions}
     else:
         wanted = position.of(consumer, partitions)

@@ -116,7 +116,7 @@ def format_storage(
     if not files.exists(META_PROPERTIES):
         files.lock()  # keeps a node that starts now from formatting it too
     elif ignore_formatted:
-        click.echo(f"{data} is formatted already")
+        click.echo(f"{data} is already formatted")
         return
     identity = Identity(cluster_id, config.node_id, directory_id)
     format_directory(files, identity, voters, time.time_ns() // 1_000)

@@ -221,7 +221,7 @@ class Consumer(Facade):
                 group.group_id, group.generation, group.member_id, group.instance_id
             )
 
-    def enforce_rebalance(self, reason: str = "the program has asked for it") -> None:
+    def enforce_rebalance(self, reason: str = "requested by the application") -> None:
         """Start a rebalance of the group with the next poll. Needs group.protocol = classic."""
         group = self._group("enforce_rebalance")
         with self._entered():
@@ -374,7 +374,7 @@ class Consumer(Facade):
         with self._quietly() as now:
             if group is not None:
                 if group.is_subscribed:
-                    raise ValueError("topics are subscribed to; call unsubscribe() before assign")
+                    raise ValueError("the consumer is subscribed; call unsubscribe() before assign")
                 group.commits.auto_commit(now)
             self._node.assign(chosen)
 
@@ -430,7 +430,7 @@ class Consumer(Facade):
             return position
         if (trouble := state.trouble()) is not None:
             raise trouble
-        why = f"no position of {tp} in {timeout:g} ms{self._node.trouble}"
+        why = f"found no position for {tp} in {timeout:g} ms{self._node.trouble}"
         raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, why)
 
     def current_lag(self, partition: tuple[str, int]) -> int | None:

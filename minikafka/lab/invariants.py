@@ -115,7 +115,7 @@ class Invariants:
         self._epochs[name] = epoch
         if high_watermark < known:
             raise Violation(
-                f"MonotonicHighWatermark: that of the quorum on {name} fell from {known} to "
+                f"MonotonicHighWatermark: the quorum's value on {name} fell from {known} to "
                 f"{high_watermark}"
             )
         if high_watermark > known:
@@ -155,7 +155,7 @@ class Invariants:
         known = before.high_watermark if before is not None else 0
         if view.high_watermark < known:
             raise Violation(
-                f"MonotonicHighWatermark: that of {partition} on {name} fell from {known} to "
+                f"MonotonicHighWatermark: the value for {partition} on {name} fell from {known} to "
                 f"{view.high_watermark}"
             )
         if view.high_watermark > known:

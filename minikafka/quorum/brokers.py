@@ -59,9 +59,9 @@ class State(Enum):
 
 
 TRANSITIONS: dict[tuple[State, State], str] = {
-    (State.FENCED, State.ACTIVE): "it wants to, and has read the log up to its registration",
+    (State.FENCED, State.ACTIVE): "it asks to be unfenced, and has read its registration",
     (State.FENCED, State.STOPPED): "it wants to stop",
-    (State.ACTIVE, State.FENCED): "it wants to, or its session has ended",
+    (State.ACTIVE, State.FENCED): "it asks to be fenced, or its session has ended",
     (State.ACTIVE, State.SHUTTING_DOWN): "it wants to stop, and leads partitions",
     (State.ACTIVE, State.STOPPED): "it wants to stop, and leads none",
     (State.SHUTTING_DOWN, State.STOPPED): "the other brokers know the new leaders",

@@ -182,7 +182,7 @@ def _ends_story(frame: FrameType | None) -> bool:
 
 @cache
 def _only_returns(code: CodeType, offset: int) -> bool:
-    """Unknown instructions count as work, so a new version of Python can only cost checkpoints."""
+    """Unknown instructions count as work, so a new Python may at worst disable checkpoints."""
     bytecode: Any = dis.Bytecode(code)
     if any(handler.start <= offset < handler.end for handler in bytecode.exception_entries):
         return False

@@ -263,7 +263,7 @@ MISTAKES = [
     (["broker", "--data", "d", "--set", "log.dirs=elsewhere"], "use --data"),
     (["broker", "--data", "d", "--set", "listeners=PLAINTEXT://:1"], "use --listen"),
     (["dump-log", __file__], "must match"),
-    (["sim", "no-such-story"], "there are: one-record"),
+    (["sim", "no-such-story"], "choose from: one-record"),
     (["no-such-command"], "no-such-command"),
 ]
 

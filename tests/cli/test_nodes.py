@@ -287,8 +287,8 @@ def test_a_formatted_directory_makes_one_node_a_cluster_that_others_can_join(
     assert "choose one of --standalone, " in storage(*form).stderr
     done = storage(*form, "--standalone")
     assert done.stdout == f"formatted {tmp_path}/server-data for node 1 of cluster {cluster_id}\n"
-    assert "formatted already" in storage(*form, "--standalone").stderr
-    assert "formatted already" in storage(*form, "--standalone", "-g").stdout
+    assert "already formatted" in storage(*form, "--standalone").stderr
+    assert "already formatted" in storage(*form, "--standalone", "-g").stdout
     one = Started("--config", combined)
     assert one.line.startswith("minikafka broker 1 ready at ")
     text = (BROKER + COMMON + MAP).replace("{broker}", str(port + 2))

@@ -227,7 +227,7 @@ def test_an_empty_directory_is_formatted_where_there_is_no_choice(
 
 def test_a_formatted_directory_is_not_formatted_again() -> None:
     files = formatted(1)
-    with pytest.raises(WrongDirectory, match="formatted already"):
+    with pytest.raises(WrongDirectory, match="already formatted"):
         format_directory(files, Identity(CLUSTER, 1, CLUSTER), FIRST, 0)
 
 

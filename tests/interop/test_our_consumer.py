@@ -84,7 +84,7 @@ def test_by_duration_waits_for_a_record_that_is_young_enough(
     now_ms = int(time.time() * 1_000)
     fill(server, topic, 3, timestamp_ms=now_ms - HOUR_MS)
     consumer = consume((topic, 0), auto_offset_reset="by_duration:PT1M", request_timeout_ms=300)
-    with pytest.raises(KafkaError, match="no position of"):
+    with pytest.raises(KafkaError, match="found no position for"):
         consumer.position((topic, 0), timeout_ms=100)
     fill(server, topic, 1)
     assert [record.offset for record in read(consumer, 1)] == [3]

@@ -1,6 +1,6 @@
 """The theatre: an animated cluster that the reader can break.
 
-    theatre = Theatre(failover)              # a story: a function of a simulator (viz/replay.py)
+    theatre = Theatre(failover)              # a function that takes a simulator (viz/replay.py)
     theatre                                  # as a cell's last line: play, step, click and break
     theatre.token                            # "failover.7.5200.5000k3" reopens this moment
     theatre.sim                              # the simulator of the selected run
@@ -32,7 +32,7 @@ from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 class Theatre(Stage, files="theatre"):
     """Brokers with their logs, controllers with their votes, clients, and messages in flight.
 
-    `story` is a function of a simulator, its name, a token, or a simulator that has already run.
+    `story` is a function that takes a simulator, its name, a token, or a finished simulation.
     `acts` are faults, such as `["5000k3"]`. The playhead starts at `at_ms`, or just before the
     first fault. `partitions` names one or two partitions to show, such as `["orders-2"]`.
 
