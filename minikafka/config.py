@@ -226,8 +226,8 @@ def shown_as(given: object) -> str:
 def whole(given: int | str) -> int | None:
     """A whole number from an int or decimal text; None if it is not one (True is not a number).
 
-    As in Java, digits of every script are accepted (`１２` is 12), but only in Unicode's first
-    plane. Python alone would also accept 1_000, and other whitespace around a number.
+    As in Java, digits of every script are accepted (`１２` is 12), but only in the Basic
+    Multilingual Plane. Python alone would also accept 1_000, and other whitespace around a number.
     """
     if isinstance(given, bool) or (
         isinstance(given, str)

@@ -1,4 +1,4 @@
-"""Which events of a node are logged, by which logger and at which level.
+"""Assigns a logger and a log level to each event of a node.
 
       event            logger      level
       topic_created    broker      INFO

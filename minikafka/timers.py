@@ -4,9 +4,9 @@
       at(500 ms, expire fetch B)     ├─►  fire(now): calls what is due, in order of time
       at(45 s, end a session)        ┘    and returns the time of the next call
 
-This is a heap where Kafka has a hierarchy of timing wheels. A cancelled timer stays in the heap
-until its time comes, or until such timers are the majority. Timers with the same time are called in
-the order in which they were set, so the same seed gives the same trace.
+minikafka uses a heap, whereas Kafka uses hierarchical timing wheels. A cancelled timer stays in the
+heap until its time comes, or until such timers are the majority. Timers with the same time are
+called in the order in which they were set, so the same seed gives the same trace.
 
 A timeout that is often extended, such as the session of a group's member, does not need a new timer
 each time. Let the old timer fire, check whether the timeout has really passed, and if not, set the

@@ -90,7 +90,7 @@ def check(group: str, error_code: int, why: str | None = None) -> None:
 def listed(response: Any) -> list[GroupListing]:
     """The groups of consumers that a broker coordinates.
 
-    One without a protocol type has never had members: a program has committed offsets only.
+    A group without a protocol type has never had members, and only stores committed offsets.
     """
     if response.error_code != ErrorCode.NONE:
         raise KafkaError(response.error_code)

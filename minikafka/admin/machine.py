@@ -117,7 +117,7 @@ class _Task:
 
 
 class AdminNode(ClientNode):
-    """The machine: a few tasks, each waiting for its broker or its response."""
+    """The state machine. It holds the tasks that are waiting for a broker or a response."""
 
     def __init__(self, config: AdminConfig) -> None:
         super().__init__(config)

@@ -13,8 +13,8 @@ added and removed (KIP-853).
 
 A file without controllers starts a stand-alone broker. So does a file that gives a node both roles
 and names no other controller, unless `minikafka storage format` has prepared its directory: then
-other brokers can join. A directory that a stand-alone broker has written stays stand-alone
-whatever the file says, because no other log has its records. The broker warns about this (event
+other brokers can join. A directory that a stand-alone broker has used stays stand-alone regardless
+of the file, because no other log has its records. The broker warns about this (event
 `stays_alone`). `minikafka storage convert` makes it the first node of a cluster (conversion.py).
 
 Differs: Kafka requires each directory to be formatted with the cluster id first. Here, a new

@@ -204,7 +204,7 @@ class BrokerConfig(
         LARGEST[ConfigType.INT], "How many members a group may have.", at_least(1)
     )
     offset_metadata_max_bytes: int = int_(
-        4096, "The longest text that a client may store beside an offset."
+        4096, "The maximum size of the metadata of a committed offset."
     )
     offsets_commit_timeout_ms: int = int_(
         5000,

@@ -72,7 +72,7 @@ NOT_SEEN = {"null": None, '""': ""}
 """The defaults that kafka_configs.txt spells differently."""
 
 FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.values()}
-"""Maps a topic default's main broker name to its names in all units, strongest first."""
+"""Maps a topic default's main broker name to its names in all units, in priority order."""
 
 
 @cache

@@ -105,7 +105,7 @@ def initial_voters(text: str, cluster_id: str, listener: str) -> VoterSet:
 
 
 def lone_voter(node_id: int, membership: Membership, random: Random) -> VoterSet:
-    """A node as the only voter, to which others can be added."""
+    """A voter set that contains only this node. Other voters can be added later."""
     at = membership.listeners[0]
     host, port = at.advertised
     listener = Listener(at.name, host or "localhost", port)

@@ -88,7 +88,7 @@ class JoinProblems:
                 why = "directory.id in meta.properties: another broker has this id, so this "
                 why += "directory is a copy; use an empty one"
             case _:
-                why = f"the controller does not register this broker: {ErrorCode.of(code).name}"
+                why = f"the controller refused to register this broker: {ErrorCode.of(code).name}"
         self._note(now, "registration", why)
 
     def _note(self, now: int, subject: int | str, why: str) -> None:

@@ -162,7 +162,7 @@ class SessionlessFetch:
 
 
 class FullFetch(SessionlessFetch):
-    """A fetch that names everything and asks for a session."""
+    """A fetch that lists all its partitions and asks for a session."""
 
     def __init__(self, wanted: list[Wanted], cache: SessionCache, privileged: bool, by_id: bool):
         super().__init__(wanted)

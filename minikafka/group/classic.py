@@ -280,7 +280,7 @@ class ClassicGroup:
         self.joining[member.member_id] = reply
 
     def _is_repeated(self, member: Member, request: JoinGroupRequest) -> bool:
-        """Whether a member repeats its JoinGroup, maybe because it missed the response.
+        """Whether a member is repeating its JoinGroup, possibly because it missed the response.
 
         The leader of a stable group repeats it to request a rebalance, because the leader watches
         the partition counts for all members.

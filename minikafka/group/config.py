@@ -188,7 +188,7 @@ class GroupConfig(Config, kind="group"):
         5, "How many times a record may be delivered.", at_least(2)
     )
     share_partition_max_record_locks: int = int_(
-        2_000, "Records of a partition that consumers may keep.", at_least(100)
+        2_000, "The maximum number of locked records per partition.", at_least(100)
     )
     share_auto_offset_reset: str = string(
         "latest", "Where a new share group starts to read.", OffsetReset()

@@ -9,9 +9,9 @@
       00 10 │ group, regular expression   the topics that match it
 
 A group of the classic protocol is one record with all its members. Here each member has records of
-its own, so a change of one member in a group of a thousand is a small record.
+its own, so changing one member of a thousand writes only a small record.
 
-The fields are those of Apache Kafka 4.3.1. Type 4 is from before 4.1: it is read and has no effect.
+The fields are those of Apache Kafka 4.3.1. Type 4 predates 4.1: it is read and has no effect.
 """
 
 from __future__ import annotations

@@ -118,7 +118,7 @@ def can_downgrade(group: ConsumerGroup, leaving: Member) -> bool:
 
 
 def plan_downgrade(group: ConsumerGroup, leaving: Member, now: int) -> list[GroupRecord]:
-    """The records that turn a consumer group into a classic group. Empty if it has to stay.
+    """The records that turn a consumer group into a classic group. Empty if it cannot be converted.
 
     The new group still has the departing member. If the coordinator fails before the rebalance
     ends, this member times out at the next coordinator. Without it, the group would look stable

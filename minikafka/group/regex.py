@@ -69,7 +69,7 @@ class Regex:
         self._start = self._compile(_Parser(text).parse(), MATCH)
 
     def select(self, names: Iterable[str]) -> Generator[None, None, list[str]]:
-        """Return the names that match in full. Yields whenever it is time for a pause."""
+        """Return the names that match in full. Yields regularly to let other work run."""
         selected, steps = [], 0
         for name in names:
             active, before = [self._start], ""

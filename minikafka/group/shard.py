@@ -209,7 +209,7 @@ class Shard:
         """
         begin = self._position
         if begin < self.log.log_end_offset:
-            error: Exception = RecordError("there is no whole batch")
+            error: Exception = RecordError("no complete batch was found")
             try:
                 self._load_slice()
             except (RecordError, KafkaError) as damage:
@@ -270,14 +270,14 @@ class Shard:
         return group
 
     def classic_group(self, group_id: str) -> ClassicGroup:
-        """Raises KafkaError GROUP_ID_NOT_FOUND, also for a consumer group."""
+        """Raises KafkaError GROUP_ID_NOT_FOUND if the group is missing or is a consumer group."""
         group = self.group(group_id)
         if not isinstance(group, ClassicGroup):
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is a consumer group.")
         return group
 
     def consumer_group(self, group_id: str) -> ConsumerGroup:
-        """Raises KafkaError GROUP_ID_NOT_FOUND, also for a classic group."""
+        """Raises KafkaError GROUP_ID_NOT_FOUND if the group is missing or is a classic group."""
         group = self.group(group_id)
         if not isinstance(group, ConsumerGroup):
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is a classic group.")

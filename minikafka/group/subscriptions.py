@@ -1,4 +1,4 @@
-"""The topics of a consumer group (KIP-848): those that members name, and those that match.
+"""The topics of a consumer group (KIP-848): those subscribed to by name or by regular expression.
 
       member A    names: orders                                      ┐ orders, log-1, log-2
       member B    regex: log-.*  ─► search ─► record: log-1, log-2   ┘ ─► hash

@@ -320,7 +320,7 @@ def _broker_keys() -> list[ConfigKey]:
 
 
 def _allowed(name: str, is_main: bool) -> Allowed | None:
-    """The bounds of a broker config are those of the topic config. But retention may have any sign,
+    """The bounds of a broker config are those of the topic config. But retention may be negative,
     and `check_together` checks its coarser units only if they are used.
     """
     if name == "retention.ms":
@@ -389,7 +389,7 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     )
     producer_id_expiration_check_interval_ms: int = int_(
         600_000,
-        "How often the broker looks for producers to forget.",
+        "How often the broker looks for expired producer ids.",
         at_least(1),
         importance=Importance.LOW,
     )

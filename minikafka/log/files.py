@@ -3,7 +3,7 @@
       log/…  ──►  Files  ◄── RealFiles    (here: a directory of the operating system)
                          ◄── MemoryFiles  (runtime/disk.py: loses unflushed data in a crash)
 
-A `File` is appended to, truncated at its end, and read anywhere. So the rule for crashes is short:
+A `File` supports appends, truncation and random reads. So the rule for crashes is short:
 everything up to the last `flush` survives, and any part of the rest may survive.
 
 Appends are queued. In one turn, a broker may append to a partition for fifty producers. The driver
@@ -117,7 +117,7 @@ class Files(Protocol):
     def make_directory(self, path: str) -> None:
         """Create a directory and its parents, unless they exist.
 
-        It survives a crash of the machine as soon as something in it does.
+        The directory becomes durable as soon as any of its contents do.
         """
         ...
 

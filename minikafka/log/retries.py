@@ -6,7 +6,7 @@
 
 Differs: after a restart, Kafka knows only the last batch of each producer, and refuses the retry of
 an earlier one as out of order. The producer then writes it again under a new epoch. Here the broker
-looks for it among the 100,000 batches before, so it is not written twice.
+looks for it in the previous 100,000 batches, so it is not written twice.
 """
 
 from __future__ import annotations

@@ -501,7 +501,7 @@ class Segment:
             raise BadDelta(f"{header} is too far from the start of {self}")
 
     def truncate_to(self, offset: int) -> int:
-        """Remove the batches that reach `offset` or more. Returns the next offset.
+        """Remove the batches that end at or after `offset`. Returns the next offset.
 
         This flushes the segment, because a truncated record must not return after a crash.
         """

@@ -1,4 +1,4 @@
-"""The basis of the controller's decisions: the image, the configs, and queries on them.
+"""Queries on the image and the configs, which the controller uses to make decisions.
 
 A stand-alone broker need not register, and in earlier releases it never did. While its image has no
 brokers, it counts as the only one.
@@ -74,7 +74,7 @@ class Cluster:
         return value.strip().lower() == "true"
 
     def _config(self, topic: str, name: str) -> str | None:
-        """The topic's value of a config or, failing that, the value for all brokers."""
+        """A config's value for this topic, or else the cluster-wide default."""
         for resource in ((TOPIC_RESOURCE, topic), (BROKER_RESOURCE, "")):
             value = self.image.configs.get(resource, {}).get(name)
             if value is not None:

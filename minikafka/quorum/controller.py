@@ -9,8 +9,8 @@
       brokers.py     registration, fencing and shutdown of brokers
       features.py    feature levels
 
-A plan changes nothing. So "validate only" is a plan that nobody commits, ten topics of one request
-are ten plans and one commit with one fsync, and a test can inspect the records of a decision.
+A plan changes nothing. So "validate only" is a plan that nobody commits, a request for ten topics
+needs ten plans but only one commit and one fsync, and a test can inspect the records of a decision.
 
 The active controller plans on its own image, to which its records are applied as soon as they are
 appended (see replica/decisions.py). Only sessions, which come from heartbeats, are not in the log.

@@ -193,7 +193,7 @@ def has_online(broker: RegisterBrokerRecord, directory: bytes) -> bool:
 
 
 class MetadataImage:
-    """Everything the cluster knows about itself. Only `apply` changes it.
+    """All metadata of the cluster. Only `apply` changes it.
 
     A broker is stored as its registration record, with the current values of `fenced`,
     `in_controlled_shutdown` and the directories. Such a record is replaced, never changed, so

@@ -10,8 +10,8 @@
       t-5      1 3 5        next round: another distance, so other brokers share the load
 
 A rack is a group of machines that fail together, because they share power, a switch or a data
-centre. With replicas in as many racks as possible, a partition survives the loss of one. A topic
-begins at a random place in the ring, so that topics with one partition each do not all end up on
+centre. With replicas in as many racks as possible, a partition survives the loss of one. Placement
+starts at a random position in the ring, so that topics with one partition each do not all end up on
 the first broker.
 
 Fenced brokers get replicas only if there are too few other brokers, and never lead. Brokers that

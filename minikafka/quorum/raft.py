@@ -109,8 +109,8 @@ TRANSITIONS: dict[tuple[Role, Role], str] = {
     (Role.RESIGNED, Role.FOLLOWER): "another node is elected",
     (Role.RESIGNED, Role.UNATTACHED): "a higher epoch begins, or nobody is elected in time",
     (Role.RESIGNED, Role.OBSERVER): "the same, and the node is no longer a voter",
-    (Role.FOLLOWER, Role.OBSERVER): "the log takes its vote away",
-    (Role.OBSERVER, Role.FOLLOWER): "the log gives it a vote",
+    (Role.FOLLOWER, Role.OBSERVER): "it is removed from the voters",
+    (Role.OBSERVER, Role.FOLLOWER): "it is added to the voters",
 }
 """All transitions. The figure, the documentation and the property tests read this table."""
 

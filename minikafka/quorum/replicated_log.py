@@ -7,8 +7,8 @@
 Leaders write what they decide, and followers write what they fetch, so two logs may differ beyond
 the high watermark. They agree up to where the follower's last epoch ends in both. The leader says
 where that is in its log (`check_position`), and the follower truncates (`truncate_after`), perhaps
-more than once. In the Raft paper the leader goes back one entry at a time (§5.3); epochs get there
-in one step for each epoch that only one of them has (KIP-101, KIP-595).
+more than once. In the Raft paper the leader goes back one entry at a time (§5.3); here it takes one
+step for each epoch that is in only one of the logs (KIP-101, KIP-595).
 
 Records that a snapshot covers may be deleted. The log keeps everything after the second-latest
 snapshot, so a follower that lags slightly needs no snapshot. See Kafka's KafkaRaftLog.
@@ -183,7 +183,7 @@ class ReplicatedLog:
         return None if found == epoch and offset <= end_offset else (found, end_offset)
 
     def truncate_after(self, epoch: int, end_offset: int, high_watermark: int, now: int) -> None:
-        """Remove what the leader does not have: its log of `epoch` ends at `end_offset`."""
+        """Truncate to match the leader's log, in which `epoch` ends at `end_offset`."""
         found, own_end_offset = self._end_of_epoch(epoch)
         offset = min(own_end_offset, end_offset) if found == epoch else own_end_offset
         if offset < high_watermark:

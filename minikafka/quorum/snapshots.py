@@ -1,4 +1,4 @@
-"""Snapshots of the metadata log: the state instead of all the records that led to it (KIP-630).
+"""Metadata snapshots, which replace old log records with the state that they produced (KIP-630).
 
       00000000000000001891-0000000006.checkpoint     covers the offsets 0 to 1890;
                                                      the last of them was written in epoch 6

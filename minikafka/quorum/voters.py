@@ -45,7 +45,7 @@ class Voter(NamedTuple):
 
     @property
     def endpoints(self) -> list[ControllerListener]:
-        """The listeners, for a message."""
+        """The listeners in the format that messages use."""
         return [ControllerListener(*each) for each in self.listeners]
 
     def matches(self, node_id: int, directory_id: bytes) -> bool:

@@ -315,7 +315,7 @@ _MAX_RUNS = 8
 
 
 def equal_lengths(buffer: Buffer, position: int, end: int) -> tuple[int, int]:
-    """How many records from `position` on are as long as the first, and the step between them.
+    """How many records from `position` on have the same length, and the step between them.
 
     The length prefixes of such records are `step` bytes apart and equal. One slice extracts them,
     and `lstrip` counts them, ten times as fast as a loop. Many batches consist of a few such runs,

@@ -8,10 +8,10 @@
                           the records are committed: follow(records), then(now, None)
                           or they may be lost:       then(now, error)
 
-Three things must survive a broker: the cluster's metadata, groups with their offsets, and
-transactions. Each has a log of decisions, and a state that is derived only from that log. So the
-state changes in only one way, through `apply`, whether a broker has just decided, is restarting, or
-is taking over.
+Three kinds of state must survive a broker failure: the cluster's metadata, groups with their
+offsets, and transactions. Each has a log of decisions, and a state that is derived only from that
+log. So the state changes in only one way, through `apply`, whether a broker has just decided, is
+restarting, or is taking over.
 
 The state of the decider has all appended records, so that its second decision sees the first. All
 other readers wait until the records are committed, and so does every response, even one to a

@@ -14,7 +14,7 @@ or the new ISR may be in effect. So a record is committed only when both sets ha
 ISR, KIP-497): whichever replica is elected, it has every committed record.
 
 The leader also waits for a follower that has almost caught up but is not in sync yet. Otherwise,
-the high watermark would keep running away from it. See Kafka's Partition and Replica.
+that follower would never reach the high watermark. See Kafka's Partition and Replica.
 """
 
 from __future__ import annotations

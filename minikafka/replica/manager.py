@@ -184,7 +184,7 @@ class ReplicaManager:
                     self._emit_leadership(partitions[index], image)
 
     def _assign(self, partition: Partition, image: PartitionImage, now: int) -> None:
-        """Give a partition the role that the image has for it."""
+        """Give a partition the role that the image assigns to it."""
         partition.log.is_replicated = len(image.replicas) > 1
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:

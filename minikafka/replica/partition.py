@@ -251,7 +251,7 @@ class Partition:
         self.high_watermark = min(self.high_watermark, self.log.log_end_offset)
 
     def maybe_advance_high_watermark(self) -> bool:
-        """Call this when a follower or the ISR has changed. Returns whether more is committed."""
+        """Call this after a follower or ISR change. Returns whether the high watermark rose."""
         return self.leadership is not None and self._maybe_advance_high_watermark()
 
     def _maybe_advance_high_watermark(self) -> bool:

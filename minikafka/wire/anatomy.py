@@ -463,7 +463,7 @@ def _rest(count: int, noun: str, start: int, end: int) -> Piece:
 
 
 def _codec(number: int) -> str:
-    return CODECS[number] if number < len(CODECS) else "no known codec"
+    return CODECS[number] if number < len(CODECS) else "unknown codec"
 
 
 def _explain_header(pieces: list[Piece]) -> None:

@@ -32,8 +32,8 @@ without `__init__`. The end of the frame is checked once: a slice beyond the end
 
 Why it is safe: a length is checked before `p` advances. (An invalid null would move `p` *back*, and
 an array of such strings would never end.) A count is compared with the remaining bytes and the
-smallest size of an element. So memory is limited by the received bytes, and nesting by the
-declaration.
+smallest size of an element. So the number of received bytes limits memory use, and the declaration
+limits nesting.
 
 Not done: unknown tagged fields are skipped, not kept for re-encoding as Kafka does.
 """

@@ -94,7 +94,7 @@ class ErrorCode(IntEnum):
     CLUSTER_AUTHORIZATION_FAILED = 31, "The principal may not do this to the cluster."
     INVALID_TIMESTAMP = 32, "A record's timestamp is too far from the broker's clock."
     UNSUPPORTED_SASL_MECHANISM = 33, "The broker does not support this SASL mechanism."
-    ILLEGAL_SASL_STATE = 34, "The request does not fit the state of the SASL exchange."
+    ILLEGAL_SASL_STATE = 34, "The request is invalid in the current SASL state."
     UNSUPPORTED_VERSION = 35, "The API is not served in this version."
     TOPIC_ALREADY_EXISTS = 36, "A topic of this name exists already."
     INVALID_PARTITIONS = 37, "The number of partitions is invalid."
@@ -106,8 +106,8 @@ class ErrorCode(IntEnum):
     UNSUPPORTED_FOR_MESSAGE_FORMAT = 43, "The batch format does not support this operation."
     POLICY_VIOLATION = 44, "A policy of the cluster forbids the request."
     OUT_OF_ORDER_SEQUENCE_NUMBER = 45, "The batch does not have the expected sequence number."
-    DUPLICATE_SEQUENCE_NUMBER = 46, "A producer's batch is in the log already."
-    INVALID_PRODUCER_EPOCH = 47, "A newer run of this producer has taken over."
+    DUPLICATE_SEQUENCE_NUMBER = 46, "The batch is already in the log."
+    INVALID_PRODUCER_EPOCH = 47, "A newer instance of this producer has taken over."
     INVALID_TXN_STATE = 48, "The transaction is in a state that does not allow this."
     INVALID_PRODUCER_ID_MAPPING = 49, "The producer id does not belong to the transactional id."
     INVALID_TRANSACTION_TIMEOUT = 50, "The timeout exceeds transaction.max.timeout.ms."
@@ -134,8 +134,8 @@ class ErrorCode(IntEnum):
     INVALID_FETCH_SESSION_EPOCH = 71, "The fetch session expects a different epoch.", _LATER
     LISTENER_NOT_FOUND = 72, "The leader lacks the listener that the client uses.", _REFRESH
     TOPIC_DELETION_DISABLED = 73, "delete.topic.enable is false."
-    FENCED_LEADER_EPOCH = 74, "The client knows an older leader than the broker does.", _REFRESH
-    UNKNOWN_LEADER_EPOCH = 75, "The client knows a newer leader than the broker does.", _LATER
+    FENCED_LEADER_EPOCH = 74, "The leader epoch is older than the broker's.", _REFRESH
+    UNKNOWN_LEADER_EPOCH = 75, "The leader epoch is newer than the broker's.", _LATER
     UNSUPPORTED_COMPRESSION_TYPE = 76, "This version cannot carry the batch's compression."
     STALE_BROKER_EPOCH = 77, "The broker has registered again with a newer epoch."
     OFFSET_NOT_AVAILABLE = 78, "A new leader does not know the high watermark yet.", _LATER
@@ -154,7 +154,7 @@ class ErrorCode(IntEnum):
     RESOURCE_NOT_FOUND = 91, "There is no such resource."
     DUPLICATE_RESOURCE = 92, "The request names a resource twice."
     UNACCEPTABLE_CREDENTIAL = 93, "The credential is too weak or malformed."
-    INCONSISTENT_VOTER_SET = 94, "Sender and receiver disagree about who votes."
+    INCONSISTENT_VOTER_SET = 94, "Sender and receiver have different voter sets."
     INVALID_UPDATE_VERSION = 95, "The feature cannot be set to this version."
     FEATURE_UPDATE_FAILED = 96, "The feature could not be updated."
     PRINCIPAL_DESERIALIZATION_FAILURE = 97, "A forwarded principal could not be read."
@@ -163,7 +163,7 @@ class ErrorCode(IntEnum):
     UNKNOWN_TOPIC_ID = 100, "This broker has no topic with this id.", _REFRESH
     DUPLICATE_BROKER_REGISTRATION = 101, "Another broker uses this id."
     BROKER_ID_NOT_REGISTERED = 102, "No broker is registered under this id."
-    INCONSISTENT_TOPIC_ID = 103, "The topic's log has another topic id.", _REFRESH
+    INCONSISTENT_TOPIC_ID = 103, "The topic's log has a different topic id.", _REFRESH
     INCONSISTENT_CLUSTER_ID = 104, "The request is meant for another cluster."
     TRANSACTIONAL_ID_NOT_FOUND = 105, "There is no such transactional id."
     FETCH_SESSION_TOPIC_ID_ERROR = 106, "A fetch session mixes topic names and ids.", _LATER
@@ -188,7 +188,7 @@ class ErrorCode(IntEnum):
     INVALID_VOTER_KEY = 125, "The voter's id or directory does not match the receiver."
     DUPLICATE_VOTER = 126, "The node is already a voter."
     VOTER_NOT_FOUND = 127, "The node is not a voter."
-    INVALID_REGULAR_EXPRESSION = 128, "The regular expression cannot be read."
+    INVALID_REGULAR_EXPRESSION = 128, "The regular expression is not valid."
     REBOOTSTRAP_REQUIRED = 129, "The client's metadata is stale; start from bootstrap.servers."
     STREAMS_INVALID_TOPOLOGY = 130, "The topology is not valid."
     STREAMS_INVALID_TOPOLOGY_EPOCH = 131, "The topology's epoch is not valid."

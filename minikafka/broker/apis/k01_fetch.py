@@ -5,7 +5,7 @@ Versions: 4 to 18. KIPs: KIP-74 (a batch larger than every limit still comes thr
 KIP-951 (the current leader), KIP-392 (reading from the nearest replica), KIP-903 (the epochs of
 followers).
 
-The reading and the waiting are in delayed_fetch.py, the sessions in sessions.py.
+delayed_fetch.py reads and waits for records, and sessions.py manages the sessions.
 
 Not done: the list of aborted transactions. In a log that Apache Kafka has written, a consumer with
 `read_committed` also gets the records of aborted transactions.

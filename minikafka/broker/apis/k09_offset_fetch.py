@@ -132,7 +132,7 @@ def refusal(
 def with_ids(
     broker: Broker, topics: list[OffsetFetchResponseTopics]
 ) -> list[OffsetFetchResponseTopics]:
-    """Add the topic ids. A topic without a name is one whose id in the request is unknown."""
+    """Add the topic ids. A topic has no name if the request gave an unknown id."""
     known = []
     for topic in topics:
         image = broker.image.topics.get(topic.name)

@@ -114,7 +114,9 @@ def delete(partition: Partition, offset: int) -> None:
         raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition} is internal")
     partition.check_leads()
     if "delete" not in partition.log.config.cleanup_policy:
-        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {partition} lacks delete")
+        raise KafkaError(
+            ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {partition} does not include delete"
+        )
     if offset == HIGH_WATERMARK:
         offset = partition.high_watermark
     if not 0 <= offset <= partition.high_watermark:

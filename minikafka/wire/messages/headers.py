@@ -4,7 +4,7 @@
       response  size | correlation id (, tags)                              | body
 
 The version of a header follows from that of the body: flexible messages have header version 2
-(request) or 1 (response), and others have 1 and 0. Two exceptions make the first contact possible,
+(request) or 1 (response), and others have 1 and 0. Two exceptions allow the initial handshake,
 when neither side knows the other's versions yet:
 
   - the client id keeps its old int16 length even in the flexible header, so that a

@@ -243,7 +243,7 @@ class RemoveAccessControlEntryRecord(Message, api_key=19, versions="0", flexible
 
 
 class NoOpRecord(Message, api_key=20, versions="0", flexible="0+"):
-    """Nothing has changed, but the log grows, so that its readers see that it is alive."""
+    """A no-op that advances the log, so that readers can tell that it is still active."""
 
 
 class ZkMigrationStateRecord(Message, api_key=21, versions="0", flexible="0+"):
