@@ -1,6 +1,6 @@
 """Generates load with librdkafka, in a separate process.
 
-    apart(load.measure, "127.0.0.1:9092", TOPIC, SIZE_BYTES)        from the process that measures
+    apart(load.measure, "127.0.0.1:9092", TOPIC, SIZE_BYTES)        in the benchmark's process
 
 Most languages use librdkafka, so it is a representative client. One Python call per record would
 make the client the bottleneck. So records are passed in bulk, with `rd_kafka_produce_batch` and a

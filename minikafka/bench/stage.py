@@ -233,7 +233,7 @@ class Simulated:
             self._run(at + self._machines.late_us)
 
     def handed_over(self) -> None:
-        """Advance the time by the producer's work and by the program's cost of `send`."""
+        """Advance the clock by the time spent in the producer and in the call to `send`."""
         client = self._client
         if client.busy_until > self._sim.now:  # it sent something
             client.let_go()

@@ -127,7 +127,7 @@ def grow_topic(topic: str, partitions: int, server: str) -> None:
 def trim_topic(topic: str, partition: int, before: int, server: str) -> None:
     """Delete the oldest records of a partition.
 
-    Prints the offset at which the partition begins afterwards.
+    Prints the partition's new start offset.
     """
     with administer(server, [topic]) as admin:
         (begin,) = admin.delete_records({(topic, partition): before}).values()

@@ -80,7 +80,7 @@ def end_on_signals() -> list[int]:
 
 
 def open_closed_streams() -> None:
-    """Give a command that was started with `<&-` or `>&-` an empty stream instead of none."""
+    """Give a command that was started with `<&-` or `>&-` an empty stream instead of None."""
     if sys.stdin is None:
         sys.stdin = open(os.devnull)  # noqa: SIM115
     if sys.stdout is None:

@@ -295,7 +295,7 @@ def watch(running: dict[int, Node], signals: list[int]) -> None:
                 start = f"minikafka broker --config {node.file}"
                 warn(f"{node.name} {ended(node.process)}; start it again with `{start}`")
         if not running:
-            raise click.ClickException("all nodes have ended")
+            raise click.ClickException("all nodes have exited")
         time.sleep(PAUSE_S)
 
 

@@ -95,7 +95,7 @@ def format_storage(
     options = "--standalone, --initial-controllers or --no-initial-controllers"
     if (standalone or initial is not None) and not needs_choice:
         raise click.UsageError(
-            f"{file.name} is not for a controller without {VOTERS}; choose none of {options}"
+            f"{file.name} describes only a broker or sets {VOTERS}; do not use {options}"
         )
     if standalone + (initial is not None) + later != 1 and needs_choice:
         raise click.UsageError(f"{file.name} is for a controller: choose one of {options}")

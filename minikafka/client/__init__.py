@@ -1,4 +1,4 @@
-"""What producer, consumer and admin share: they find the cluster and send requests to it.
+"""Code that the producer, consumer and admin share to find the cluster and send it requests.
 
     facade.py       the public side of a client: blocking calls on its state machine
     node.py         the state machine, which finds the brokers and sends requests to them
@@ -10,5 +10,5 @@
     config.py       the configs that every client has
     arguments.py    checks for the arguments of a program
 
-`producer/`, `consumer/` and `admin/` put a subclass of `ClientNode` and one of `Facade` on top.
+`producer/`, `consumer/` and `admin/` each subclass `ClientNode` and `Facade`.
 """

@@ -20,7 +20,7 @@ Partition = TypeVar("Partition", bound=tuple[str, int])
 INT32_MAX = (1 << 31) - 1
 INT64_MAX = (1 << 63) - 1
 LONGEST_MS = 1_000_000_000_000
-"""31 years. A longer timeout means the same as none."""
+"""31 years. A longer timeout is treated as no timeout."""
 
 
 def topic_name(given: object) -> str:

@@ -28,9 +28,9 @@ connection is used for one Metadata request and then replaced by one to the same
 
 A broker that throttles a client answers with a `throttle_time_ms`, and does not read from that
 connection for that long. The client sends nothing on it meanwhile (KIP-219), or requests would time
-out before they are read. Those that were sent before may still time out. Then the connection is
-made again and the request is sent again, and the broker handles both copies. Without idempotence,
-records are written twice.
+out before they are read. Those that were sent before may still time out. The client then reconnects
+and resends the request, and the broker handles both copies. Without idempotence, records are
+written twice.
 
 Not done: TLS and SASL; closing idle connections (`connections.max.idle.ms`).
 """

@@ -17,9 +17,9 @@ of the group calls it.
 **Sticky** looks for the most even assignment that is close to the last one. Each member keeps its
 partitions, and free partitions go to the members that have the fewest. Then partitions move along
 chains: a gives one to b, and b gives another one to c. This goes on while the end of a chain has at
-least two partitions fewer than its beginning. When there is no such chain, no assignment is more
-even (Harvey et al., "Semi-matchings for bipartite graphs and load balancing", 2003). Kafka moves
-partitions only directly. So it can miss an even assignment if members read different topics.
+least two partitions fewer than its beginning. Without such a chain, the assignment is as even as
+possible (Harvey et al., "Semi-matchings for bipartite graphs and load balancing", 2003). Kafka
+moves partitions only directly. So it can miss an even assignment if members read different topics.
 
 **Cooperative** (KIP-429): a partition moves in two rebalances. In the first one its owner gives it
 up. In the second one the new owner gets it. Members keep reading all other partitions.

@@ -238,7 +238,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         if heartbeat >= session:
             raise ConfigError(
                 f"heartbeat.interval.ms = {heartbeat}: must be less than session.timeout.ms, "
-                f"here {session}; a third of it is usual"
+                f"here {session}; a third of that is typical"
             )
         names = values["partition_assignment_strategy"]
         values["partition_assignment_strategy"] = tuple(JAVA_CLASSES.get(n, n) for n in names)

@@ -146,7 +146,7 @@ class ConsumerMembership(Membership):
     # --- patterns that the coordinator matches ---------------------------------------------
     @property
     def _regex(self) -> str:
-        """The expression for the coordinator. An empty one removes an earlier one."""
+        """The expression for the coordinator. An empty one clears the previous expression."""
         return self.pattern.pattern if isinstance(self.pattern, SubscriptionPattern) else ""
 
     def needs_all_topics(self) -> bool:

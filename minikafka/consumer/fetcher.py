@@ -577,7 +577,7 @@ class FetcherNode(ClientNode):
         if state.replica != NO_REPLICA:
             state.replica = NO_REPLICA
         elif self.config.auto_offset_reset == "none":
-            why = f"{state.tp} does not hold offset {state.position}, auto.offset.reset is none"
+            why = f"{state.tp} does not hold offset {state.position}, and auto.offset.reset is none"
             self.fail(state, KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, why))
         else:
             state.move(None)

@@ -66,7 +66,7 @@ class NoOffsetForPartition(KafkaError):
 
 
 class LogTruncation(KafkaError):
-    """The log was truncated before the position, and has other records (`LogTruncationException`).
+    """The log was truncated before the position, and has diverged (`LogTruncationException`).
 
     `divergent_offset` is where the logs begin to differ. None if the leader does not know it.
     """

@@ -85,7 +85,7 @@ class PartitionState:
         return self.error or (self.lookup.missing if self.lookup is not None else None)
 
     def awaits_records(self) -> bool:
-        """Whether fetched records can be kept. They can be, even while the partition is paused."""
+        """Whether fetched records can be kept. Pausing the partition does not discard them."""
         return (
             self.position is not None
             and self.fetched is None

@@ -312,7 +312,7 @@ class Chaos:
             if {*each.isr} != {*each.replicas} or each.leader < 0 or each.is_reassigning
         ]
         return partitions + [
-            f"{sum(not each.done() for each in futures)} records of key {key!r} wait"
+            f"{sum(not each.done() for each in futures)} records of key {key!r} are pending"
             for key, futures in self.sent.items()
             if not futures[-1].done()
         ]

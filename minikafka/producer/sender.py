@@ -300,7 +300,7 @@ class SenderNode(ClientNode):
                 self._stuck_since[leader] = stuck.get(leader, now)
 
     def _send_to(self, now: int, connection: Connection, leader: int) -> bool:
-        """Send requests as long as a batch is due and another one may be in flight.
+        """Send requests as long as a batch is due and the in-flight limit allows it.
 
         Returns False if the connection was already at its limit.
         """

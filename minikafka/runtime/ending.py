@@ -50,7 +50,7 @@ _watching = False
 
 
 def watch(client: Client) -> None:
-    """End `client` when the program ends, unless it is closed by then."""
+    """Close `client` when the program exits, unless it is already closed."""
     global _watching
     if not _watching:
         _watching = True

@@ -1,7 +1,7 @@
 """The simulator's cost model for processors, disks and network links.
 
 Virtual time is free, so without a model a batch of one record would be as good as a
-batch of a thousand, and every trade-off that Kafka's settings exist for would vanish.
+batch of a thousand, and every trade-off behind Kafka's settings would vanish.
 The model is the smallest that shows them:
 
       a turn of a node  =  request_us per message  +  bytes / cpu_bytes_per_us  +  disk

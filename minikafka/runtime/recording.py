@@ -46,7 +46,7 @@ class Call:
 
 
 class Callback:
-    """A function of the program. `calls[n]` are the calls that it made when it ran the nth time."""
+    """A function of the program. `calls[n]` are the calls that it made on its nth invocation."""
 
     def __init__(self, recording: Recording, function: Callable[..., Any]) -> None:
         self._recording, self._function = recording, function

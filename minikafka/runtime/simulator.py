@@ -443,7 +443,7 @@ class Simulator:
         elif timeout_ms >= 0:
             deadline = self.now + int(timeout_ms * MS)
         else:
-            raise ValueError(f"time does not go back: {timeout_ms} ms")
+            raise ValueError(f"time cannot run backwards: {timeout_ms} ms")
         heap, trace = self._heap, self.trace
         collecting = gc.isenabled()
         gc.disable()  # a kept trace makes each collection slower, and nothing here is garbage
@@ -451,7 +451,7 @@ class Simulator:
             while done is None or not done():
                 if not heap or heap[0][0] > deadline:
                     if deadline == NEVER:
-                        raise Deadlock(f"nothing can happen any more at {self.now / MS:g} ms")
+                        raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
                     if self.now < deadline:  # a blocking call may have passed the deadline
                         self._advance(deadline)
                     return False

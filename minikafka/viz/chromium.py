@@ -58,7 +58,7 @@ _PALETTE = """async png => {
 
 
 def executable() -> str | None:
-    """Where Chromium (or Chrome) is installed; None when it is not.
+    """The path of Chromium (or Chrome), or None if it is not installed.
 
     The headless shell is the same engine without windows: a page opens with a quarter of the work.
     """

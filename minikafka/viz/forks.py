@@ -172,7 +172,7 @@ def _call_story(story: Story, world: _World) -> None:
 
 
 def _ends_story(frame: FrameType | None) -> bool:
-    """Whether this function and its callers, up to the story, only return after their calls."""
+    """Whether this function and its callers, up to the story, return as soon as their calls do."""
     while frame is not None and frame.f_code is not _call_story.__code__:
         if not _only_returns(frame.f_code, frame.f_lasti):
             return False

@@ -93,7 +93,7 @@ class GroupRun:
                 case _:
                     raise ValueError(
                         f"an act is (ms, what, member), such as (9_000, 'kill', 'B'), not {act!r}; "
-                        f"what is one of {', '.join(VERBS)}, and members are A to {NAMES[-1]}"
+                        f"`what` is one of {', '.join(VERBS)}, and members are A to {NAMES[-1]}"
                     )
         is_running = dict.fromkeys(NAMES[: self.members], True)
         for at_ms, what, member in sorted(self.acts, key=lambda act: act[0]):

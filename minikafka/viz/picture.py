@@ -66,7 +66,7 @@ def picture(thing: Trace | Story | Any) -> Text:
         return picture(thing.statistics())
     if hasattr(thing, "trace"):
         if thing.trace is None:
-            raise ValueError(f"{thing!r} keeps no trace; one of its brokers can be drawn")
+            raise ValueError(f"{thing!r} keeps no trace; draw one of its brokers instead")
         return picture(thing.trace)
     partitions = getattr(thing, "partitions", (thing,))
     return _drawing([_of_statistics(partition) for partition in partitions])

@@ -91,7 +91,7 @@ def _levels(edges: list[tuple[int, int]]) -> dict[tuple[int, int], int]:
 
 
 def _port(edge: tuple[int, int], place: int, edges: list[tuple[int, int]]) -> float:
-    """Where an edge meets its state, from 0 (left) to 1 (right), so that no two meet there."""
+    """Where an edge meets its state, from 0 (left) to 1 (right), so that edges do not overlap."""
 
     def is_above(each: tuple[int, int]) -> bool:
         return each[1] > each[0] + 1

@@ -3,7 +3,7 @@
   requests a second             │limit
              ○╌■ 4 ms           │            ○ predicted   ■ measured    ◉ chosen
                     ○╌■ 5 ms ◉  │
-                              ○╌┼■ 7 ms      down is better, right of the line is forbidden
+                              ○╌┼■ 7 ms      lower is better; right of the line is over the limit
         └──────── median, ms ───┴────
 
 minikafka bench tuning --json build/tuning.json

@@ -18,7 +18,7 @@ def by_hand(answer: Callable[[bytes, int], int]) -> Verdict:
         found, wanted = answer(key, partitions), partition_of_key(key, partitions)
         if found != wanted:
             return not_yet(
-                f"{key.decode()} with {partitions} partitions: {found}, it should be {wanted}. "
+                f"{key.decode()} with {partitions} partitions: got {found}, expected {wanted}. "
                 "Take the hash without its sign bit, modulo the number of partitions."
             )
     return accepted("400 keys went where Kafka's own producer sends them.")

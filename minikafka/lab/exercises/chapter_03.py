@@ -46,7 +46,7 @@ def _zigzag(answer: Callable[[int], int]) -> Verdict:
     for number in (0, -1, 1, -2, 2, 63, -64, 64, 2**40, -(2**40), 2**62 + 1, -(2**62) - 1):
         wanted = number << 1 ^ number >> 63
         if answer(number) != wanted:
-            return not_yet(f"{number} became {answer(number)}, it should be {wanted}.")
+            return not_yet(f"{number} became {answer(number)}, but it should be {wanted}.")
     return accepted("small numbers stay small, whatever their sign.")
 
 
