@@ -154,7 +154,7 @@ def convert_storage(file: IO[bytes]) -> None:
     membership = membership_of(read_properties(source), config.node_id)
     if membership is None or not (membership.is_alone and membership.is_broker):
         raise click.UsageError(
-            f"{file.name} must be for a broker and controller whose {SERVERS} is its own listener"
+            f"{file.name} must describe a broker and controller whose {SERVERS} is its own listener"
         )
     (data,) = config.log_dirs
     files = RealFiles(data)

@@ -448,7 +448,7 @@ def _entries(
 def _partial_entry(data: Buffer, entry: Struct) -> Iterator[ProblemRow]:
     rest = len(data) % entry.size
     if rest:
-        yield ProblemRow(len(data) - rest, f"{rest} bytes, an entry has {entry.size}")
+        yield ProblemRow(len(data) - rest, f"{rest} bytes remain, but an entry needs {entry.size}")
 
 
 # -- snapshots and checkpoints --------------------------------------------------
@@ -484,7 +484,7 @@ def _dump_checkpoint(data: Buffer) -> Iterator[Row]:
     """Lines of two numbers are epochs, lines of a topic and two numbers are offsets."""
     lines = bytes(data).decode(errors="replace").splitlines()
     if len(lines) < 2:
-        yield ProblemRow(0, "no version and number of lines")
+        yield ProblemRow(0, "the version and the line count are missing")
         return
     if lines[0] != "0":
         yield ProblemRow(0, f"the version is {lines[0]!r}, not 0")

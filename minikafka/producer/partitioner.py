@@ -90,7 +90,7 @@ def ask(partitioner: Partitioner, topic: TopicInfo, key: bytes | None, value: by
     number = partitioner(topic.name, key, value, MappingProxyType(topic.partitions))
     if type(number) is not int or number not in topic.partitions:
         raise ValueError(
-            f"the partitioner returned {number!r}, but topic {topic.name} has the partitions 0 to "
+            f"the partitioner returned {number!r}, but topic {topic.name} has only partitions 0 to "
             f"{len(topic.partitions) - 1}"
         )
     return number

@@ -313,7 +313,7 @@ def test_a_stand_alone_broker_becomes_the_first_node_of_a_cluster(tmp_path: Path
     combined = write(tmp_path, "server", COMBINED + COMMON + MAP, port)
     text = (BROKER + COMMON + MAP).replace("{broker}", str(port + 2))
     broker = write(tmp_path, "broker", text, port)
-    assert "must be for a broker and controller" in storage("convert", "-c", broker).stderr
+    assert "must describe a broker and controller" in storage("convert", "-c", broker).stderr
     done = storage("convert", "--config", combined)
     assert done.stdout.startswith(f"{tmp_path}/server-data belongs to a cluster now; start it ")
     assert done.stdout.endswith(f"and others with {SERVERS}=localhost:{port + 1}\n")

@@ -197,7 +197,7 @@ def test_a_partitioner_that_names_no_partition_is_told_so(wrong: object) -> None
     sim.broker()
     sim.admin().create_topics([NewTopic("t", partitions=2)])
     producer = sim.producer(partitioner=lambda *_: wrong)
-    with pytest.raises(ValueError, match=r"returned .*, but topic t has the partitions 0 to 1"):
+    with pytest.raises(ValueError, match=r"returned .*, but topic t has only partitions 0 to 1"):
         producer.send("t", b"v")
 
 

@@ -96,6 +96,7 @@ class KafkaPython(Member):
             session_timeout_ms=SESSION_MS,
             heartbeat_interval_ms=HEARTBEAT_MS,
         )
+        consumer.partitions_for_topic(self.topic)  # or it may assign before it has the metadata
         while not self.is_over.is_set():
             for records in consumer.poll(timeout_ms=50).values():
                 for record in records:

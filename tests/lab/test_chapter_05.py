@@ -61,7 +61,7 @@ def one_partition(consumer: Consumer) -> list[Any]:
 @pytest.mark.parametrize(
     ("answer", "hint"),
     [
-        (one_poll, "one poll gives 7"),
+        (one_poll, "one poll returns at most 7"),
         (until_empty, "more than a second"),
         (the_end_again_and_again, "more than a second"),
         (one_partition, "are missing"),

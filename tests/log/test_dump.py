@@ -203,7 +203,7 @@ def test_index_that_does_not_fit_its_log() -> None:
         "! at byte 16: the log has no batch at position 90: magic -45 at byte 106, expected 2",
         "! at byte 24: the log has no batch at position 1000: "
         "only 0 bytes remain at 1000, but a batch header needs 61",
-        "! at byte 32: 3 bytes, an entry has 8",
+        "! at byte 32: 3 bytes remain, but an entry needs 8",
     ]
 
 
@@ -223,7 +223,7 @@ def test_time_index_that_does_not_fit_its_log() -> None:
         "! at byte 12: in the log Batch(7..7, epoch 3, pid 7, transactional, control) "
         "goes up to 1005",
         "! at byte 24: no batch in the log ends with offset 14",
-        "! at byte 36: 3 bytes, an entry has 12",
+        "! at byte 36: 3 bytes remain, but an entry needs 12",
     ]
 
 
@@ -261,7 +261,7 @@ def test_checkpoints() -> None:
         "! at byte 8: 'x y' is neither an epoch nor an offset of a partition",
     ]
     assert problems("leader-epoch-checkpoint", b"0") == [
-        "! at byte 0: no version and number of lines"
+        "! at byte 0: the version and the line count are missing"
     ]
     assert problems("leader-epoch-checkpoint", b"\xff")
 

@@ -59,7 +59,7 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
         return not_yet("it ran for more than a second, because a producer keeps writing.")
     missing = sorted({b"%d" % number for number in range(60)} - set(found))
     if missing:
-        return not_yet(f"{len(missing)} of 60 records are missing; one poll gives 7 at most here.")
+        return not_yet(f"{len(missing)} of 60 records are missing; one poll returns at most 7.")
     if len(set(found)) < len(found) - found.count(b"later"):
         return not_yet("some records were read twice.")
     return accepted("it read all 60 records and stopped, although a producer keeps writing.")
