@@ -86,8 +86,8 @@ class Fetched:
         self._buffer = buffer
         self._batches: deque[tuple[int, BatchHeader]] = deque()
         try:
-            for found in batches(buffer):  # only batches at the start can be too old
-                if self._batches or found[1].next_offset > position:
+            for found in batches(buffer):
+                if found[1].next_offset > position:
                     self._batches.append(found)
         except RecordError:
             if not self._batches:
