@@ -183,8 +183,9 @@ class Connection:
             if type(part) is FileSlice and len(part) < SENDFILE_FROM_BYTES:
                 part = part.read()
             self.out.append(part)
-            self.unsent_bytes += len(part)
-            self.queued_bytes += len(part)
+            size = len(part)
+            self.unsent_bytes += size
+            self.queued_bytes += size
 
     def send(self) -> None:
         """Send as much as the socket takes. Raises OSError when the peer is gone."""
@@ -215,18 +216,20 @@ class Connection:
         """Send the pieces in memory, up to the first file slice."""
         out, flags = self.out, 0
         pieces = list(out) if len(out) <= MAX_PIECES else list(islice(out, MAX_PIECES))
-        for index, part in enumerate(pieces):
-            if type(part) is FileSlice:
-                del pieces[index:]
-                flags = MSG_MORE  # a file slice follows, so do not send a small packet now
-                break
+        kinds = list(map(type, pieces))
+        if FileSlice in kinds:
+            del pieces[kinds.index(FileSlice) :]
+            flags = MSG_MORE  # a file slice follows, so do not send a small packet now
         self._sent(self.sock.sendmsg(pieces, (), flags))
 
     def _sent(self, sent: int) -> None:
         """Remove this many sent bytes from the front of the queue."""
         out = self.out
         self.unsent_bytes -= sent
-        while out and sent >= len(out[0]):
+        if not self.unsent_bytes:
+            out.clear()
+            return
+        while sent >= len(out[0]):
             sent -= len(out.popleft())
         if sent:
             out[0] = memoryview(out[0])[sent:]

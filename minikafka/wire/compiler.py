@@ -6,19 +6,17 @@ direction:
 
       def decode(b, p, end):                        # FetchRequest v12
           o0 = new(FetchRequest)
-          o0.replica_state = default_…              # what this version does not have
+          o0.replica_state = default_…              # a field that this version lacks
           o0.replica_id, …, o0.session_epoch, n = unpack_iiibiiB(b, p)
-          p += 26
-          if n > 127 and 0 < (m := b[p]) < 128:
-              n += (m << 7) - 128
-              p += 1
-          elif not 0 < n < 128:
-              n, p = uvarint_within(b, p - 1, 1, MAX, 'FetchRequest.topics')
-          if (n - 1) * 3 > end - p:
-              refuse_count('FetchRequest.topics', n - 1, end - p)
-          a0 = o0.topics = []
+          p += 25
+          if n > 127 or not n:                      # a long or invalid length
+              …
+          p += 1
           c0 = n - 1
-          while c0 > 0:
+          if c0 * 3 > end - p:
+              refuse_count('FetchRequest.topics', c0, end - p)
+          a0 = o0.topics = []
+          while c0:
               c0 -= 1
               …
 
@@ -92,11 +90,14 @@ def uvarint(b: bytes | bytearray, p: int) -> tuple[int, int]:
 
 
 def uvarint_within(b: bytes | bytearray, p: int, low: int, high: int, what: str) -> tuple[int, int]:
-    """A compact length (length + 1; 0 is null) that must lie in low..high."""
+    """A compact length (length + 1; 0 is null) that must lie in low..high.
+
+    Returns the length and the position of its last byte.
+    """
     value, p = uvarint(b, p)
     if not low <= value <= high:
         refuse_length(what, value - 1)
-    return value, p
+    return value, p - 1
 
 
 def skip_tags(b: bytes | bytearray, p: int, end: int) -> int:
@@ -282,7 +283,8 @@ class _Decoder(_Source):
 
     Names in the source: `o0` the message, `o1` a struct in it, …; `a0` a list of `o0`, and `c0` how
     many elements it still lacks; `n` the length or count just read, plus one in the compact
-    encoding, and `m` the second byte of a two-byte length.
+    encoding, and `m` the second byte of a two-byte length. After a compact length, `p` stays on its
+    last byte, so the value ends at `p + n`.
     """
 
     def message(self, cls: type[Struct]) -> None:
@@ -293,18 +295,21 @@ class _Decoder(_Source):
             self.flush()
             self("return o0, p")
 
-    def flush(self) -> None:
-        if self.codes == ["B"]:
-            self(f"{self.names[0]} = b[p]")
-            size = 1
-            self.codes, self.names = [], []
-        elif self.codes:
+    def flush(self, stay: int = 0) -> None:
+        """Read the run, and advance `p` to `stay` bytes before its end."""
+        if self.codes:
             targets = ", ".join(self.names) + ("," if len(self.names) == 1 else "")
             name, size = self.layout("unpack")
             self(f"{targets} = {name}(b, p)")
+            self(f"p += {size - stay}")
+
+    def peek(self) -> None:
+        """Read the run, and the next byte into `n`. `p` stays on that byte."""
+        if self.codes:
+            self.fixed("B", "n")
+            self.flush(stay=1)
         else:
-            return
-        self(f"p += {size}")
+            self("n = b[p]")
 
     def struct(self, cls: type[Struct], depth: int) -> None:
         """Make `o<depth>` and fill all of its slots."""
@@ -317,13 +322,9 @@ class _Decoder(_Source):
         for field in plain:
             self.field(cls, field, f"{o}.{field.name}", depth)
         if self.flexible:
-            self.fixed("B", "n")
             self.flush()
-            with self.block("if n:"):
-                if tagged:
-                    self(f"p = {self.tags(cls, tagged)}(b, p - 1, end, {o})")
-                else:
-                    self("p = skip_tags(b, p - 1, end)")
+            read = f"{self.tags(cls, tagged)}(b, p, end, {o})" if tagged else "skip_tags(b, p, end)"
+            self(f"p = {read} if b[p] else p + 1")
 
     def tags(self, cls: type[Struct], tagged: list[Field]) -> str:
         """Tagged fields are rare, so a separate function reads them. Returns its name."""
@@ -362,14 +363,16 @@ class _Decoder(_Source):
         elif isinstance(kind, StructKind):
             self.nested(kind, target, what, depth, nullable)
         else:
-            count = self.length(kind, what, nullable, compact)
+            self.length(kind, what, nullable, compact)
             if not nullable:
-                self.content(kind, target, what, depth, count)
+                self.content(kind, target, what, depth, compact)
                 return
             with self.block("if n:" if compact else "if n >= 0:"):
-                self.content(kind, target, what, depth, count)
+                self.content(kind, target, what, depth, compact)
             with self.block("else:"):
                 self(f"{target} = None")
+                if compact:
+                    self("p += 1")
 
     def nested(self, kind: StructKind, target: str, what: str, depth: int, nullable: bool) -> None:
         """A struct. A nullable one begins with a byte: 1 if present, else -1 (0 in a tag)."""
@@ -386,51 +389,51 @@ class _Decoder(_Source):
             self.flush()
             self(f"{target} = o{depth + 1}")
 
-    def length(self, kind: Kind, what: str, nullable: bool, compact: bool) -> str:
-        """Read a length into `n` and check it; returns the expression for its value."""
+    def length(self, kind: Kind, what: str, nullable: bool, compact: bool) -> None:
+        """Read a length into `n` and check it."""
         if not compact:
             self.fixed(kind.code if isinstance(kind, VariableKind) else "i", "n")
             self.flush()
             if not nullable:  # otherwise every negative length means null, as in Kafka
                 with self.block("if n < 0:"):
                     self(f"refuse_length({what!r}, n)")
-            return "n"
-        self.fixed("B", "n")
-        self.flush()
+            return
+        self.peek()
         is_string = isinstance(kind, VariableKind) and kind.name == "string"
         low, high = 0 if nullable else 1, MAX_STRING_BYTES + 1 if is_string else MAX_LENGTH
-        with self.block("if n > 127 and 0 < (m := b[p]) < 128:"):  # two bytes, without a call
-            self("n += (m << 7) - 128")
-            self("p += 1")
-        with self.block("elif n > 127:" if nullable else "elif not 0 < n < 128:"):
-            self(f"n, p = uvarint_within(b, p - 1, {low}, {high}, {what!r})")
-        return "n - 1"
+        with self.block("if n > 127:" if nullable else "if n > 127 or not n:"):
+            with self.block("if n and 0 < (m := b[p + 1]) < 128:"):  # two bytes, without a call
+                self("n += (m << 7) - 128")
+                self("p += 1")
+            with self.block("else:"):
+                self(f"n, p = uvarint_within(b, p, {low}, {high}, {what!r})")
 
-    def content(self, kind: Kind, target: str, what: str, depth: int, count: str) -> None:
-        """Read the value after its length. It is not null."""
+    def content(self, kind: Kind, target: str, what: str, depth: int, compact: bool) -> None:
+        """Read the non-null value that follows the length."""
         if isinstance(kind, ArrayKind):
-            self.array(kind.element, target, what, depth, count)
+            if compact:
+                self("p += 1")
+            self(f"c{depth} = n - 1" if compact else f"c{depth} = n")
+            self.array(kind.element, target, what, depth)
             return
         assert isinstance(kind, VariableKind)
-        text = f"b[p:q].decode('utf-8', {NOT_UTF_8!r})"
-        slices = {"string": text, "bytes": "bytes(b[p:q])", "records": "mv[p:q]"}
-        self(f"q = p + {count}")
+        span = "p + 1 : (p := p + n)" if compact else "p : (p := p + n)"
+        text = f"b[{span}].decode('utf-8', {NOT_UTF_8!r})"
+        slices = {"string": text, "bytes": f"bytes(b[{span}])", "records": f"mv[{span}]"}
         self(f"{target} = {slices[kind.name]}")
-        self("p = q")
 
-    def array(self, element: Kind, target: str, what: str, depth: int, count: str) -> None:
-        smallest = _smallest(element, self.version, self.flexible)
-        with self.block(f"if ({count}) * {smallest} > end - p:"):
+    def array(self, element: Kind, target: str, what: str, depth: int) -> None:
+        count, smallest = f"c{depth}", _smallest(element, self.version, self.flexible)
+        with self.block(f"if {count} * {smallest} > end - p:"):
             self(f"refuse_count({what!r}, {count}, end - p)")
         if isinstance(element, FixedKind) and element.size < 16:
             many = f"many_{element.code}".replace("?", "z")
             self.env[many] = _many(element.code)
             self(f"{target} = list({many}[{count}].unpack_from(b, p))")
-            self(f"p += ({count}) * {element.size}")
+            self(f"p += {count} * {element.size}")
             return
         self(f"a{depth} = {target} = []")
-        self(f"c{depth} = {count}")
-        with self.block(f"while c{depth} > 0:"):  # faster than a range for one element
+        with self.block(f"while {count}:"):  # faster than a range for one element
             self(f"c{depth} -= 1")
             if isinstance(element, StructKind):
                 self.struct(element.cls, depth + 1)
@@ -445,14 +448,13 @@ class _Decoder(_Source):
 class _Encoder(_Source):
     """Writes `encode(message) -> parts`.
 
-    `w` appends to `out`, the small pieces of the part being collected; `s`, `r` and
+    `out` collects the small pieces of the current part; `s`, `r` and
     `a0` are the string, the records and the list being written.
     """
 
     def message(self, cls: type[Struct]) -> None:
         with self.block("def encode(o0):"):
             self("out = []")
-            self("w = out.append")
             if _has_records(cls):
                 self("parts = []")
             self.struct(cls, 0)
@@ -466,12 +468,12 @@ class _Encoder(_Source):
 
     def flush(self) -> None:
         if self.codes == ["x"]:
-            self(r'w(b"\0")')
+            self(r'out.append(b"\0")')
             self.codes, self.names = [], []
         elif self.codes:
             values = ", ".join(name for name in self.names if name)
             name, _ = self.layout("pack")
-            self(f"w({name}({values}))")
+            self(f"out.append({name}({values}))")
 
     def struct(self, cls: type[Struct], depth: int) -> None:
         o = f"o{depth}"
@@ -488,7 +490,7 @@ class _Encoder(_Source):
             return
         self.flush()
         quiet = " and ".join(self.is_default(cls, f, f"{o}.{f.name}") for f in tagged)
-        self(rf'w(b"\0" if {quiet} else {self.tags(cls, tagged)}({o}))')
+        self(rf'out.append(b"\0" if {quiet} else {self.tags(cls, tagged)}({o}))')
 
     def refuse(self, cls: type[Struct], field: Field, value: str) -> None:
         """Refuse a value that this version cannot hold."""
@@ -517,7 +519,6 @@ class _Encoder(_Source):
                 value = f"o.{field.name}"
                 with out.block(f"if not ({out.is_default(cls, field, value)}):"):
                     out("out = []")
-                    out("w = out.append")
                     out.field(cls, field, value, 0)
                     out.flush()
                     out('body = b"".join(out)')
@@ -544,7 +545,7 @@ class _Encoder(_Source):
             return
         self.flush()
         with self.block(f"if {value} is None:"):
-            self(f"w({_null(kind, compact)!r})")
+            self(f"out.append({_null(kind, compact)!r})")
         with self.block("else:"):
             if isinstance(kind, StructKind):
                 self.fixed("b", "1")
@@ -562,7 +563,7 @@ class _Encoder(_Source):
             name = "r" if kind.name == "records" else "s"
             self(f"{name} = {value}.encode()" if kind.name == "string" else f"{name} = {value}")
             self.length(name, kind, compact)
-            self("hand_on(parts, out, r)" if kind.name == "records" else "w(s)")
+            self("hand_on(parts, out, r)" if kind.name == "records" else "out.append(s)")
 
     def length(self, name: str, kind: Kind, compact: bool) -> None:
         """Write the pending fixed-size values, followed by the length of `name`."""
@@ -572,7 +573,7 @@ class _Encoder(_Source):
             return
         self.flush()
         is_string = isinstance(kind, VariableKind) and kind.name == "string"
-        self(f"w({'STRING_LENGTH' if is_string else 'UVARINT'}[len({name}) + 1])")
+        self(f"out.append({'STRING_LENGTH' if is_string else 'UVARINT'}[len({name}) + 1])")
 
     def array(self, element: Kind, value: str, depth: int, compact: bool) -> None:
         a = f"a{depth}"
@@ -581,7 +582,7 @@ class _Encoder(_Source):
         if isinstance(element, FixedKind) and element.size < 16:
             many = f"many_{element.code}".replace("?", "z")
             self.env[many] = _many(element.code)
-            self(f"w({many}[len({a})].pack(*{a}))")
+            self(f"out.append({many}[len({a})].pack(*{a}))")
             return
         is_struct = isinstance(element, StructKind)
         item = f"o{depth + 1}" if is_struct else "x"

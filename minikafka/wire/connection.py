@@ -24,6 +24,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping
 from struct import Struct as Layout
+from typing import Any
 
 from minikafka.node import Channel, Request, Response
 from minikafka.wire.compiler import skip_tags
@@ -42,6 +43,7 @@ _UNLIMITED = 0x7FFF_FFFF
 _SIZE = Layout(">i")
 _REQUEST_HEADER = Layout(">hhih")  # api key, version, correlation id, length of the client id
 _REQUEST = Layout(">ihhih")  # the same with the frame's size before it
+_CLIENT_ID_AT = _REQUEST_HEADER.size
 _RESPONSE = Layout(">ii")  # size, correlation id
 _FLEXIBLE_RESPONSE = Layout(">iix")  # the same, and no tagged fields
 
@@ -64,21 +66,23 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
     respond with the versions that it supports (KIP-511). Other APIs and versions that are not in
     `served` raise MalformedFrame.
     """
-    start, end = _REQUEST_HEADER.size, len(frame)
-    if end < start:
+    end = len(frame)
+    if end < _CLIENT_ID_AT:
         raise MalformedFrame(f"a request of {end} bytes is shorter than its header")
     # Decoding a RequestHeader message would take as long as decoding a small request.
     api_key, version, correlation_id, length = _REQUEST_HEADER.unpack_from(frame)
-    versions = served.get(api_key)
-    if versions is None:
-        raise MalformedFrame(f"API {api_key} (v{version}) is not served here")
-    client_id, position = None, start
-    if length >= 0:
-        position += length
+    try:
+        first, last = served[api_key]
+    except KeyError:
+        raise MalformedFrame(f"API {api_key} (v{version}) is not served here") from None
+    if length < 0:
+        client_id, position = None, _CLIENT_ID_AT
+    else:
+        position = _CLIENT_ID_AT + length
         if position > end:
-            raise MalformedFrame(f"a request of {end} bytes has a client id of {length}")
-        client_id = frame[start:position].decode("utf-8", "replace")
-    cls, (first, last) = REQUESTS[api_key], versions
+            raise MalformedFrame(f"a request of {end} bytes has a client id of {length} bytes")
+        client_id = frame[_CLIENT_ID_AT:position].decode("utf-8", "replace")
+    cls = REQUESTS[api_key]
     body: Message
     if first <= version <= last:
         if version in cls.FLEXIBLE:
@@ -129,15 +133,13 @@ def encode_response(response: Response) -> list[Part]:
     if body is None:
         return []
     version = response.version
-    parts = encode(body, version)
+    parts: list[Any] = encode(body, version)
+    size = len(parts[0]) if len(parts) == 1 else sum(map(len, parts))
     # Encoding a ResponseHeader message would take half the time of a small response.
-    header = _FLEXIBLE_RESPONSE if _has_tags(type(body), version) else _RESPONSE
-    size = header.size - SIZE_BYTES
-    for part in parts:
-        size += len(part)
-    first = parts[0]
-    assert isinstance(first, bytes)
-    parts[0] = header.pack(size, response.correlation_id) + first
+    if _has_tags(type(body), version):
+        parts[0] = _FLEXIBLE_RESPONSE.pack(size + 5, response.correlation_id) + parts[0]
+    else:
+        parts[0] = _RESPONSE.pack(size + 4, response.correlation_id) + parts[0]
     return parts
 
 

@@ -302,7 +302,7 @@ def test_the_generated_source_can_be_read():
         linecache.checkcache()
         source = inspect.getsource(function)
         assert source.startswith("def ")
-    assert "unpack_iiqiqiB(b, p)" in inspect.getsource(FetchRequest.DECODERS[17])
+    assert "unpack_iiqiqi(b, p)" in inspect.getsource(FetchRequest.DECODERS[17])
 
 
 # ---------------------------------------------------------------- versions, ids
