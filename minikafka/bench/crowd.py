@@ -57,7 +57,8 @@ def exchange(
     by_number = {sock.fileno(): sock for sock in sockets}
     sent = turn = received_bytes = 0
     with select.epoll() as poller:
-        for number in by_number:
+        for number, sock in by_number.items():
+            sock.settimeout(None)  # a timeout doubles the system calls
             poller.register(number, select.EPOLLIN)
         while received_bytes < count * answer_bytes:
             answered = received_bytes // answer_bytes
@@ -75,6 +76,8 @@ def exchange(
                 if not data:
                     raise ConnectionError("the broker closed the connection")
                 received_bytes += len(data)
+    for sock in sockets:
+        sock.settimeout(TIMEOUT_S)
 
 
 def one_record(topic: str) -> ProduceRequest:

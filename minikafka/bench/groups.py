@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import select
 import time
-from collections import Counter
 from collections.abc import Callable, Generator
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -25,21 +24,26 @@ from typing import Any
 
 from minikafka.bench import broker
 from minikafka.bench.apart import apart
-from minikafka.bench.crowd import exchange
-from minikafka.bench.line import RECEIVE_BYTES, TIMEOUT_S, Line
+from minikafka.bench.crowd import RECEIVE_BYTES, exchange
+from minikafka.bench.line import TIMEOUT_S, Line
 from minikafka.bench.servers import Server, side_by_side, topic
-from minikafka.wire.connection import ClientConnection
+from minikafka.wire.compiler import UVARINT
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.heartbeat import HeartbeatRequest
-from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
+from minikafka.wire.messages.join_group import (
+    JoinGroupRequest,
+    JoinGroupRequestProtocol,
+    JoinGroupResponse,
+    JoinGroupResponseMember,
+)
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
     OffsetCommitRequestPartition,
     OffsetCommitRequestTopic,
 )
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
-from minikafka.wire.schema import Message
+from minikafka.wire.schema import Message, decode
 
 Figures = dict[str, float]
 MEASURES = {
@@ -59,6 +63,12 @@ SUBSCRIPTION = b"\0\0" + b"\0\0\0\1" + b"\0\6groups" + b"\xff\xff\xff\xff"
 """Version 0, one topic, no user data."""
 ASSIGNMENT = bytes(6) + b"\xff\xff\xff\xff"
 """An assignment without partitions, because these members do not consume."""
+JOIN_VERSION = 7
+ANY_ID = "<member id>"
+BODY_AT = 9
+"""A response body starts after the size, the correlation id and the tagged fields."""
+ERROR_CODE, NO_ERROR = slice(BODY_AT + 4, BODY_AT + 6), bytes(2)
+"""In SyncGroup and Heartbeat responses, the error code follows the throttle time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,77 +142,87 @@ def next_record(address: str, group: str) -> float:
 
 
 # --- bare members ----------------------------------------------------------------------------
-Step = tuple[Message, int]
-"""A request and its version."""
-
-
 class Member:
-    """A connection that joins a group; `generation` is the last one that gave it an assignment."""
+    """A connection that joins a group; `generation` is the last one that gave it an assignment.
+
+    Its requests are encoded before timing starts. The member fills in only the generation and its
+    id, because encoding whole requests would take as long as the broker needs to handle them.
+    """
 
     def __init__(self, address: str, group: str) -> None:
         self.line = Line(address)
         self.group = group
         self.generation = -1
-        self._client = ClientConnection(self.line.channel)
+        self._received = b""
         self._steps = self._run_protocol()
+        self._first = next(self._steps)
 
     def start(self) -> None:
-        self._send(next(self._steps))
+        self.line.sock.sendall(self._first)
 
     def receive(self) -> None:
         """Read the available bytes, and send the next request once a response is complete."""
         data = self.line.sock.recv(RECEIVE_BYTES)
         if not data:
             raise ConnectionError("the broker closed the connection")
-        self._client.feed(data)
-        while response := self._client.next_response():
-            self._send(self._steps.send(response.body))
+        frame = self._received + data
+        if len(frame) < 4 + int.from_bytes(frame[:4]):
+            self._received = frame
+        else:
+            self._received = b""
+            self.line.sock.sendall(self._steps.send(frame))
 
-    def _send(self, step: Step) -> None:
-        self.line.sock.sendall(self.line.encode(self._client, *step))
-
-    def _run_protocol(self) -> Generator[Step, Any, None]:
+    def _run_protocol(self) -> Generator[bytes, bytes, None]:
+        """Yields request frames, and receives response frames."""
+        join = self._template(self._join(), JOIN_VERSION)
+        sync = self._template(self._sync([]), 5)
+        beat = self._template(HeartbeatRequest(group_id=self.group, member_id=ANY_ID), 4)
         member_id = ""
         while True:
-            joined = yield self._join(member_id), 7
-            member_id = joined.member_id
-            if joined.error_code == ErrorCode.MEMBER_ID_REQUIRED:
+            joined = decode(JoinGroupResponse, JOIN_VERSION, (yield join(0, member_id)), BODY_AT)
+            generation, member_id = joined.generation_id, joined.member_id
+            if joined.error_code:
+                require(joined.error_code, ErrorCode.MEMBER_ID_REQUIRED)
                 continue
-            require(joined.error_code, ErrorCode.NONE)
-            generation = joined.generation_id
-            assignments = [
-                SyncGroupRequestAssignment(member.member_id, ASSIGNMENT)
-                for member in joined.members  # empty, unless this member leads
-            ]
-            synced = yield (
-                SyncGroupRequest(
-                    group_id=self.group,
-                    generation_id=generation,
-                    member_id=member_id,
-                    protocol_type="consumer",
-                    protocol_name="range",
-                    assignments=assignments,
-                ),
-                5,
-            )
-            code = synced.error_code
-            if code == ErrorCode.NONE:
+            request = self._template(self._sync(joined.members), 5) if joined.members else sync
+            code = (yield request(generation, member_id))[ERROR_CODE]
+            if code == NO_ERROR:
                 self.generation = generation
-            while code == ErrorCode.NONE:
-                beat = HeartbeatRequest(
-                    group_id=self.group, generation_id=generation, member_id=member_id
-                )
-                code = (yield beat, 4).error_code
-            require(code, ErrorCode.REBALANCE_IN_PROGRESS)
+            while code == NO_ERROR:
+                code = (yield beat(generation, member_id))[ERROR_CODE]
+            require(int.from_bytes(code, signed=True), ErrorCode.REBALANCE_IN_PROGRESS)
 
-    def _join(self, member_id: str) -> JoinGroupRequest:
+    def _template(self, body: Message, version: int) -> Callable[[int, str], bytes]:
+        """A function that returns the frame of `body` for a generation and a member id."""
+        before, after = self.line.frame(body, version)[4:].split(ANY_ID.encode())
+        has_generation = not isinstance(body, JoinGroupRequest)
+        before = before[: -5 if has_generation else -1]  # the id's length takes one byte
+
+        def frame(generation: int, member_id: str) -> bytes:
+            number, name = generation.to_bytes(4) if has_generation else b"", member_id.encode()
+            data = b"".join((before, number, UVARINT[len(name) + 1], name, after))
+            return len(data).to_bytes(4) + data
+
+        return frame
+
+    def _join(self) -> JoinGroupRequest:
         return JoinGroupRequest(
             group_id=self.group,
             session_timeout_ms=30_000,
             rebalance_timeout_ms=30_000,
-            member_id=member_id,
+            member_id=ANY_ID,
             protocol_type="consumer",
             protocols=[JoinGroupRequestProtocol("range", SUBSCRIPTION)],
+        )
+
+    def _sync(self, members: list[JoinGroupResponseMember]) -> SyncGroupRequest:
+        """Only the leader's request has `members`."""
+        return SyncGroupRequest(
+            group_id=self.group,
+            member_id=ANY_ID,
+            protocol_type="consumer",
+            protocol_name="range",
+            assignments=[SyncGroupRequestAssignment(m.member_id, ASSIGNMENT) for m in members],
         )
 
 
@@ -220,7 +240,8 @@ def settle(address: str, group: str, group_count: int, member_count: int) -> flo
         await_coordinator(members[0].line, name)
     by_number = {member.line.sock.fileno(): member for member in members}
     with select.epoll() as poller:
-        for number in by_number:
+        for number, member in by_number.items():
+            member.line.sock.settimeout(None)  # a timeout doubles the system calls
             poller.register(number, select.EPOLLIN)
         started = time.perf_counter()
         for member in members:
@@ -231,13 +252,14 @@ def settle(address: str, group: str, group_count: int, member_count: int) -> flo
                 raise TimeoutError(f"no response within {TIMEOUT_S} s")
             for number, _ in ready:
                 by_number[number].receive()
-    return 1000 * (time.perf_counter() - started)
+        return 1000 * (time.perf_counter() - started)
 
 
 def are_settled(members: list[Member], member_count: int) -> bool:
-    counts = Counter((member.group, member.generation) for member in members)
+    """Whether each group is in one generation. The members of a group are adjacent in the list."""
     return all(
-        count == member_count and generation > 0 for (_, generation), count in counts.items()
+        0 < members[index].generation == members[index - index % member_count].generation
+        for index in reversed(range(len(members)))  # the last members usually settle last
     )
 
 
