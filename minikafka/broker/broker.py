@@ -223,8 +223,9 @@ class Broker(Node):
         slots = config.max_incremental_fetch_session_cache_slots
         self.sessions = SessionCache(slots, self.random)
         self.groups = GroupCoordinator(
-            config, self.timers, self.random, self.emit, self.changed, self.image
+            config, self.timers, self.random, self.emit, self.changed, self.image, self.trace
         )
+        self.groups.is_observed = self.is_observed
         self.groups.clock_lead_us = self.clock_lead_us
         self._is_open = True
 
@@ -371,6 +372,10 @@ class Broker(Node):
     def is_controller(self) -> bool:
         """Whether this node is the active controller."""
         return self.quorum.leads
+
+    def is_observed(self, kind: str) -> bool:
+        """Whether events of this kind are traced or logged."""
+        return self.trace is not None or kind not in self.loggers.unwanted
 
     def kraft_version(self) -> int | None:
         """0 while the controllers are in every node's config, 1 when the log names them."""

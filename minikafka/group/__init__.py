@@ -3,6 +3,7 @@
 coordinator.py       which broker coordinates a group
 shard.py             the groups of one partition of __consumer_offsets, and how they are loaded
 offsets.py           the committed offsets
+commits.py           batches the offset commits of one turn
 records.py           the records of __consumer_offsets, in Kafka's formats
 config.py            the configs of groups
 classic.py           a group of the classic protocol, in which a member assigns the partitions

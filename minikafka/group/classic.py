@@ -67,6 +67,8 @@ class State(Enum):
     STABLE = "Stable"
     DEAD = "Dead"
 
+    __hash__ = object.__hash__  # faster than Enum's, and every request looks up a state
+
 
 TRANSITIONS: dict[tuple[State, State], str] = {
     (State.EMPTY, State.PREPARING): "a member joins",
@@ -273,9 +275,11 @@ class ClassicGroup:
 
     def _update(self, member: Member, request: JoinGroupRequest, reply: Reply) -> None:
         """Store the member's metadata from a JoinGroup whose response is pending."""
-        self._supporters.subtract(member.protocols.keys())
+        for name in member.protocols:
+            self._supporters[name] -= 1
         member.protocols = protocols_of(request)
-        self._supporters.update(member.protocols.keys())
+        for name in member.protocols:
+            self._supporters[name] += 1
         member.set_timeouts(request.session_timeout_ms, request.rebalance_timeout_ms)
         self.joining[member.member_id] = reply
 
@@ -407,22 +411,16 @@ class ClassicGroup:
 
     def _join_response(self, member: Member) -> JoinGroupResponse:
         """The response to a JoinGroup. Only the leader gets the list of members."""
-        is_leader = member.member_id == self.leader
-        return JoinGroupResponse(
-            generation_id=self.generation,
-            protocol_type=self.protocol_type,
-            protocol_name=self.protocol,
-            leader=self.leader or "",
-            member_id=member.member_id,
-            members=[
-                JoinGroupResponseMember(
-                    member_id=each.member_id,
-                    group_instance_id=each.instance_id,
-                    metadata=each.protocols[self.protocol or ""],
-                )
-                for each in (self.members.values() if is_leader else ())
-            ],
-        )
+        response = JoinGroupResponse(generation_id=self.generation, member_id=member.member_id)
+        response.protocol_type, response.protocol_name = self.protocol_type, self.protocol
+        response.leader = self.leader or ""
+        if member.member_id == self.leader:
+            protocol = self.protocol or ""
+            response.members = [
+                JoinGroupResponseMember(each.member_id, each.instance_id, each.protocols[protocol])
+                for each in self.members.values()
+            ]
+        return response
 
     def sync(self, request: SyncGroupRequest, now: int, reply: Reply) -> SyncGroupResponse | None:
         """Give a member its assignment. The leader's request has the assignments of all members."""

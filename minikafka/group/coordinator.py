@@ -18,6 +18,7 @@ from functools import lru_cache
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol
 
+from minikafka.group.commits import CommitQueue
 from minikafka.replica.partition import Partition
 from minikafka.timers import Timers
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from minikafka.group.classic_member import Reply
     from minikafka.group.shard import Shard
     from minikafka.quorum.image import MetadataImage
+    from minikafka.trace import Trace
 
 TOPIC = "__consumer_offsets"
 
@@ -58,6 +60,7 @@ class GroupCoordinator:
         emit: Emit,
         changed: Callable[[Partition], None],
         image: MetadataImage,
+        trace: Trace | None = None,
     ) -> None:
         """`changed` is called with each partition to which records were appended."""
         self.config = config
@@ -67,6 +70,8 @@ class GroupCoordinator:
         self.changed = changed
         self.image = image
         self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
+        self.is_observed: Callable[[str], bool] = lambda kind: True  # see `Broker.is_observed`
+        self.commits = CommitQueue(self, trace)
         self.partition_count = 0  # of `__consumer_offsets`
         self.shards: dict[int, Shard] = {}
         self._loading: deque[Shard] = deque()
@@ -142,6 +147,17 @@ class GroupCoordinator:
             else:
                 shard.delete_topic_offsets(topic, now)
 
+    def shard(self, key: str | int) -> Shard:
+        """The shard for a group id or a partition number. Raises KafkaError if it is not ready."""
+        shard = None
+        if self.partition_count:
+            shard = self.shards.get(self.partition_of(key) if isinstance(key, str) else key)
+        if shard is None:
+            raise KafkaError(ErrorCode.NOT_COORDINATOR)
+        if not shard.is_loaded:
+            raise KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        return shard
+
     def execute(
         self, now: int, key: str | int, operation: Callable[[Shard], Any], reply: Reply
     ) -> None:
@@ -150,20 +166,17 @@ class GroupCoordinator:
         `key` is a group id, or the number of a partition. An operation that returns None calls
         `reply` itself later.
         """
-        shard = None
-        if self.partition_count:
-            shard = self.shards.get(self.partition_of(key) if isinstance(key, str) else key)
-        if shard is None:
-            reply(now, KafkaError(ErrorCode.NOT_COORDINATOR))
-        elif not shard.is_loaded:
-            reply(now, KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
-        else:
-            try:
-                result = operation(shard)
-            except KafkaError as error:
-                result = error
-            if result is not None:
-                shard.respond(now, reply, result)
+        try:
+            shard = self.shard(key)
+        except KafkaError as error:
+            reply(now, error)
+            return
+        try:
+            result = operation(shard)
+        except KafkaError as error:
+            result = error
+        if result is not None:
+            shard.respond(now, reply, result)
 
     def execute_all(
         self, now: int, keys: Sequence[Any], operation: Callable[[Shard, Any], Any], reply: Reply

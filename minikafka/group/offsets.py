@@ -17,7 +17,7 @@ depends on the group: see ClassicGroup.unused_since_ms. See Kafka's OffsetMetada
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from minikafka.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
 
@@ -25,18 +25,8 @@ TopicPartition = tuple[str, int]
 """A partition of a topic."""
 
 
-class Commit(NamedTuple):
-    """One offset in an OffsetCommit."""
-
-    topic: str
-    topic_id: bytes
-    partition: int
-    offset: int
-    leader_epoch: int
-    metadata: str
-
-
-class Committed(NamedTuple):
+@dataclass(slots=True)
+class Committed:
     """A committed offset. `record_offset` is its record's log offset; the latest record wins."""
 
     value: OffsetCommitValue
@@ -64,9 +54,9 @@ class Offsets:
 
     def apply(self, record: GroupRecord, record_offset: int) -> None:
         """Apply a log record that stores or deletes an offset."""
-        key: OffsetCommitKey = record.key
+        key, value, producer_id = record
         tp = key.topic, key.partition
-        if record.value is None:
+        if value is None:
             for groups in (self._committed, *self._open.values()):
                 groups.get(key.group, {}).pop(tp, None)
                 if not groups.get(key.group, True):
@@ -74,9 +64,9 @@ class Offsets:
             self._open = {producer: groups for producer, groups in self._open.items() if groups}
             return
         groups = self._committed
-        if record.producer_id >= 0:
-            groups = self._open.setdefault(record.producer_id, {})
-        groups.setdefault(key.group, {})[tp] = Committed(record.value, record_offset)
+        if producer_id >= 0:
+            groups = self._open.setdefault(producer_id, {})
+        groups.setdefault(key.group, {})[tp] = Committed(value, record_offset)
 
     def end_transaction(self, producer_id: int, is_committed: bool) -> None:
         """Apply or discard the offsets of a transaction."""

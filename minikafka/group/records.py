@@ -108,18 +108,18 @@ def _offset_key(group: str, topic: str, partition: int) -> bytes:
 
 def encode_record(record: GroupRecord) -> tuple[bytes, bytes | None]:
     """Key and value as bytes. Raises ValueError when a string or a number is too large."""
-    name = record.key
-    kind = name.API_KEY
+    name, value, _ = record
     if type(name) is OffsetCommitKey:
         key = _offset_key(name.group, name.topic, name.partition)
     else:
         key = _encode_key(name)
-    if record.value is None:
+    if value is None:
         return key, None
-    version = _TYPES[kind][2]
-    if isinstance(record.value, OffsetCommitValue) and record.value.expire_timestamp >= 0:
+    version = _TYPES[name.API_KEY][2]
+    if type(value) is OffsetCommitValue and value.expire_timestamp >= 0:
         version = 1  # the only version with this field
-    return key, _NUMBER.pack(version) + joined(encode(record.value, version))
+    data: Any = encode(value, version)[0]  # only messages with record batches have more parts
+    return key, _NUMBER.pack(version) + data
 
 
 def decode_record(key: bytes | None, value: bytes | None, producer_id: int = -1) -> GroupRecord:

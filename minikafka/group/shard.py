@@ -24,7 +24,7 @@ from minikafka.group.classic_member import Reply
 from minikafka.group.consumer import JOIN, ConsumerGroup, Member, check_heartbeat, group_records
 from minikafka.group.consumer_records import GroupEpochKey
 from minikafka.group.migration import ClassicAdapter, plan_downgrade, plan_upgrade
-from minikafka.group.offsets import Commit, Offsets, TopicPartition
+from minikafka.group.offsets import Offsets, TopicPartition
 from minikafka.group.records import (
     GroupMetadataKey,
     GroupMetadataValue,
@@ -51,7 +51,6 @@ from minikafka.wire.messages.consumer_group_heartbeat import (
 from minikafka.wire.messages.describe_groups import DescribedGroup, DescribedGroupMember
 from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupResponse
 from minikafka.wire.messages.list_groups import ListedGroup
-from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequestGroup,
     OffsetFetchRequestTopics,
@@ -63,6 +62,7 @@ from minikafka.wire.types import ZERO_UUID
 
 if TYPE_CHECKING:
     from minikafka.broker.config import BrokerConfig
+    from minikafka.group.commits import Commit
     from minikafka.group.coordinator import GroupCoordinator
 
 SLICE_BYTES = 32 << 10
@@ -70,9 +70,6 @@ SLICE_BYTES = 32 << 10
 
 BATCH_RECORDS = 1000
 """The limit per batch for writes that need not be atomic."""
-
-LAST_MS = (1 << 63) - 1
-"""The latest time that a record can hold."""
 
 Group = ClassicGroup | ConsumerGroup
 
@@ -106,7 +103,8 @@ class ShardLog:
         batch = BatchBuilder(base_sequence=0)  # not -1: as Apache Kafka writes them
         try:
             for record in records:
-                batch.append(now // MS, *encode_record(record))
+                key, value = encode_record(record)
+                batch.append(now // MS, key, value)
         except ValueError as error:
             raise KafkaError(ErrorCode.INVALID_REQUEST, str(error)) from None
         appended = self.partition.append(batch.build(), now, ACKS_ALL, from_client=False)
@@ -182,7 +180,7 @@ class Shard:
 
     def _apply(self, record: GroupRecord, offset: int) -> None:
         """Apply a log record to a group or an offset. Nothing else changes them."""
-        key, value = record.key, record.value
+        key, value, _ = record
         if isinstance(key, OffsetCommitKey):
             self.offsets.apply(record, offset)
             if value is not None and key.group not in self.groups:
@@ -396,46 +394,18 @@ class Shard:
         return ErrorCode.NONE
 
     # --- offsets --------------------------------------------------------------------------
-    def commit(
-        self,
-        request: OffsetCommitRequest,
-        commits: Sequence[Commit],
-        now: int,
-        knows_epochs: bool = True,
-    ) -> Sequence[ErrorCode]:
-        """Store these offsets. Returns an error code for each.
-
-        `knows_epochs`: whether the version of the request supports the consumer protocol.
-        """
-        group_id, generation = request.group_id, request.generation_id_or_member_epoch
-        if group_id in self.groups or generation >= 0:
-            group = self.group(group_id)
-            if isinstance(group, ClassicGroup):
-                group.check_commit(request.member_id, request.group_instance_id, generation, now)
-            else:
-                partitions = ((each.topic_id, each.partition) for each in commits)
-                group.check_commit(request.member_id, generation, partitions, knows_epochs)
-        retention_ms, now_ms = request.retention_time_ms, now // MS
-        limit = 2 * self.config.offset_metadata_max_bytes  # Kafka counts UTF-16 units, not bytes
-        results, records = [], []
-        expires = -1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS)
-        for topic, topic_id, partition, offset, leader_epoch, metadata in commits:
-            if metadata and len(metadata.encode("utf-16-le")) > limit:
-                results.append(ErrorCode.OFFSET_METADATA_TOO_LARGE)
-                continue
-            results.append(ErrorCode.NONE)
-            value = OffsetCommitValue(offset, leader_epoch, metadata, now_ms, expires, topic_id)
-            records.append(GroupRecord(OffsetCommitKey(group_id, topic, partition), value))
-        self.write(records, now)
-        for key, value, _ in records:
-            self.coordinator.emit(
-                "committed",
-                group=group_id,
-                topic=key.topic,
-                partition=key.partition,
-                offset=value.offset,
-            )
-        return results
+    def check_commit(self, commit: Commit, now: int) -> None:
+        """Raise KafkaError unless the sender may commit these offsets."""
+        request = commit.request
+        generation = request.generation_id_or_member_epoch
+        if generation < 0 and request.group_id not in self.groups:
+            return
+        group = self.group(request.group_id)
+        if isinstance(group, ClassicGroup):
+            group.check_commit(request.member_id, request.group_instance_id, generation, now)
+        else:
+            partitions = ((value.topic_id, key.partition) for key, value, _ in commit.records)
+            group.check_commit(request.member_id, generation, partitions, commit.knows_epochs)
 
     def fetch(
         self, request: OffsetFetchRequestGroup, require_stable: bool

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from minikafka.group.classic import State
-from minikafka.group.offsets import Commit
+from minikafka.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
 from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.wire.errors import ErrorCode
@@ -27,7 +27,6 @@ from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequestGroup,
     OffsetFetchRequestTopics,
 )
-from minikafka.wire.types import ZERO_UUID
 from tests.broker.talk import Conversation
 from tests.group.test_topic import commit, committed
 from tests.group.world import GROUP, World
@@ -220,8 +219,9 @@ def test_a_group_with_very_many_offsets_can_be_deleted() -> None:
     world = World(lambda kind, **fields: None)
     topic = "t" * 249
     for first in range(0, 6000, 2000):
-        commits = [Commit(topic, ZERO_UUID, first + n, 1, -1, "") for n in range(2000)]
-        world.shard.commit(OffsetCommitRequest(group_id=GROUP), commits, world.now)
+        keys = [OffsetCommitKey(GROUP, topic, first + n) for n in range(2000)]
+        value = OffsetCommitValue(offset=1, commit_timestamp=world.now // 1000)
+        world.shard.write([GroupRecord(key, value) for key in keys], world.now)
     assert len(world.shard.offsets.of(GROUP)) == 6000
     assert world.shard.delete(GROUP, world.now) is ErrorCode.NONE
     world.start()
@@ -252,8 +252,9 @@ def test_offsets_with_their_own_retention_time_stay_while_the_group_may_need_the
     world.pass_time(1)
     member_id = joined[0].member_id
     world.sync(member_id, 1, {member_id: b""}, lambda result: None)
-    request = OffsetCommitRequest(GROUP, 1, member_id, retention_time_ms=2000)
-    world.shard.commit(request, [Commit("t", ZERO_UUID, 0, 7, -1, "")], world.now)
+    now_ms = world.now // 1000
+    value = OffsetCommitValue(offset=7, commit_timestamp=now_ms, expire_timestamp=now_ms + 2000)
+    world.shard.write([GroupRecord(OffsetCommitKey(GROUP, "t", 0), value)], world.now)
     world.pass_time(5000)
     assert world.shard.offsets.of(GROUP)
     world.leave(member_id, lambda result: None)

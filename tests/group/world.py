@@ -10,9 +10,9 @@ from typing import Any
 
 from minikafka.broker.config import BrokerConfig
 from minikafka.group.classic import Client
+from minikafka.group.commits import Commit
 from minikafka.group.consumer import ConsumerGroup
 from minikafka.group.coordinator import TOPIC, GroupCoordinator
-from minikafka.group.offsets import Commit
 from minikafka.group.records import (
     GroupRecord,
     OffsetCommitKey,
@@ -249,8 +249,11 @@ class World:
             group_instance_id=instance,
         )
         topic_id = self.image.topics["t"].topic_id if "t" in self.image.topics else ZERO_UUID
-        commits = [Commit("t", topic_id, partition, offset, -1, "")]
-        self.ask(lambda shard: shard.commit(request, commits, self.now), reply)
+        value = OffsetCommitValue(offset, -1, "", self.now // MS, -1, topic_id)
+        records = [GroupRecord(OffsetCommitKey(GROUP, "t", partition), value)]
+        commit = Commit(request, records, lambda now, error: reply(error or [ErrorCode.NONE]))
+        self.groups.commits.add(commit, self.now)
+        self.timers.fire(self.now)
 
     def fetch_offsets(self, reply: Reply, require_stable: bool = False) -> None:
         """`reply` gets the committed offset of each partition of t, or an error."""

@@ -6,10 +6,11 @@ Versions: 2 to 10. KIPs: KIP-211 (the broker sets the retention time), KIP-320 (
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from minikafka.group.offsets import Commit
-from minikafka.node import Request
+from minikafka.group.commits import Commit
+from minikafka.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
+from minikafka.node import MS, Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
@@ -26,51 +27,55 @@ TOPIC_ID_VERSION = 10
 MEMBER_EPOCH_VERSION = 9
 """The first version in which clients know member epochs and the error GROUP_ID_NOT_FOUND."""
 
+LAST_MS = (1 << 63) - 1
+"""The latest time that a record can hold."""
+
 
 def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse | None:
     body: OffsetCommitRequest = request.body
-    response, commits, pending = OffsetCommitResponse(), [], []
+    now_ms, retention_ms = now // MS, body.retention_time_ms
+    expires = -1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS)
+    response, records, pending = OffsetCommitResponse(), [], []
     for topic in body.topics:
         key = topic.name if request.version < TOPIC_ID_VERSION else topic.topic_id
-        topic_entry = OffsetCommitResponseTopic(topic.name, topic.topic_id, [])
-        response.topics.append(topic_entry)
+        entries: list[OffsetCommitResponsePartition] = []
+        response.topics.append(OffsetCommitResponseTopic(topic.name, topic.topic_id, entries))
         for each in topic.partitions:
-            entry = OffsetCommitResponsePartition(each.partition_index)
-            topic_entry.partitions.append(entry)
+            index, metadata = each.partition_index, each.committed_metadata or ""
+            entry = OffsetCommitResponsePartition(index)
+            entries.append(entry)
             try:
-                image = existing(broker, key, each.partition_index)
+                image = existing(broker, key, index)
             except KafkaError as error:
                 entry.error_code = error.code
                 continue
             pending.append(entry)
-            commits.append(
-                Commit(
-                    image.name,
-                    image.topic_id,
-                    each.partition_index,
-                    each.committed_offset,
-                    each.committed_leader_epoch,
-                    each.committed_metadata or "",
-                )
-            )
-    if not commits:
+            if metadata and java_length(metadata) > broker.config.offset_metadata_max_bytes:
+                entry.error_code = ErrorCode.OFFSET_METADATA_TOO_LARGE
+                continue
+            offset, epoch = each.committed_offset, each.committed_leader_epoch
+            value = OffsetCommitValue(offset, epoch, metadata, now_ms, expires, image.topic_id)
+            records.append(GroupRecord(OffsetCommitKey(body.group_id, image.name, index), value))
+    if not pending:
         return response
+    knows_epochs = request.version >= MEMBER_EPOCH_VERSION
 
-    def reply(now: int, results: Any) -> None:
-        if isinstance(results, KafkaError):
-            code = results.code
-            if code is ErrorCode.GROUP_ID_NOT_FOUND and request.version < MEMBER_EPOCH_VERSION:
+    def reply(now: int, error: KafkaError | None) -> None:
+        if error is not None:
+            code = error.code
+            if code is ErrorCode.GROUP_ID_NOT_FOUND and not knows_epochs:
                 code = ErrorCode.ILLEGAL_GENERATION
-            results = [code] * len(pending)
-        for entry, result in zip(pending, results, strict=True):
-            entry.error_code = result
+            for entry in pending:
+                entry.error_code = code
         broker.respond(now, request, response)
 
-    knows_epochs = request.version >= MEMBER_EPOCH_VERSION
-    broker.groups.execute(
-        now, body.group_id, lambda shard: shard.commit(body, commits, now, knows_epochs), reply
-    )
+    broker.groups.commits.add(Commit(body, records, reply, knows_epochs), now)
     return None
+
+
+def java_length(text: str) -> int:
+    """The length in UTF-16 units. Kafka limits metadata by this length, not by its bytes."""
+    return len(text.encode("utf-16-le")) // 2
 
 
 def existing(broker: Broker, topic: str | bytes, index: int) -> TopicImage:

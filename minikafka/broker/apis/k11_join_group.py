@@ -26,12 +26,9 @@ SKIP_ASSIGNMENT_VERSION = 9
 
 def handle(broker: Broker, now: int, request: Request) -> None:
     body: JoinGroupRequest = request.body
-    client = Client(
-        client_id=request.client_id or "",
-        host=host_of(request),
-        joins_twice=request.version >= MEMBER_ID_FIRST_VERSION,
-        can_skip_assignment=request.version >= SKIP_ASSIGNMENT_VERSION,
-    )
+    joins_twice = request.version >= MEMBER_ID_FIRST_VERSION
+    can_skip_assignment = request.version >= SKIP_ASSIGNMENT_VERSION
+    client = Client(request.client_id or "", host_of(request), joins_twice, can_skip_assignment)
 
     def reply(now: int, result: JoinGroupResponse | KafkaError) -> None:
         if isinstance(result, KafkaError):
