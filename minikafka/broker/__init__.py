@@ -1,4 +1,4 @@
-"""One broker: a state machine that answers requests.
+"""One broker: a state machine that serves requests.
 
 broker.py      the state machine: start, receive, poll, stop
 member.py      a broker or controller in a cluster

@@ -1,13 +1,13 @@
 """The active controller: the work that a node does while it leads the quorum.
 
       broker 2 ── BrokerHeartbeat, AlterPartition, … ─► handle ─► quorum/controller.py ─► records
-      its connection closes ─► its address refuses connections ─► it is fenced at once
+      its connection closes ─► its address refuses connections ─► it is fenced immediately
 
-There is a new object for each epoch in which this node is the active controller.
+A new instance is created for each epoch in which this node is the active controller.
 
 Differs: Kafka fences a broker that has been silent for 9 seconds. Here, a broker is fenced as soon
-as its process is known to be gone. An unreachable broker may still be alive, so it gets Kafka's 9
-seconds.
+as its process is known to be gone. An unreachable broker may still be alive, so Kafka's timeout
+applies to it.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class ActiveController:
             self._probe(broker.broker_id, now)
 
     def decide(self, records: Sequence[Any], now: int) -> None:
-        """Propose records that no request waits for."""
+        """Propose records that are not tied to a request."""
         self.member.decisions.propose(records, now, lambda now, error: None)
 
     def handle(self, now: int, request: Request) -> None:
@@ -65,7 +65,7 @@ class ActiveController:
                 self._probe(broker_id, now)
 
     def _probe(self, broker_id: int, now: int, *, is_retry: bool = False) -> None:
-        """Fence a broker at once if its address refuses connections: its process is gone."""
+        """Fence a broker immediately if its address refuses connections: its process is gone."""
 
         def then(now: int, response: Any) -> None:
             is_suspect = self.member.active is self and broker_id not in self._heartbeat_channels
@@ -74,7 +74,7 @@ class ActiveController:
             if response.code in GONE:
                 self._fence(broker_id, now)
             elif response.code == ErrorCode.NETWORK_EXCEPTION and not is_retry:
-                # The connection of an earlier probe has closed. Only a new one can be refused.
+                # An earlier probe's connection has closed. Only a new one can be refused.
                 self._probe(broker_id, now, is_retry=True)
 
         peers = self.member.broker_peers

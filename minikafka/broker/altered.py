@@ -1,13 +1,13 @@
 """Changes the configs of a topic, a group, this broker or all brokers, for both config APIs.
 
-      topic t       the overrides of t                             retention.ms, …
-      broker 1      overrides the file of broker 1                 log.retention.ms, …
+      topic t       overrides for t                                retention.ms, …
+      broker 1      overrides broker 1's file                      log.retention.ms, …
       broker ""     the default for all brokers                    log.retention.ms, …
       group g       overrides the broker's defaults for g          consumer.session.timeout.ms, …
 
-Changes are ordinary metadata records. They are on the disk before the response is sent, and take
-effect in the turn in which they are committed (`Broker.decide`). A change is rejected if it could
-not take effect, or would invalidate another config: see dynamic.py.
+Changes are ordinary metadata records. They are on disk before the response is sent, and take effect
+in the turn in which they are committed (`Broker.decide`). A change is rejected if it could not take
+effect, or would invalidate another config: see dynamic.py.
 
 Not done: broker configs with unknown names. Kafka keeps them for plug-ins; minikafka rejects them.
 """
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from minikafka.broker.broker import Broker
 
 Resource = tuple[int, str]
-"""The type and the name of a resource."""
+"""A resource's type and name."""
 
 
 Outcome = tuple[Resource, KafkaError | None]
@@ -90,7 +90,9 @@ def alter(
         set_levels(broker, levels)
 
     def build_response(error: KafkaError | None) -> Any:
-        return response([(resource, before or error) for resource, before in outcomes])
+        return response(
+            [(resource, earlier_error or error) for resource, earlier_error in outcomes]
+        )
 
     broker.decide(now, request, records, build_response)
 
@@ -123,7 +125,7 @@ def _rules(broker: Broker, configs: Configs, resource: Resource) -> Rules:
 
 
 def own_configs(broker: Broker, resource: Resource) -> Mapping[str, str]:
-    """The overrides of a resource, as they were given."""
+    """A resource's overrides, unparsed."""
     return broker.controller.image.configs.get(resource, {})
 
 
@@ -138,8 +140,8 @@ def check_resource(broker: Broker, kind: int, name: str) -> None:
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist."
             )
     elif kind == BROKER_RESOURCE:
-        others = broker.controller.image.brokers  # other brokers forward their requests here
-        if name not in ("", str(broker.config.node_id), *map(str, others)):
+        registered = broker.controller.image.brokers  # other brokers forward their requests here
+        if name not in ("", str(broker.config.node_id), *map(str, registered)):
             raise KafkaError(
                 ErrorCode.INVALID_REQUEST,
                 f"Unexpected broker id, expected {broker.config.node_id}, but received {name}",

@@ -11,16 +11,16 @@ With `voters`, every node has the same list, and it never changes. With `bootstr
 list is in the metadata log: `minikafka storage format` writes the first one, and voters can be
 added and removed (KIP-853).
 
-A file without controllers starts a stand-alone broker. So does a file that gives a node both roles
-and names no other controller, unless `minikafka storage format` has prepared its directory: then
-other brokers can join. A directory that a stand-alone broker has used stays stand-alone regardless
-of the file, because no other log has its records. The broker warns about this (event
-`stays_alone`). `minikafka storage convert` makes it the first node of a cluster (conversion.py).
+A broker runs stand-alone if its file lists no controllers. A node with both roles and no other
+controller does too, unless `minikafka storage format` has prepared its directory so that other
+brokers can join. A directory that a stand-alone broker has used stays stand-alone regardless of the
+file, because no other log has its records. The broker warns about this (event `stays_alone`).
+`minikafka storage convert` makes it the first node of a cluster (conversion.py).
 
 Differs: Kafka requires each directory to be formatted with the cluster id first. Here, a new
 directory gets an id derived from `voters`, so the nodes of one cluster agree on it. See format.py
 for the other cases.
-Not done: with a fixed list of voters, a controller with a replaced disk may vote at once, as in
+Not done: with a fixed list of voters, a controller with a replaced disk may vote immediately, as in
 Kafka. Start it only while the other controllers have a leader, or committed metadata can be lost.
 """
 
@@ -74,7 +74,7 @@ class Membership(NamedTuple):
     is_alone: bool = False
     """Whether the node itself is the only bootstrap server."""
     inter_broker_listener: str = PLAINTEXT
-    """The name of the listener at which brokers reach each other."""
+    """The name of the listener for inter-broker traffic."""
     cluster_id: str = ""
     """The id for an empty directory, or "" if the settings do not determine one."""
     quorum: QuorumConfig = QuorumConfig.of()
@@ -88,23 +88,23 @@ def fixed_voters(addresses: Mapping[int, str], listener: str = CONTROLLER) -> Vo
     )
 
 
-def is_only_controller(written: Mapping[str, str]) -> bool:
-    """Whether these settings are for a node without a broker."""
-    return elements(written.get(ROLES, "")) == ["controller"]
+def is_only_controller(settings: Mapping[str, str]) -> bool:
+    """Whether these settings are for a dedicated controller."""
+    return elements(settings.get(ROLES, "")) == ["controller"]
 
 
 def membership_of(
-    written: Mapping[str, str], node_id: int, *, is_member: bool = False
+    settings: Mapping[str, str], node_id: int, *, is_member: bool = False
 ) -> Membership | None:
     """The cluster in these settings, or None for a stand-alone broker. Raises ConfigError.
 
-    `is_member` says that the node's directory is formatted for a cluster.
+    `is_member` means that the node's directory is formatted for a cluster.
     """
-    roles = elements(written.get(ROLES, ""))
+    roles = elements(settings.get(ROLES, ""))
     given = f"{ROLES} = {','.join(roles)}"
-    names = elements(written.get(LISTENER_NAMES, "").upper()) or [CONTROLLER]
-    addresses = _voters(written.get(VOTERS, ""))
-    voters, servers = fixed_voters(addresses, names[0]), _servers(written.get(SERVERS, ""))
+    names = elements(settings.get(LISTENER_NAMES, "").upper()) or [CONTROLLER]
+    addresses = _voters(settings.get(VOTERS, ""))
+    voters, servers = fixed_voters(addresses, names[0]), _servers(settings.get(SERVERS, ""))
     is_voter = node_id in voters.by_id
     is_broker = "broker" in roles or not roles
     is_controller = "controller" in roles or (is_voter and not roles)
@@ -117,25 +117,27 @@ def membership_of(
             return None
         raise ConfigError(f"{given}: set {SERVERS} to the addresses of the controllers")
     if voters and is_controller != is_voter:
-        fault = "names" if is_voter else "does not name"
+        verb = "lists" if is_voter else "does not list"
         raise ConfigError(
-            f"{given}: {VOTERS} {fault} node {node_id}; it must name the controllers and no others"
+            f"{given}: {VOTERS} {verb} node {node_id}; it must list exactly the controllers"
         )
-    listeners = _listeners(written, names)
-    others = [each for each in _names(written.get("listeners", "")) if each not in names]
+    listeners = _listeners(settings, names)
+    others = [each for each in _names(settings.get("listeners", "")) if each not in names]
     problem = _listener_problem(is_broker, is_controller, listeners, others, ", ".join(names))
     if problem:
         raise ConfigError(f"{given}: {problem}")
-    every = ",".join(f"{voter}@{address}" for voter, address in sorted(addresses.items()))
+    voter_list = ",".join(f"{voter}@{address}" for voter, address in sorted(addresses.items()))
     return Membership(
         voters,
         listeners,
         is_broker,
         servers,
-        is_controller and _names_only_itself(servers, written, listeners),
-        _inter_broker_listener(written, others, is_broker),
-        uuid_text(sha256(every.encode()).digest()[:16]) if voters else "",
-        QuorumConfig.of({name: written[name] for name in QuorumConfig.TABLE.keys & written.keys()}),
+        is_controller and _names_only_itself(servers, settings, listeners),
+        _inter_broker_listener(settings, others, is_broker),
+        uuid_text(sha256(voter_list.encode()).digest()[:16]) if voters else "",
+        QuorumConfig.of(
+            {name: settings[name] for name in QuorumConfig.TABLE.keys & settings.keys()}
+        ),
     )
 
 
@@ -148,11 +150,11 @@ def _listener_problem(
 ) -> str:
     """The problem with the listeners of a node that has these roles, or "" if there is none."""
     if is_controller and not controller_listeners:
-        return f"listeners must have one of {LISTENER_NAMES} ({names}), for the other nodes"
+        return f"listeners must include one of {LISTENER_NAMES} ({names}) for the other nodes"
     if controller_listeners and not is_controller:
         return (
-            f"remove {controller_listeners[0].name} from listeners; {LISTENER_NAMES} says that "
-            "it is for controllers"
+            f"remove {controller_listeners[0].name} from listeners; {LISTENER_NAMES} reserves it "
+            "for controllers"
         )
     if others and not is_broker:
         return (
@@ -161,20 +163,20 @@ def _listener_problem(
     return ""
 
 
-def with_listener(written: Mapping[str, str], address: str) -> dict[str, str]:
+def with_listener(settings: Mapping[str, str], address: str) -> dict[str, str]:
     """A copy of the settings with `address` as the client listener.
 
     For a dedicated controller, it replaces the controller listener instead.
     """
-    names = elements(written.get(LISTENER_NAMES, "").upper()) or [CONTROLLER]
-    is_controller = is_only_controller(written)
+    names = elements(settings.get(LISTENER_NAMES, "").upper()) or [CONTROLLER]
+    is_controller = is_only_controller(settings)
     kept = {
-        name: [] if is_controller else only(names, written.get(name, ""))
+        name: [] if is_controller else only(names, settings.get(name, ""))
         for name in ("listeners", "advertised.listeners")
     }
     kept["listeners"].insert(0, f"{names[0] if is_controller else PLAINTEXT}://{address}")
     changed = {name: ",".join(listeners) for name, listeners in kept.items()}
-    return {name: value for name, value in {**written, **changed}.items() if name != INTER_BROKER}
+    return {name: value for name, value in {**settings, **changed}.items() if name != INTER_BROKER}
 
 
 def _voters(text: str) -> dict[int, str]:
@@ -198,29 +200,33 @@ def _servers(text: str) -> tuple[str, ...]:
     raise ConfigError(f"{SERVERS} = {text}: must be HOST:PORT, …")
 
 
-def _listeners(written: Mapping[str, str], names: list[str]) -> tuple[Listener, ...]:
+def _listeners(settings: Mapping[str, str], names: list[str]) -> tuple[Listener, ...]:
     """The controller listeners. They use PLAINTEXT unless the protocol map says otherwise."""
-    at = tuple(only(names, written.get("listeners", "")))
-    advertised = tuple(only(names, written.get("advertised.listeners", ""))) or None
+    configured = tuple(only(names, settings.get("listeners", "")))
+    advertised = tuple(only(names, settings.get("advertised.listeners", ""))) or None
     protocols = ",".join(f"{name}:{PLAINTEXT}" for name in names)
-    return listeners_of(at, advertised, written.get(PROTOCOL_MAP, protocols)) if at else ()
+    return (
+        listeners_of(configured, advertised, settings.get(PROTOCOL_MAP, protocols))
+        if configured
+        else ()
+    )
 
 
-def _inter_broker_listener(written: Mapping[str, str], names: list[str], is_broker: bool) -> str:
-    name = written.get(INTER_BROKER, "").strip().upper()
+def _inter_broker_listener(settings: Mapping[str, str], names: list[str], is_broker: bool) -> str:
+    name = settings.get(INTER_BROKER, "").strip().upper()
     if name and names and is_broker and name not in names:
         raise ConfigError(f"{INTER_BROKER} = {name}: must be one of listeners: {', '.join(names)}")
     return name or (names[0] if names and PLAINTEXT not in names else PLAINTEXT)
 
 
 def _names_only_itself(
-    servers: tuple[str, ...], written: Mapping[str, str], listeners: Iterable[Listener]
+    servers: tuple[str, ...], settings: Mapping[str, str], listeners: Iterable[Listener]
 ) -> bool:
-    """Whether a controller is its own, and only, bootstrap server."""
+    """Whether a controller's only bootstrap server is itself."""
     if len(servers) != 1:
         return False
     host, port = Endpoint.parse(servers[0])
-    own = f"{written.get('listeners', '')},{written.get('advertised.listeners', '')}"
+    own = f"{settings.get('listeners', '')},{settings.get('advertised.listeners', '')}"
     hosts = {Endpoint.parse(each.partition("://")[2]).host for each in elements(own)}
     return host in hosts | THIS_MACHINE and port in {each.endpoint.port for each in listeners}
 

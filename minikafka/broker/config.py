@@ -5,14 +5,14 @@
       >>> BrokerConfig.of({"log.segment.byte": 1})
       ConfigError: unknown broker config log.segment.byte; did you mean log.segment.bytes?
 
-Most of them are defaults for topics: a topic without a `segment.bytes` of its own has the broker's
+Most of them are topic defaults: a topic that does not set `segment.bytes` uses the broker's
 `log.segment.bytes`. `SYNONYMS` in log/config.py maps topic configs to broker configs, and
 DescribeConfigs shows them as synonyms.
 
 Only configs that have an effect are defined here. An unknown name is rejected, not ignored.
 
 Not done: changing listeners at run time; several log directories; protocols other than PLAINTEXT.
-Not done: host names in `max.connections.per.ip.overrides`, which Kafka looks up.
+Not done: host names in `max.connections.per.ip.overrides`, which Kafka resolves.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Overrides:
 
     @staticmethod
     def read(text: str) -> dict[str, int]:
-        """Parse the limit of each address. Raises ValueError."""
+        """Parse the per-address limits. Raises ValueError."""
         text = text.rstrip(", ")
         if not text:
             return {}
@@ -80,19 +80,19 @@ class Overrides:
 class BrokerConfig(
     ControllerConfig, CoordinatorConfig, kind="broker", more=CoordinatorConfig.TABLE
 ):
-    """One broker's configs. Made by `BrokerConfig.of`."""
+    """One broker's configs. Created by `BrokerConfig.of`."""
 
     node_id: int = int_(
-        1, "The broker's number, unique in its cluster. (Kafka has no default.)", at_least(0)
+        1, "The broker's id, unique in its cluster. (Kafka has no default.)", at_least(0)
     )
     listeners: tuple[str, ...] = list_(
         ("PLAINTEXT://:9092",),
-        "Where to listen: name://host:port, separated by commas. No host means every address, "
-        "port 0 any free port.",
+        "Where to listen: name://host:port, separated by commas. An empty host means all "
+        "addresses; port 0 means any free port.",
     )
     advertised_listeners: tuple[str, ...] | None = list_(
         None,
-        "Where clients of each listener are told to connect, if different. No host means this "
+        "The address that clients use for each listener, if different. An empty host means this "
         "machine's name.",
     )
     listener_security_protocol_map: str = string(
@@ -101,10 +101,10 @@ class BrokerConfig(
     )
     broker_rack: str | None = string(None, "The broker's rack, which clients see in metadata.")
     broker_heartbeat_interval_ms: int = int_(
-        2000, "How often a broker of a cluster tells the controller that it is alive."
+        2000, "How often a broker sends a heartbeat to the controller."
     )
     log_dirs: tuple[str, ...] = list_(
-        ("/tmp/kafka-logs",), "The directory that holds all of the broker's data; exactly one."
+        ("/tmp/kafka-logs",), "The broker's data directory. Only one is supported."
     )
     auto_create_topics_enable: bool = boolean(
         True, "Create an unknown topic when a client asks for its metadata and allows it."
@@ -114,7 +114,7 @@ class BrokerConfig(
     default_replication_factor: int = int_(1, "The default replication factor of a new topic.")
     fetch_max_bytes: int = int_(
         55 << 20,
-        "The maximum bytes of records in a fetch response; one larger batch is still sent.",
+        "The maximum size of a fetch response's records; a single larger batch is still sent.",
         at_least(1024),
     )
     replica_lag_time_max_ms: int = long(
@@ -125,7 +125,7 @@ class BrokerConfig(
     )
     replica_fetch_min_bytes: int = int_(1, "How many bytes a follower's fetch waits for.")
     replica_fetch_max_bytes: int = int_(
-        1 << 20, "How many bytes of a partition a follower fetches at a time.", at_least(0)
+        1 << 20, "How many bytes per partition a follower fetches at a time.", at_least(0)
     )
     replica_fetch_response_max_bytes: int = int_(
         10 << 20, "How many bytes a follower fetches from one leader at a time.", at_least(0)
@@ -148,18 +148,18 @@ class BrokerConfig(
         1000, "How many fetch sessions are kept (KIP-227).", at_least(0)
     )
     socket_request_max_bytes: int = int_(
-        100 << 20, "The largest request; a larger one closes its connection.", at_least(1)
+        100 << 20, "The maximum request size; a larger request closes the connection.", at_least(1)
     )
     connections_max_idle_ms: int = long(
-        600_000, "Close a connection that has been idle for this long; negative: never."
+        600_000, "Close connections that are idle for this long. Negative means never."
     )
     max_connections: int = int_(
-        LARGEST[ConfigType.INT], "How many connections are accepted at a time.", at_least(0)
+        LARGEST[ConfigType.INT], "The maximum number of open connections.", at_least(0)
     )
 
     max_connections_per_ip: int = int_(
         LARGEST[ConfigType.INT],
-        "How many connections one address may have; any more are closed at once.",
+        "The maximum number of connections per address; extra ones are closed immediately.",
         at_least(0),
     )
     max_connections_per_ip_overrides: str = string(
@@ -195,24 +195,24 @@ class BrokerConfig(
         3000, "How long a new group waits for more members before its first rebalance."
     )
     group_min_session_timeout_ms: int = int_(
-        6000, "The shortest session that a member may ask for."
+        6000, "The shortest session timeout that a member may request."
     )
     group_max_session_timeout_ms: int = int_(
-        1_800_000, "The longest session that a member may ask for."
+        1_800_000, "The longest session timeout that a member may request."
     )
     group_max_size: int = int_(
         LARGEST[ConfigType.INT], "How many members a group may have.", at_least(1)
     )
     offset_metadata_max_bytes: int = int_(
-        4096, "The maximum size of the metadata of a committed offset."
+        4096, "The maximum size of a committed offset's metadata."
     )
     offsets_commit_timeout_ms: int = int_(
         5000,
-        "How long a client of a group waits for the group's log to be replicated.",
+        "How long a group request waits for the group's log to be replicated.",
         at_least(1),
     )
     offsets_retention_minutes: int = int_(
-        10_080, "How long the offsets of a group without members are kept.", at_least(1)
+        10_080, "How long an empty group's offsets are kept.", at_least(1)
     )
     offsets_retention_check_interval_ms: int = long(
         600_000, "How often the broker looks for expired offsets.", at_least(1)
@@ -220,19 +220,19 @@ class BrokerConfig(
 
     # For internal topics that the broker creates itself; see internal_topics.py.
     offsets_topic_num_partitions: int = int_(
-        50, "Partitions of __consumer_offsets, which must not change later.", at_least(1)
+        50, "Partition count of __consumer_offsets, which must not change later.", at_least(1)
     )
     offsets_topic_replication_factor: int = short(
-        3, "Replicas of __consumer_offsets in a cluster.", at_least(1)
+        3, "Replication factor of __consumer_offsets in a cluster.", at_least(1)
     )
     offsets_topic_segment_bytes: int = int_(
         100 << 20, "Segment size of __consumer_offsets, in bytes.", at_least(1)
     )
     transaction_state_log_num_partitions: int = int_(
-        50, "Partitions of __transaction_state, which must not change later.", at_least(1)
+        50, "Partition count of __transaction_state, which must not change later.", at_least(1)
     )
     transaction_state_log_replication_factor: int = short(
-        3, "Replicas of __transaction_state in a cluster.", at_least(1)
+        3, "Replication factor of __transaction_state in a cluster.", at_least(1)
     )
     transaction_state_log_segment_bytes: int = int_(
         100 << 20, "Segment size of __transaction_state, in bytes.", at_least(1)
@@ -241,10 +241,10 @@ class BrokerConfig(
         2, "min.insync.replicas of __transaction_state.", at_least(1)
     )
     share_coordinator_state_topic_num_partitions: int = int_(
-        50, "Partitions of __share_group_state, which must not change later.", at_least(1)
+        50, "Partition count of __share_group_state, which must not change later.", at_least(1)
     )
     share_coordinator_state_topic_replication_factor: int = short(
-        3, "Replicas of __share_group_state in a cluster.", at_least(1)
+        3, "Replication factor of __share_group_state in a cluster.", at_least(1)
     )
     share_coordinator_state_topic_segment_bytes: int = int_(
         100 << 20, "Segment size of __share_group_state, in bytes.", at_least(1)
@@ -257,7 +257,7 @@ class BrokerConfig(
     """The dotted names of the keys that were set. DescribeConfigs reports them as non-default."""
 
     without_effect: Mapping[str, str] = {}
-    """The settings of the broker's file that have no effect here, for DescribeConfigs."""
+    """The settings in the broker's file that have no effect here, for DescribeConfigs."""
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
@@ -316,7 +316,7 @@ class BrokerConfig(
 
     @property
     def advertised(self) -> Endpoint:
-        """Where clients of the first listener are told to connect."""
+        """The advertised endpoint of the first listener."""
         return self.every_listener[0].advertised
 
     @property

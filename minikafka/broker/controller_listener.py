@@ -1,15 +1,15 @@
-"""Which APIs a controller listener serves, and which a client listener serves.
+"""The APIs served on controller listeners and on client listeners.
 
       :9092  PLAINTEXT    Produce, Fetch, Metadata, …           clients, and brokers that replicate
              both         CreateTopics, DescribeQuorum, …       tools; a broker forwards them
-      :9093  CONTROLLER   Vote, BrokerHeartbeat, Envelope, …    the nodes of the cluster
+      :9093  CONTROLLER   Vote, BrokerHeartbeat, Envelope, …    cluster nodes
 
 Kafka's tools connect to a controller with `--bootstrap-controller`, and ask it for the other
 controllers (KIP-919). If a client uses the wrong port and sends a request that is not served there,
 its connection is closed, as in Kafka.
 
 Differs: Kafka lists the registered controllers; minikafka lists the voters. An inactive controller
-forwards the requests of tools to the active one, whereas Kafka rejects them.
+forwards admin requests to the active one, whereas Kafka rejects them.
 
 Not done: access control. Anyone who can reach a controller may send it any request.
 """

@@ -4,7 +4,7 @@
                    ◄── RegisterController(2), in the metadata log
 
 Apache Kafka's controllers report the registered controllers to tools, and upgrade a feature only
-when all of those support it. minikafka uses the voters instead (controller_listener.py). So a
+when all of those support it. minikafka uses the voters instead (controller_listener.py), so a
 controller registers only if the log shows that others have registered. See Kafka's
 ControllerRegistrationManager.
 """
@@ -29,7 +29,7 @@ TIMEOUT_MS = 5_000
 
 
 class ControllerRegistration:
-    """The registration of one run of a controller."""
+    """The registration of one controller incarnation."""
 
     def __init__(
         self,

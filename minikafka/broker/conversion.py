@@ -1,9 +1,9 @@
-"""Converts the directory of a stand-alone broker for use as the first node of a cluster.
+"""Converts a stand-alone broker's directory for use as the first node of a cluster.
 
       the metadata log    … Topic, Partition, Config │ KRaftVersion 1, KRaftVoters 1@kafka-1:9093
       quorum-state                                     └─► {"leaderId":1,"leaderEpoch":1,…}
 
-The log keeps its records, and gains one that names the first voter. So the cluster inherits all
+The log keeps its records, and gains one that names the first voter. The cluster thus inherits all
 topics, and other nodes can read the log and join. `quorum-state` is written last, and atomically. A
 directory without it is still stand-alone, even after a crash between the two steps.
 """
@@ -24,10 +24,10 @@ from minikafka.wire.messages.control_records import KRaftVersionRecord
 def convert(files: Files, me: Voter, now: int) -> None:
     """Make this node the only controller of a cluster. Others reach it at `me`'s listener.
 
-    Raises WrongDirectory if no stand-alone broker of this id has written the directory.
+    Raises WrongDirectory unless the directory belongs to a stand-alone broker with this id.
     """
     if not is_alone(files):
-        raise WrongDirectory("no stand-alone broker has written this directory")
+        raise WrongDirectory("this directory does not belong to a stand-alone broker")
     identity = identify(files, me.node_id, Random(0))  # the ids exist, so Random is unused
     me = me._replace(directory_id=identity.directory_uuid)
     was_clean = take_clean_shutdown(files)

@@ -1,23 +1,23 @@
-"""The entries of DescribeConfigs: the value of each config, and its source.
+"""Builds DescribeConfigs entries: each config's value and source.
 
       retention.bytes of topic t     value 1000, source DYNAMIC_TOPIC_CONFIG
-          synonyms, strongest first  retention.bytes     = 1000   topic
+          synonyms, by precedence    retention.bytes     = 1000   topic
                                      log.retention.bytes = 4000   set for this broker
                                      log.retention.bytes = 3000   set for all brokers
                                      log.retention.bytes = 5000   this broker's file
                                      log.retention.bytes = -1     built in
 
-The first of the synonyms is the one in force. Kafka lists synonyms only from the config's main name
-on; a default given in a coarser unit (`log.retention.hours`) is in force but not listed, and
-minikafka does the same. See Kafka's ConfigHelper; KIP-226, KIP-569.
+The first synonym is the effective one. Kafka starts the list at the config's main name, so a
+default given in a coarser unit (`log.retention.hours`) applies but is not listed. minikafka does
+the same. See Kafka's ConfigHelper; KIP-226, KIP-569.
 
 A broker also shows Kafka's configs for features that minikafka lacks (threads, groups, encryption,
-…), with the value of its file or Kafka's default: tools that compare brokers look for them. Their
-names, types and defaults are in kafka_configs.txt, which was generated from Apache Kafka and is
-checked by a test.
+…), with the value from its file or Kafka's default, because tools that compare brokers look for
+them. Their names, types and defaults are in kafka_configs.txt, which was generated from Apache
+Kafka and is checked by a test.
 
-Not done: `listeners` and configs without effect are read-only; a running Kafka can change some.
-Not done: the values of configs without effect are shown as they were given, and not checked.
+Not done: `listeners` and ignored configs are read-only; a running Kafka can change some.
+Not done: validating ignored configs. Their values are shown as given.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from minikafka.log.config import INTERNAL, SYNONYMS, LogConfig
 
 
 class Source(IntEnum):
-    """Where a value was set, with the numbers of DescribeConfigs."""
+    """Where a value was set, numbered as in DescribeConfigs."""
 
     TOPIC = 1
     DYNAMIC_BROKER = 2  # for this broker, at run time
@@ -52,7 +52,7 @@ class Synonym(NamedTuple):
 
 
 class ConfigEntry(NamedTuple):
-    """One config of a resource. `read_only`: AlterConfigs could not change it."""
+    """One config of a resource. `read_only` means that AlterConfigs cannot change it."""
 
     key: ConfigKey
     value: str | None
@@ -68,7 +68,7 @@ class ConfigEntry(NamedTuple):
         return self.key.type is ConfigType.PASSWORD
 
 
-NOT_SEEN = {"null": None, '""': ""}
+SPECIAL_DEFAULTS = {"null": None, '""': ""}
 """The defaults that kafka_configs.txt spells differently."""
 
 FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.values()}
@@ -82,7 +82,9 @@ def other_keys() -> list[ConfigKey]:
 
     rows = files("minikafka.broker").joinpath("kafka_configs.txt").read_text().splitlines()
     return [
-        ConfigKey(name, ConfigType[kind], NOT_SEEN.get(default, default), "Has no effect here.")
+        ConfigKey(
+            name, ConfigType[kind], SPECIAL_DEFAULTS.get(default, default), "Has no effect here."
+        )
         for name, kind, default in (row.split() for row in rows if not row.startswith("#"))
         if name not in BrokerConfig.TABLE.keys
     ]

@@ -1,21 +1,20 @@
 """Combines a broker's static configs with those that are changed at run time.
 
-      strongest   set for this broker       broker 1     log.retention.ms = 1000
+      highest     set for this broker       broker 1     log.retention.ms = 1000
                   set for all brokers       broker ""    log.retention.ms = 2000
-      weakest     its file or command line               log.retention.hours = 24
+      lowest      its file or command line               log.retention.hours = 24
 
 A change is validated like the configs at startup: all layers together must give a valid
-`BrokerConfig`. The configs in the metadata log may have been checked by another version. So a
-broker applies them one by one, and ignores invalid ones with a warning. A stored config must never
+`BrokerConfig`. The configs in the metadata log may have been checked by another version, so a
+broker applies them one by one and ignores invalid ones with a warning. A stored config must never
 stop a broker.
 
-A limit on connections can lock out all clients, and it survives a restart. So the broker always
+A connection limit can lock out all clients, and it survives a restart. The broker therefore always
 accepts a few connections from its own machine (`OPERATOR_CONNECTIONS` in runtime/accepting.py).
 
 Differs: a running Kafka accepts a negative `log.flush.interval.ms`, and a minimum compaction lag
-above the maximum. It does not start with either, and the second blocks all changes of topic
-configs. Both are refused here.
-See Kafka's DynamicBrokerConfig; KIP-226.
+above the maximum. It does not start with either, and the second blocks all topic config changes.
+Both are rejected here. See Kafka's DynamicBrokerConfig; KIP-226.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ from minikafka.log.config import SYNONYMS, LogConfig
 from minikafka.quorum.image import BROKER_RESOURCE, TOPIC_RESOURCE
 
 Configs = Mapping[tuple[int, str], Mapping[str, str]]
-"""The stored configs by type and name of their resource: `MetadataImage.configs`."""
+"""The stored configs by resource type and name: `MetadataImage.configs`."""
 
 ONLY_DYNAMIC = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
 """Kafka ignores these in a broker's file (minikafka does not), and shows them only if set."""
@@ -80,18 +79,18 @@ def layered(
 ) -> tuple[Layers, list[LeftOut]]:
     """The layers of a broker that was started with `static`, and the configs that it ignores.
 
-    Configs are applied one by one. Some need another (`max.connections.per.ip` = 0 needs
-    overrides), so refused configs are tried again until no more are accepted.
+    Configs are applied one by one. Some depend on others (`max.connections.per.ip` = 0 needs
+    overrides), so rejected configs are retried until no more are accepted.
     """
-    me = str(static.node_id)
+    broker_name = str(static.node_id)
     waiting = [("", *item) for item in all_brokers.items()]
-    waiting += [(me, *item) for item in own.items()]
+    waiting += [(broker_name, *item) for item in own.items()]
     layers = Layers(static, {}, {}, static)
     while True:
         refused = []
         for resource, name, text in waiting:
             try:
-                layers = _with(layers, resource == me, name, text)
+                layers = _with(layers, resource == broker_name, name, text)
             except ConfigError as error:
                 refused.append(LeftOut(resource, name, text, str(error)))
         if len(refused) == len(waiting):
@@ -103,12 +102,12 @@ def _with(layers: Layers, is_per_broker: bool, name: str, text: str) -> Layers:
     """The layers with one more config. Raises ConfigError if the result is invalid."""
     if name not in DYNAMIC:
         raise ConfigError(f"{name} cannot be changed while a broker runs")
-    DYNAMIC[name].parse(text)  # check it even if a stronger layer hides it
+    DYNAMIC[name].parse(text)  # check it even if a higher layer overrides it
     own, all_brokers = dict(layers.own), dict(layers.all_brokers)
     (own if is_per_broker else all_brokers)[name] = text
-    together = {**all_brokers, **own}
-    effective = layers.static.over(together)
-    _check_local_retention(effective.topic({}), together)
+    merged = {**all_brokers, **own}
+    effective = layers.static.over(merged)
+    _check_local_retention(effective.topic({}), merged)
     return Layers(effective, own, all_brokers, layers.static)
 
 
@@ -125,8 +124,8 @@ def _check_local_retention(topic: LogConfig, dynamic: Mapping[str, str]) -> None
 
 def stored(configs: Configs, static: BrokerConfig) -> tuple[Layers, list[LeftOut]]:
     """Like `layered`, but takes the configs of all resources in the metadata log."""
-    every, own = (configs.get((BROKER_RESOURCE, name), {}) for name in ("", str(static.node_id)))
-    return layered(static, every, own)
+    defaults, own = (configs.get((BROKER_RESOURCE, name), {}) for name in ("", str(static.node_id)))
+    return layered(static, defaults, own)
 
 
 def left_out_of_topics(configs: Configs) -> Iterator[LeftOut]:

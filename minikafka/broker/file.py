@@ -3,12 +3,12 @@
       broker.id=0                                         node.id, by its older name
       listeners=PLAINTEXT://:9092,CONTROLLER://:9093      the broker uses only the first
       num.io.threads=8                                    ignored, with a log message
-      authorizer.class.name=…                             refused: it would protect nothing
+      authorizer.class.name=…                             rejected: it would protect nothing
       confluent.support.metrics.enable=false              for a plug-in or an image: ignored too
-      num.partition=3                                     refused, as it looks misspelt
-      log.dirs="/data"                                    refused; Kafka makes a directory `"`
+      num.partition=3                                     rejected as a likely typo
+      log.dirs="/data"                                    rejected; Kafka creates a directory `"`
 
-So the files that come with Kafka start a node, including those from the ZooKeeper era.
+The files that ship with Kafka work unchanged, including those from the ZooKeeper era.
 cluster_file.py reads their cluster settings.
 """
 
@@ -46,20 +46,20 @@ MISTAKES = (
 def read_file(
     source: str | bytes, more: Mapping[str, str] = {}
 ) -> tuple[dict[str, str], list[str]]:
-    """The settings of a file, and the names of those that have no effect. Raises ConfigError.
+    """A file's settings, and the names of those that have no effect. Raises ConfigError.
 
     `more` overrides the file. It follows the same rules, but all its names must be known.
     """
     from importlib.resources import files  # takes 8 ms, and is needed only with a file
 
     given = {**read_properties(source), **more}
-    harmless = files("minikafka.broker").joinpath("without_effect.txt").read_text().split("\n")
-    others = {key.name for key in other_keys()}.union(harmless) - OLDER_NAMES.keys()
+    ignored_names = files("minikafka.broker").joinpath("without_effect.txt").read_text().split("\n")
+    others = {key.name for key in other_keys()}.union(ignored_names) - OLDER_NAMES.keys()
     known = others | BrokerConfig.TABLE.keys.keys() | OLDER_NAMES.keys()
     without_effect = [
         name
         for name, value in given.items()
-        if name in harmless
+        if name in ignored_names
         or _is_unused_security(name, value)
         or name in others
         or (name not in known and name not in more and _is_foreign(name, value, known))
@@ -95,7 +95,7 @@ def _is_foreign(name: str, value: str, known: Set[str]) -> bool:
 
 
 def _check_quotes(name: str, value: str) -> None:
-    """Raises ConfigError for `log.dirs="/data"`: Java keeps the quotes, as a part of the path."""
+    """Raises ConfigError for `log.dirs="/data"`: Java keeps the quotes as part of the path."""
     value = value.strip()
     if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
         raise ConfigError(
@@ -124,9 +124,9 @@ def _drop_controllers(given: dict[str, str]) -> None:
         given.setdefault(PROTOCOL_MAP, ",".join(plaintext))  # as Kafka does
         return
     for name in ("listeners", "advertised.listeners"):
-        every = elements(given.get(name, ""))
-        kept = [each for each in every if each not in only(names, given[name])]
-        if len(kept) == len(every):
+        configured = elements(given.get(name, ""))
+        kept = [each for each in configured if each not in only(names, given[name])]
+        if len(kept) == len(configured):
             continue
         if kept:
             given[name] = ",".join(kept)

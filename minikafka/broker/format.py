@@ -1,4 +1,4 @@
-"""Formats the directory of a node: writes its identity and the initial controllers.
+"""Formats a node's directory: writes its identity and the initial controllers.
 
       minikafka storage format --standalone …                   the first controller of a cluster
       minikafka storage format --initial-controllers 1@a:9093,2@b:9093,…     run on each of them
@@ -51,13 +51,13 @@ from minikafka.wire.types import random_uuid, uuid_from_text, uuid_text
 
 FIRST_VOTERS = SnapshotId(0, 0)
 KRAFT_VERSION = 1
-"""From this level of `kraft.version` on, the log lists the voters."""
+"""The first `kraft.version` level that stores the voters in the log."""
 
 INITIAL = "--initial-controllers"
 
 
 def format_directory(files: Files, identity: Identity, voters: VoterSet, now: int) -> None:
-    """Write the first files of a node. Without `voters`, it discovers them later. `now` is in µs.
+    """Write a node's initial files. Without `voters`, it discovers them later. `now` is in µs.
 
     Raises WrongDirectory if the directory is formatted, or if this node's id is among the voters
     with another directory.
@@ -78,7 +78,7 @@ def format_directory(files: Files, identity: Identity, voters: VoterSet, now: in
 
 
 def mark_as_member(files: Files, voters: VoterSet) -> None:
-    """Write the first `quorum-state`, which the directory of a stand-alone broker lacks."""
+    """Write the first `quorum-state`, which a stand-alone broker's directory lacks."""
     if not files.exists(f"{METADATA_DIRECTORY}/{QUORUM_STATE}"):
         files.make_directory(METADATA_DIRECTORY)
         write_election(files, METADATA_DIRECTORY, Election(), Quorum(IN_CONFIG, 0, voters))
@@ -97,18 +97,18 @@ def initial_voters(text: str, cluster_id: str, listener: str) -> VoterSet:
             directory_id = sha256(f"{cluster_id}/{int(number)}".encode()).digest()[:16]
             if not parts[1].isdecimal():
                 address, directory_id = parts[0], uuid_from_text(parts[1])
-            at = Listener(listener, *Endpoint.parse(address))
+            endpoint = Listener(listener, *Endpoint.parse(address))
         except (ValueError, IndexError):
             raise ConfigError(f"{INITIAL} {each}: must be ID@HOST:PORT, …") from None
-        voters.append(Voter(int(number), directory_id, (at,)))
+        voters.append(Voter(int(number), directory_id, (endpoint,)))
     return VoterSet(voters)
 
 
 def lone_voter(node_id: int, membership: Membership, random: Random) -> VoterSet:
     """A voter set that contains only this node. Other voters can be added later."""
-    at = membership.listeners[0]
-    host, port = at.advertised
-    listener = Listener(at.name, host or "localhost", port)
+    endpoint = membership.listeners[0]
+    host, port = endpoint.advertised
+    listener = Listener(endpoint.name, host or "localhost", port)
     return VoterSet([Voter(node_id, random_uuid(random), (listener,))])
 
 
@@ -127,7 +127,7 @@ def claim(
     """
     if is_alone(files):
         if not membership.is_broker:
-            raise WrongDirectory("a stand-alone broker has written this directory")
+            raise WrongDirectory("this directory belongs to a stand-alone broker")
         return None
     if membership.voters:
         return membership

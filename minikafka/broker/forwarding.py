@@ -1,9 +1,9 @@
-"""Any broker accepts requests that only the controller may decide, and forwards them (KIP-590).
+"""Any broker accepts requests that only the controller can handle, and forwards them (KIP-590).
 
       client ── CreateTopics ─► broker 2 ── Envelope(the whole request) ─► controller
              ◄───────────────           ◄── Envelope(the whole response)
 
-Clients need not know who the controller is.
+Clients need not know which node is the controller.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from minikafka.wire.messages.envelope import EnvelopeRequest, EnvelopeResponse
 FORWARDED = frozenset([19, 20, 33, 37, 43, 44, 45, 46, 49, 55, 57, 64, 80, 81])
 """The API keys: topics, configs, quotas, leaders, reassignments, features, brokers, voters."""
 PRINCIPAL = b"\0\0" + b"\x05User" + b"\x0aANONYMOUS" + b"\0\0"
-"""A DefaultPrincipalData of version 0: type, name, no token, no tagged fields."""
+"""A version 0 DefaultPrincipalData: type, name, no token, no tagged fields."""
 
 
 class Forwarded:

@@ -39,7 +39,7 @@ METADATA_DIRECTORY = f"{METADATA_TOPIC}-0"
 
 
 class WrongDirectory(OSError):
-    """The data directory is not this broker's, or not in a format that this broker knows."""
+    """The data directory belongs to another broker or has an unknown format."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(errno.EINVAL, reason, META_PROPERTIES)
@@ -49,7 +49,7 @@ class WrongDirectory(OSError):
 
 
 class Identity(NamedTuple):
-    """What the data directory says about its owner. The ids are UUIDs, in Kafka's text form."""
+    """The data directory's owner. The ids are UUIDs, in Kafka's text form."""
 
     cluster_id: str
     node_id: int
@@ -61,7 +61,7 @@ class Identity(NamedTuple):
 
 
 def is_alone(files: Files) -> bool:
-    """Whether a stand-alone broker has written this directory."""
+    """Whether this directory belongs to a stand-alone broker."""
     if not files.exists(METADATA_DIRECTORY) or files.exists(f"{METADATA_DIRECTORY}/{QUORUM_STATE}"):
         return False
     return any(name.endswith(".log") for name in files.list(METADATA_DIRECTORY))
@@ -79,17 +79,17 @@ def check_alone(files: Files, node_id: int) -> None:
             voters = [each["voterId"] for each in state.get("currentVoters") or ()]
             if voters not in ([], [node_id]):
                 raise WrongDirectory(
-                    f"this directory belongs to a cluster whose controllers are {voters}; name "
+                    f"this directory belongs to a cluster whose controllers are {voters}; list "
                     "them in controller.quorum.voters, or use another directory"
                 )
 
 
 def identify(files: Files, node_id: int, random: Random, cluster_id: str = "") -> Identity:
-    """Read who owns the directory; claim it for `node_id` if nobody does.
+    """Read the directory's identity, or claim it for `node_id` if it has none.
 
     A new directory becomes part of the cluster `cluster_id`, or of a new one.
 
-    Raises WrongDirectory, saying what was found and what was expected.
+    Raises WrongDirectory with the actual and expected values.
     """
     found = read_meta_properties(files)
     if not files.exists(METADATA_DIRECTORY):
@@ -102,15 +102,15 @@ def identify(files: Files, node_id: int, random: Random, cluster_id: str = "") -
     if found is None:
         if files.exists(METADATA_DIRECTORY):
             raise WrongDirectory(
-                f"it is missing, but {METADATA_DIRECTORY} exists; a new file would assign these "
-                "logs to another cluster. Restore it, or use another directory"
+                f"the file is missing, but {METADATA_DIRECTORY} exists; a new file would assign "
+                "these logs to another cluster. Restore it, or use another directory"
             )
         cluster_id = cluster_id or uuid_text(random_uuid(random))
         identity = Identity(cluster_id, node_id, uuid_text(random_uuid(random)))
         write_identity(files, identity)
         return identity
     if found.get("version") != VERSION:
-        raise WrongDirectory(f"version {found.get('version')}, not {VERSION}")
+        raise WrongDirectory(f"expected version {VERSION}, found {found.get('version')}")
     for name in ("cluster.id", "node.id", "directory.id"):
         if not found.get(name):
             raise WrongDirectory(f"{name} is missing")

@@ -4,14 +4,14 @@
       __transaction_state    the state of transactions                  compacted
       __share_group_state    which records share groups have settled    nothing is ever deleted
 
-Only automatic creation follows these rules. A client that sends CreateTopics gets what it
-asks for, as in Kafka, and a topic that exists already stays as it is. The exception is
-`__consumer_offsets`: it is always compacted (`Broker._follow_groups`), or offsets would be lost.
+Only automatic creation follows these rules. A client that sends CreateTopics gets what it asks for,
+as in Kafka, and a topic that already exists is unchanged. The exception is `__consumer_offsets`: it
+is always compacted (`Broker._follow_groups`), or offsets would be lost.
 
 A cluster creates such a topic only when enough brokers are registered for its replication factor.
 
-Differs: a stand-alone broker creates these topics with one replica, whatever
-`offsets.topic.replication.factor` and the like say.
+Differs: a stand-alone broker creates these topics with one replica, regardless of
+`offsets.topic.replication.factor` and similar configs.
 """
 
 from __future__ import annotations

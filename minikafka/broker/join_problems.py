@@ -2,9 +2,9 @@
 
       WARN  broker join_problem why="cannot reach controller 3 at kafka-3:9093 (controller.…)"
 
-A node retries by itself, so none of these problems stops it. A problem that lasts less than 3
-seconds is not logged, because the other nodes may still be starting. Any other is logged once, and
-again if it returns.
+A node retries automatically, so none of these problems stops it. A problem that lasts less than 3
+seconds is not logged, because the other nodes may still be starting. Longer ones are logged once,
+and again if they recur.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 WARN_AFTER_MS = 3_000
 UNREACHABLE = (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT)
-OTHER_ID = "give this node another id and another directory"
+OTHER_ID = "give this node a different id and directory"
 
 
 class JoinProblems:
@@ -73,7 +73,7 @@ class JoinProblems:
         )
 
     def on_registration(self, now: int, code: int) -> None:
-        """The controller has answered this broker's registration or heartbeat."""
+        """Handle the response to this broker's registration or heartbeat."""
         node_id, cluster_id = self.member.static.node_id, self.member.cluster_id
         match code:
             case ErrorCode.NONE:

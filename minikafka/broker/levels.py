@@ -1,10 +1,10 @@
-"""The levels of a broker's loggers, as clients see and change them (KIP-412).
+"""Lets clients read and change a broker's log levels (KIP-412).
 
-      logger 1   network = WARN    a level of its own
+      logger 1   network = WARN    set explicitly
                  request = INFO    inherited from root
 
-Clients handle them like the configs of a resource, but no file or record stores them. Each broker
-knows only its own levels, and loses them when it stops. See Kafka's RuntimeLoggerManager.
+Clients treat log levels as configs, but no file or record stores them. Each broker knows only its
+own levels, and loses them when it stops. See Kafka's RuntimeLoggerManager.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def check_broker(broker: Broker, name: str) -> None:
-    """Raises KafkaError when `name` does not mean this broker."""
+    """Raises KafkaError unless `name` is this broker's id."""
     node_id = broker.config.node_id
     if name != str(node_id):
         raise KafkaError(
@@ -32,7 +32,7 @@ def check_broker(broker: Broker, name: str) -> None:
 
 
 def plan_levels(broker: Broker, name: str, changes: Sequence[Change]) -> dict[str, Level | None]:
-    """The new levels of loggers, or None to inherit the root's. Raises KafkaError."""
+    """Each logger's new level, or None to inherit the root's. Raises KafkaError."""
     check_broker(broker, name)
     check_changes(changes)
     return {change.name: _level(change) for change in changes}

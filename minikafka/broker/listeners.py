@@ -5,7 +5,7 @@
       listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
 
 A client that connects to port 9094 learns that the broker is at kafka.example.com:19094. A client
-that connects to port 9092 gets broker-1:9092. So each client stays within its own network.
+that connects to port 9092 gets broker-1:9092. This way, each client stays within its own network.
 
 Listener names are case-insensitive. The map gives the protocol of each listener; a name that is
 itself a protocol needs no entry. See Kafka's SocketServerConfigs and KIP-103.
@@ -25,7 +25,7 @@ PLAINTEXT = "PLAINTEXT"
 PROTOCOLS = (PLAINTEXT, "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 PROTOCOL_MAP = "listener.security.protocol.map"
 WILDCARDS = ("", "0.0.0.0", "::")
-"""Hosts that mean every address of the machine. Clients cannot connect to them."""
+"""Hosts that mean all local addresses. Clients cannot connect to them."""
 
 ADDRESS = re.compile(r"\[?([0-9a-zA-Z\-%._:]*)\]?:([0-9]{1,5})")
 
@@ -41,7 +41,7 @@ def only(names: Container[str], listeners: str) -> list[str]:
 
 
 class Endpoint(NamedTuple):
-    """A host and a port. Host "" means every address of the machine, port 0 any free port."""
+    """A host and a port. Host "" means all local addresses; port 0 means any free port."""
 
     host: str
     port: int
@@ -68,13 +68,13 @@ def listeners_of(
 ) -> tuple[Listener, ...]:
     """The listeners that these three configs describe. Raises ConfigError."""
     protocols = _protocols(protocol_map)
-    at = _endpoints("listeners", listeners)
-    if not at:
+    endpoints = _endpoints("listeners", listeners)
+    if not endpoints:
         raise ConfigError("listeners must name at least one listener, as PLAINTEXT://host:port")
-    ports = [endpoint for endpoint in at.values() if endpoint.port]
+    ports = [endpoint for endpoint in endpoints.values() if endpoint.port]
     if len(set(ports)) < len(ports):
         raise ConfigError(f"listeners = {text_of(listeners)}: two of them have the same address")
-    for name in at:
+    for name in endpoints:
         protocol = protocols.get(name, name)
         if protocol not in PROTOCOLS:
             raise ConfigError(
@@ -83,25 +83,25 @@ def listeners_of(
             )
         if protocol != PLAINTEXT:
             raise ConfigError(
-                f"listeners: {name} asks for {protocol}; only {PLAINTEXT} is supported, which "
-                "neither encrypts nor authenticates"
+                f"listeners: {name} uses {protocol}; only {PLAINTEXT} is supported, which neither "
+                "encrypts nor authenticates"
             )
     if advertised == ():
         raise ConfigError("advertised.listeners must not be empty; leave it out instead")
-    advertised_at = _endpoints("advertised.listeners", advertised or ())
-    for name, endpoint in advertised_at.items():
-        if name not in at:
+    advertised_endpoints = _endpoints("advertised.listeners", advertised or ())
+    for name, endpoint in advertised_endpoints.items():
+        if name not in endpoints:
             raise ConfigError(
-                f"advertised.listeners: {name} is not among listeners: {', '.join(at)}"
+                f"advertised.listeners: {name} is not among listeners: {', '.join(endpoints)}"
             )
         if endpoint.host in WILDCARDS[1:]:
             raise ConfigError(
-                f"advertised.listeners: clients cannot connect to {endpoint.host}; name the host "
-                "or address by which they reach this machine"
+                f"advertised.listeners: clients cannot connect to {endpoint.host}; specify the "
+                "host or address by which they reach this machine"
             )
     return tuple(
-        Listener(name, endpoint, advertised_at.get(name, _without_wildcard(endpoint)))
-        for name, endpoint in at.items()
+        Listener(name, endpoint, advertised_endpoints.get(name, _without_wildcard(endpoint)))
+        for name, endpoint in endpoints.items()
     )
 
 
@@ -115,7 +115,7 @@ def _endpoints(config: str, given: tuple[str, ...]) -> dict[str, Endpoint]:
         except ValueError:
             raise ConfigError(f"{config} = {text}: must be PLAINTEXT://host:port") from None
         if name.upper() in found:
-            raise ConfigError(f"{config} = {text_of(given)}: {name} is named twice")
+            raise ConfigError(f"{config} = {text_of(given)}: {name} is listed twice")
         found[name.upper()] = endpoint
     return found
 

@@ -8,8 +8,8 @@
 
 The textbook way to wait for data is a thread per client, or a future that the writer completes.
 Both hide *when* the response is built. Here, an append only marks its partition, and at the end of
-the turn the broker wakes each marked partition once. So fifty appends in one turn cost one check of
-each waiting fetch, and the response holds the records of all fifty. See Kafka's
+the turn the broker wakes each marked partition once. Fifty appends in one turn thus cost one check
+of each waiting fetch, and the response holds the records of all fifty. See Kafka's
 DelayedOperationPurgatory.
 """
 
@@ -30,7 +30,7 @@ class Delayed(Protocol):
     deadline: int
 
     def try_complete(self, now: int, keys: list[Any]) -> bool:
-        """Respond if the change of `keys` makes that possible. Returns whether it responded."""
+        """Respond if the change to `keys` makes that possible. Returns whether it responded."""
         ...
 
     def expire(self, now: int) -> None:
@@ -51,19 +51,19 @@ class _Parked(NamedTuple):
 class Purgatory:
     """All waiting requests, indexed by the keys that they watch and by channel.
 
-    A channel has at most one: its next request is not served before this one is answered.
+    A channel has at most one: its next request is not served until this one completes.
     """
 
     def __init__(self, timers: Timers) -> None:
         self._timers = timers
-        self._watched: dict[Hashable, dict[Delayed, None]] = {}  # dicts: sets that keep order
+        self._watched: dict[Hashable, dict[Delayed, None]] = {}  # dicts as ordered sets
         self._parked: dict[Channel, _Parked] = {}
 
     def __len__(self) -> int:
         return len(self._parked)
 
     def park(self, operation: Delayed, keys: Iterable[Hashable]) -> None:
-        """Park `operation` until its deadline, or until a change of one of `keys` completes it."""
+        """Park `operation` until its deadline, or until a change to one of `keys` completes it."""
         watched = tuple(dict.fromkeys(keys))
         assert operation.channel not in self._parked, f"{operation.channel} waits twice"
         timer = self._timers.at(operation.deadline, partial(self._expire, operation))
@@ -72,7 +72,7 @@ class Purgatory:
             self._watched.setdefault(key, {})[operation] = None
 
     def watching(self, keys: Iterable[Hashable]) -> dict[Delayed, list[Hashable]]:
-        """The operations that wait for some of these keys, each with those keys."""
+        """The operations that watch any of these keys, each with its matching keys."""
         found: dict[Delayed, list[Hashable]] = {}
         for key in keys:
             for operation in self._watched.get(key, ()):
@@ -80,12 +80,12 @@ class Purgatory:
         return found
 
     def wake(self, operation: Delayed, keys: list[Hashable], now: int) -> None:
-        """Let an operation check again, because these keys, which it watches, have changed."""
+        """Try to complete an operation whose watched keys have changed."""
         if operation.try_complete(now, keys):
             self._remove(operation)
 
     def forget(self, channel: Channel, now: int) -> None:
-        """Drop the operation of a closed channel."""
+        """Drop a closed channel's operation."""
         if channel in self._parked:
             operation = self._parked[channel].operation
             operation.leave(now)

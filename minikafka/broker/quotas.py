@@ -1,20 +1,20 @@
-"""Quotas: the rate limits of clients, and how clients are throttled.
+"""Quotas: client rate limits and throttling.
 
       producer_byte_rate = 1000 B/s          11 windows of one second
                                              ┌───┬───┬───┬─ … ─┬───┐
       request of 16,000 B     ──► charge ──► │   │   │   │     │16k│  16,000 B in (at least) 10 s
                                              └───┴───┴───┴─ … ─┴───┘  = 1,600 B/s: 600 too fast
-      answered at once, throttle_time_ms = 600 / 1000 * 10 s = 6,000
+      immediate response, throttle_time_ms = 600 / 1000 * 10 s = 6,000
       and the connection is muted for 6 s
 
-No request is rejected or delayed: the response is sent at once, and says how long the client has to
-wait (KIP-219). The channel stays muted for that time, in case the client does not wait (see
+No request is rejected or delayed: the response is sent immediately and says how long the client has
+to wait (KIP-219). The channel stays muted for that time, in case the client does not wait (see
 runtime/loop.py). All quotas share this mechanism, so an API only has to say what a request costs. A
 fetch over its quota gets a response without records, and is not charged for them. Replication has
 its own limits (replica/throttle.py).
 
 Partition changes (KIP-599) use a token bucket instead, because they come in bursts. A request
-passes while any tokens are left, and may leave a debt. Until it is repaid, newer clients get
+passes while any tokens are left, and may leave a debt. Until the debt is repaid, newer clients get
 THROTTLING_QUOTA_EXCEEDED.
 
 All clients of a user share that user's quota. A default quota applies to each client id separately.
@@ -24,7 +24,7 @@ Not done: `request_percentage` and `connection_creation_rate` are stored and sho
 effect.
 Not done: the simulator drops the queued requests of a muted connection when it closes. On sockets
 they are still served, as in Kafka, unless the connection was reset.
-Not done: only the records of a request count towards a quota, not its other bytes.
+Not done: only a request's records count towards a quota, not its other bytes.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ class Bucket:
         self._filled_at = now
 
     def fill(self, bound: float, now: int) -> None:
-        more = (now - self._filled_at) / 1_000_000 * bound
-        self.tokens = min(self.seconds * bound, self.tokens + more)
+        refill = (now - self._filled_at) / 1_000_000 * bound
+        self.tokens = min(self.seconds * bound, self.tokens + refill)
         self._filled_at = now
 
     def debt_us(self, bound: float) -> int:
@@ -72,7 +72,7 @@ class Bucket:
 
 
 class Mutes:
-    """The channels that are not served for a while."""
+    """The channels that are temporarily muted."""
 
     def __init__(self, timers: Timers, outbox: list[Message | Unmuted]) -> None:
         self._timers = timers
@@ -97,7 +97,7 @@ class Mutes:
 
 
 class Quotas:
-    """The quotas of the image, and what each client has used of them."""
+    """The quotas in the metadata image, and each client's usage."""
 
     def __init__(self, image: MetadataImage, config: BrokerConfig) -> None:
         self._image = image
@@ -138,7 +138,7 @@ class Quotas:
         return rate.excess_us(bound, now) // MS
 
     def refund(self, key: str, client_id: str | None, amount: int, now: int) -> None:
-        """Take back a charge for bytes that were not sent."""
+        """Refund a charge for bytes that were not sent."""
         found = self.bound(key, client_id)
         if found is not None and (key, found[0]) in self._rates:
             self._rates[key, found[0]].add(-amount, now)

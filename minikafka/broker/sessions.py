@@ -1,21 +1,21 @@
-"""Fetch sessions (KIP-227): a consumer of a thousand partitions does not name them every time.
+"""Fetch sessions (KIP-227): a consumer of a thousand partitions need not list them every time.
 
       full fetch        session 0, epoch 0    all partitions   → response: session 71, everything
       incremental       session 71, epoch 1   only changes     → response: only what changed
       incremental       session 71, epoch 2   + forgotten      → …
       final             session 71, epoch -1                   → the session is closed
 
-For each session, the broker remembers the wanted partitions, their fetch offsets, and what it last
-reported about each (high watermark, log start offset). An incremental request names only partitions
-that are new or whose offset has moved. An incremental response leaves out every partition that has
-no records, no error and no other change.
+For each session, the broker remembers the requested partitions, their fetch offsets, and what it
+last reported about each (high watermark, log start offset). An incremental request lists only
+partitions that are new or whose offset has moved. An incremental response leaves out every
+partition that has no records, no error and no other change.
 
 The epoch numbers the requests of a session. A duplicated or lost request shows up as a wrong epoch,
-and the client falls back to a full fetch. So neither side has to guess what the other knows.
+and the client falls back to a full fetch, so neither side has to guess what the other knows.
 
 The cache is bounded (`max.incremental.fetch.session.cache.slots`). A full cache refuses a new
-session (the response says session 0, and that client keeps using full fetches) unless it can evict
-one with a lower priority, see `_evict_for`. See Kafka's FetchSession.
+session (the response has session id 0, and that client keeps using full fetches) unless it can
+evict one with a lower priority (`_evict_for`). See Kafka's FetchSession.
 
 Not done: sharding the cache, which Kafka does to reduce contention between threads.
 """
@@ -45,10 +45,10 @@ INITIAL_EPOCH = 0
 FINAL_EPOCH = -1
 LARGEST_INT = (1 << 31) - 1
 TOPIC_ID_VERSION = 13
-"""From this version of Fetch on, topics are named by their ids (KIP-516)."""
+"""The first Fetch version that identifies topics by id (KIP-516)."""
 
 MIN_EVICTION_MS = 120_000
-"""A session younger than this, or used within it, is not evicted for a larger one."""
+"""A session created or used within this time is not evicted for a larger one."""
 
 
 class Wanted:
@@ -66,7 +66,7 @@ class Wanted:
     def __init__(self, topic: TopicKey, requested: FetchPartition) -> None:
         self.topic = topic
         self.name: str | None = None
-        self.replicated: Partition | None = None  # as soon as a follower has fetched it
+        self.replicated: Partition | None = None  # set once a follower has fetched it
         self.index = requested.partition
         self.high_watermark = self.log_start_offset = -1
         self.update(requested)
@@ -114,7 +114,7 @@ class FetchSession:
         self.session_id = session_id
         self.wanted = {(each.topic, each.index): each for each in wanted}
         self.privileged = privileged  # a follower's session outranks any consumer's
-        self.by_id = by_id  # names topics by id; a client may not change that in mid-session
+        self.by_id = by_id  # identifies topics by id; this cannot change mid-session
         self.epoch = INITIAL_EPOCH + 1
         self.created = self.last_used = 0
 
@@ -218,7 +218,7 @@ class SessionCache:
         return len(self._sessions)
 
     def begin(self, request: FetchRequest, version: int, now: int) -> SessionlessFetch:
-        """Combine a request with its session to find the wanted partitions.
+        """Combine a request with its session to find the partitions to fetch.
 
         Raises KafkaError with FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or
         FETCH_SESSION_TOPIC_ID_ERROR; the client then starts again with a full fetch.
@@ -266,17 +266,17 @@ class SessionCache:
     def _evict_for(self, privileged: bool, size: int, now: int) -> bool:
         """Try to make room for a session of `size` partitions by evicting another.
 
-        A session that has been unused for two minutes goes first. Otherwise, the candidates are the
-        sessions older than two minutes and, for a follower, all sessions of consumers. The one with
-        the lowest `priority` is evicted if the new session has a higher one.
+        A session that has been unused for two minutes is evicted first. Otherwise, the candidates
+        are the sessions older than two minutes and, for a follower, all consumer sessions. The one
+        with the lowest `priority` is evicted if the new session has a higher one.
         """
         sessions = self._sessions.values()
-        old = now - MIN_EVICTION_MS * MS
-        stale = [session for session in islice(sessions, 1) if session.last_used < old]
+        cutoff = now - MIN_EVICTION_MS * MS
+        stale = [session for session in islice(sessions, 1) if session.last_used < cutoff]
         evictable = stale or [
             session
             for session in sessions
-            if session.created < old or (privileged and not session.privileged)
+            if session.created < cutoff or (privileged and not session.privileged)
         ]
         if not evictable:
             return False
@@ -288,7 +288,7 @@ class SessionCache:
 
 
 def wanted_of(request: FetchRequest, by_id: bool) -> list[Wanted]:
-    """The partitions of a request, in order. If one appears twice, the last entry counts."""
+    """A request's partitions, in order. If one appears twice, the last entry wins."""
     wanted = [
         Wanted(topic.topic_id if by_id else topic.topic, partition)
         for topic in request.topics

@@ -1,4 +1,4 @@
-"""The coordinator's assignors (KIP-848). They calculate the target assignment of a group.
+"""The coordinator's assignors (KIP-848), which compute a group's target assignment.
 
       one topic with 5 partitions     range                   uniform
                                       a      b     c          a      b     c
@@ -6,13 +6,13 @@
       c joins                         0 1    2 3   4          0 1    3 4   2
       b leaves                        0 1 2        3 4        0 1          2 3 4
 
-`range` gives a member the same partition numbers of all topics that have the same size and the same
-subscribers. A join of two topics needs that. `uniform` balances the total number of partitions, and
-moves few of them.
+`range` gives a member the same partition numbers in all topics that have the same size and the same
+subscribers. Joining two topics requires this. `uniform` balances the total number of partitions,
+and moves few of them.
 
-An assignor runs in the broker, between two requests. So `uniform` uses heaps and a limited number
-of passes. It does not search for chains of moves, as the client's `sticky` does. If members
-subscribe to different topics, it can miss the most even assignment. See Kafka's RangeAssignor and
+An assignor runs in the broker between requests, so `uniform` uses heaps and a limited number of
+passes. Unlike the client's `sticky`, it does not search for chains of moves. If members subscribe
+to different topics, it can miss the most balanced assignment. See Kafka's RangeAssignor and
 UniformAssignor.
 
 Not done: custom assignors in `group.consumer.assignors`.
@@ -25,20 +25,20 @@ from heapq import heapify, heappop, heapreplace
 from typing import NamedTuple
 
 Partition = tuple[bytes, int]
-"""A topic id and an index. A topic that is deleted and created again has new partitions."""
+"""A topic id and an index. A topic that is deleted and recreated has new partitions."""
 
 MAX_PASSES = 10
 
 
 class Subscriber(NamedTuple):
-    """What an assignor knows about a member: the ids of its topics, and its last target."""
+    """An assignor's view of a member: its topic ids and its previous target."""
 
     topics: Iterable[bytes]
     target: Iterable[Partition] = ()
 
 
 Assignor = Callable[[Mapping[bytes, int], Sequence[Subscriber]], list[list[Partition]]]
-"""Takes the partition count of each topic, and the members. Returns the target of each member."""
+"""Takes each topic's partition count and the members. Returns each member's target."""
 
 
 def assign_range(
@@ -49,8 +49,8 @@ def assign_range(
     for topic, readers in _readers(members).items():
         share, extra = divmod(counts[topic], len(readers))
         start = 0
-        for place, reader in enumerate(readers[: counts[topic]]):
-            end = start + share + (place < extra)
+        for position, reader in enumerate(readers[: counts[topic]]):
+            end = start + share + (position < extra)
             targets[reader] += [(topic, index) for index in range(start, end)]
             start = end
     return targets
@@ -59,8 +59,8 @@ def assign_range(
 def assign_uniform(
     counts: Mapping[bytes, int], members: Sequence[Subscriber]
 ) -> list[list[Partition]]:
-    """Keep the last targets, distribute the free partitions, and then balance the members."""
-    owners = {each: place for place, member in enumerate(members) for each in member.target}
+    """Keep the previous targets, distribute the free partitions, and then balance the members."""
+    owners = {each: position for position, member in enumerate(members) for each in member.target}
     loads = [0] * len(members)
     pools: dict[tuple[int, ...], _Pool] = {}
     for topic, readers in _readers(members).items():
@@ -69,7 +69,7 @@ def assign_uniform(
         pool = pools[readers]
         for index in range(counts[topic]):
             pool.add((topic, index), owners.get((topic, index), -1))
-    for readers in sorted(pools, key=len):  # topics with few readers leave the least choice
+    for readers in sorted(pools, key=len):  # the most constrained topics first
         pools[readers].distribute()
     for _ in range(MAX_PASSES):
         if not sum(pool.balance() for pool in pools.values()):
@@ -82,9 +82,9 @@ def assign_uniform(
 
 
 class _Pool:
-    """The partitions of all topics that have the same readers. Most groups have only one pool.
+    """The partitions of all topics that have the same subscribers. Most groups have only one pool.
 
-    All pools share `loads`, the total number of partitions of each member.
+    All pools share `loads`, each member's total partition count.
     """
 
     def __init__(self, readers: Iterable[int], loads: list[int]) -> None:
@@ -93,7 +93,7 @@ class _Pool:
         self.loads = loads
 
     def add(self, partition: Partition, owner: int) -> None:
-        """Give a partition to `owner`. It is free if that member does not read its topic."""
+        """Assign a partition to `owner`, or leave it free if that member is not subscribed."""
         if owner in self.shares:
             self.shares[owner].append(partition)
             self.loads[owner] += 1
@@ -107,7 +107,7 @@ class _Pool:
             self._give(partition, takers)
 
     def balance(self) -> int:
-        """Move partitions from the highest loads to the lowest. Returns the number of moves."""
+        """Move partitions to less loaded members. Returns the number of moves."""
         takers, moves = self._takers(), 0
         givers = [(-self.loads[reader], reader) for reader, share in self.shares.items() if share]
         heapify(givers)
@@ -123,7 +123,7 @@ class _Pool:
         return moves
 
     def _takers(self) -> list[tuple[int, int]]:
-        """A heap of (load, -reader). Of two readers with the same load, the later one is first."""
+        """A heap of (load, -reader). On a tie, the later reader comes first."""
         return sorted((self.loads[reader], -reader) for reader in self.shares)
 
     def _give(self, partition: Partition, takers: list[tuple[int, int]]) -> None:
@@ -135,9 +135,9 @@ class _Pool:
 def _readers(members: Sequence[Subscriber]) -> dict[bytes, tuple[int, ...]]:
     """For each topic, the indexes of the members that subscribe to it."""
     readers: dict[bytes, list[int]] = {}
-    for place, member in enumerate(members):
+    for position, member in enumerate(members):
         for topic in member.topics:
-            readers.setdefault(topic, []).append(place)
+            readers.setdefault(topic, []).append(position)
     return {topic: tuple(readers[topic]) for topic in sorted(readers)}
 
 

@@ -1,12 +1,12 @@
-"""The configs of a group: what IncrementalAlterConfigs can set for the resource type GROUP.
+"""Group configs, which IncrementalAlterConfigs sets for the resource type GROUP.
 
-      group g        consumer.session.timeout.ms       = 50000     what the group sets itself
+      group g        consumer.session.timeout.ms       = 50000     the group's override
       its broker     group.consumer.session.timeout.ms = 45000     the default for all groups
                      group.consumer.min.session.timeout.ms  ┐
-                     group.consumer.max.session.timeout.ms  ┴ what a group may set
+                     group.consumer.max.session.timeout.ms  ┴ the allowed range
 
-They are for the newer protocols, where the broker chooses timeouts; members of the classic protocol
-send their own. See Kafka's GroupConfig.
+They apply to the newer protocols, where the broker chooses timeouts; classic members send their
+own. See Kafka's GroupConfig.
 
 Not done: share groups and streams groups. Their configs are checked, stored and described, but have
 no effect.
@@ -37,7 +37,7 @@ DURATION = re.compile(
     r"(?:T(?=[-+0-9])(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+(?:[.,][0-9]{0,9})?)S)?)?",
     re.IGNORECASE,
 )
-"""A time as Java's Duration.parse reads it: `P1DT2H3M4.5S`."""
+"""A duration in the format of Java's Duration.parse: `P1DT2H3M4.5S`."""
 
 
 class OffsetReset:
@@ -92,7 +92,7 @@ class MigrationPolicy:
 
 
 class CoordinatorConfig(Config, kind="broker"):
-    """The broker's configs for groups of the consumer protocol. BrokerConfig includes them."""
+    """The broker's configs for the consumer protocol. BrokerConfig includes them."""
 
     group_consumer_session_timeout_ms: int = int_(
         45_000,
@@ -100,35 +100,35 @@ class CoordinatorConfig(Config, kind="broker"):
         at_least(1),
     )
     group_consumer_min_session_timeout_ms: int = int_(
-        45_000, "The shortest session timeout of a consumer group.", at_least(1)
+        45_000, "The minimum session timeout for consumer groups.", at_least(1)
     )
     group_consumer_max_session_timeout_ms: int = int_(
-        60_000, "The longest session timeout of a consumer group.", at_least(1)
+        60_000, "The maximum session timeout for consumer groups.", at_least(1)
     )
     group_consumer_heartbeat_interval_ms: int = int_(
-        5_000, "The time between two heartbeats of a member of a consumer group.", at_least(1)
+        5_000, "The heartbeat interval for consumer group members.", at_least(1)
     )
     group_consumer_min_heartbeat_interval_ms: int = int_(
-        5_000, "The shortest heartbeat interval of a consumer group.", at_least(1)
+        5_000, "The minimum heartbeat interval for consumer groups.", at_least(1)
     )
     group_consumer_max_heartbeat_interval_ms: int = int_(
-        15_000, "The longest heartbeat interval of a consumer group.", at_least(1)
+        15_000, "The maximum heartbeat interval for consumer groups.", at_least(1)
     )
     group_consumer_assignment_interval_ms: int = int_(
-        1_000, "The assignor of a consumer group runs at most once in this time.", at_least(0)
+        1_000, "The minimum time between a consumer group's assignments.", at_least(0)
     )
     group_consumer_min_assignment_interval_ms: int = int_(
-        0, "The shortest assignment interval of a consumer group.", at_least(0)
+        0, "The minimum assignment interval for consumer groups.", at_least(0)
     )
     group_consumer_max_assignment_interval_ms: int = int_(
-        15_000, "The longest assignment interval of a consumer group.", at_least(0)
+        15_000, "The maximum assignment interval for consumer groups.", at_least(0)
     )
     group_consumer_max_size: int = int_(
         LARGEST[ConfigType.INT], "How many members a consumer group may have.", at_least(1)
     )
     group_consumer_assignors: tuple[str, ...] = list_(
         ("uniform", "range"),
-        "The assignors that members can ask for. The first one is the default.",
+        "The assignors that members can request. The first one is the default.",
         Assignors(),
     )
     group_consumer_migration_policy: str = string(
@@ -148,13 +148,14 @@ class CoordinatorConfig(Config, kind="broker"):
 
     @staticmethod
     def check_group_times(values: Mapping[str, Any]) -> None:
-        """Raise ConfigError if a time is out of bounds, or the heartbeat interval is too long."""
+        """Raise ConfigError if a duration is out of range or the heartbeat interval is too long."""
         for time in ("session.timeout.ms", "heartbeat.interval.ms", "assignment.interval.ms"):
             names = [f"group.consumer.{bound}{time}" for bound in ("min.", "", "max.")]
             low, value, high = (values[name.replace(".", "_")] for name in names)
             if not low <= value <= high:
                 raise ConfigError(
-                    f"{names[1]} = {value}: must be from {names[0]} ({low}) to {names[2]} ({high})"
+                    f"{names[1]} = {value}: must be between {names[0]} ({low}) and {names[2]} "
+                    f"({high})"
                 )
         session_ms = values["group_consumer_session_timeout_ms"]
         heartbeat_ms = values["group_consumer_heartbeat_interval_ms"]
@@ -166,14 +167,14 @@ class CoordinatorConfig(Config, kind="broker"):
 
 
 class GroupConfig(Config, kind="group"):
-    """The configs that one group can have."""
+    """Per-group configs."""
 
-    consumer_session_timeout_ms: int = int_(45_000, "The session timeout of members.", at_least(1))
+    consumer_session_timeout_ms: int = int_(45_000, "The members' session timeout.", at_least(1))
     consumer_heartbeat_interval_ms: int = int_(
-        5_000, "The time between heartbeats of a member.", at_least(1)
+        5_000, "The members' heartbeat interval.", at_least(1)
     )
     consumer_assignment_interval_ms: int = int_(
-        1_000, "The shortest time between two assignments.", at_least(0)
+        1_000, "The minimum time between assignments.", at_least(0)
     )
     share_session_timeout_ms: int = int_(
         45_000, "The session timeout in a share group.", at_least(1)
@@ -182,7 +183,7 @@ class GroupConfig(Config, kind="group"):
         5_000, "The time between heartbeats in a share group.", at_least(1)
     )
     share_record_lock_duration_ms: int = int_(
-        30_000, "How long a consumer may keep a record.", at_least(1_000)
+        30_000, "How long a consumer may hold a record lock.", at_least(1_000)
     )
     share_delivery_count_limit: int = int_(
         5, "How many times a record may be delivered.", at_least(2)
@@ -191,19 +192,19 @@ class GroupConfig(Config, kind="group"):
         2_000, "The maximum number of locked records per partition.", at_least(100)
     )
     share_auto_offset_reset: str = string(
-        "latest", "Where a new share group starts to read.", OffsetReset()
+        "latest", "Where a new share group starts reading.", OffsetReset()
     )
     share_isolation_level: str = string(
         "read_uncommitted",
-        "Which records of transactions a share group reads.",
+        "Which transactional records a share group reads.",
         one_of("read_committed", "read_uncommitted"),
     )
     share_renew_acknowledge_enable: bool = boolean(
-        True, "Whether a consumer may keep a record for longer."
+        True, "Whether a consumer may renew a record lock."
     )
     share_assignment_interval_ms: int = int_(
         1_000,
-        "The shortest time between two assignments in a share group.",
+        "The minimum time between assignments in a share group.",
         at_least(0),
     )
     streams_session_timeout_ms: int = int_(
@@ -212,19 +213,19 @@ class GroupConfig(Config, kind="group"):
     streams_heartbeat_interval_ms: int = int_(
         5_000, "The time between heartbeats in a streams group.", at_least(1)
     )
-    streams_num_standby_replicas: int = int_(0, "Standby replicas of each task.", at_least(0))
+    streams_num_standby_replicas: int = int_(0, "Standby replicas per task.", at_least(0))
     streams_initial_rebalance_delay_ms: int = int_(
         3_000, "How long a new streams group waits for members.", at_least(0)
     )
     streams_assignment_interval_ms: int = int_(
         1_000,
-        "The shortest time between two assignments in a streams group.",
+        "The minimum time between assignments in a streams group.",
         at_least(0),
     )
 
 
 def group_config(name: str, own: Mapping[str, str], broker: CoordinatorConfig) -> int:
-    """A `consumer.` config of a group that sets `own`. The default is the broker's value."""
+    """A group's `consumer.` config: the override in `own`, or else the broker's value."""
     snake = name.replace(".", "_")
     return _number(GroupConfig.TABLE.parse_known(own).get(snake, getattr(broker, f"group_{snake}")))
 
@@ -240,9 +241,9 @@ def check_together(own: Mapping[str, str], broker: Mapping[str, Value]) -> None:
         for bound, sign in (("min", 1), ("max", -1)):
             limit = f"group.{kind}.{bound}.{rest.removeprefix('num.')}"
             if limit in broker and sign * _number(values[name]) < sign * _number(broker[limit]):
-                words = "at least" if bound == "min" else "at most"
+                comparison = "at least" if bound == "min" else "at most"
                 raise ConfigError(
-                    f"{name} = {values[name]}: must be {words} {limit} ({broker[limit]})"
+                    f"{name} = {values[name]}: must be {comparison} {limit} ({broker[limit]})"
                 )
     for kind in ("consumer", "share", "streams"):
         session, heartbeat = f"{kind}.session.timeout.ms", f"{kind}.heartbeat.interval.ms"
@@ -254,5 +255,5 @@ def check_together(own: Mapping[str, str], broker: Mapping[str, Value]) -> None:
 
 
 def _number(value: Value) -> int:
-    assert isinstance(value, int), f"{value!r} is not a whole number"
+    assert isinstance(value, int), f"{value!r} is not an integer"
     return value

@@ -1,4 +1,4 @@
-"""One group of the consumer protocol (KIP-848), in which the coordinator assigns the partitions.
+"""A consumer group (KIP-848), in which the coordinator assigns the partitions.
 
       a member joins or leaves,    ─► group epoch + 1                          Assigning
       or the topics change
@@ -12,10 +12,9 @@ steps as far as possible (`advance`). No request waits for other members, and me
 the partitions that do not move. In the classic protocol (classic.py), the slowest member delays the
 whole rebalance.
 
-Each step is one batch of records (consumer_records.py), and only `apply` changes the group. So a
-new coordinator continues in the middle of a rebalance; it only restarts the timers. Members of the
-classic protocol can take part too (migration.py). See Kafka's ConsumerGroup and
-GroupMetadataManager.
+Each step is one batch of records (consumer_records.py), and only `apply` changes the group. A new
+coordinator can therefore resume mid-rebalance; it only restarts the timers. Classic members can
+take part too (migration.py). See Kafka's ConsumerGroup and GroupMetadataManager.
 """
 
 from __future__ import annotations
@@ -65,7 +64,7 @@ if TYPE_CHECKING:
 
 
 class State(Enum):
-    """The states of a group, with Kafka's names. They follow from the epochs."""
+    """Group states, with Kafka's names. They are derived from the epochs."""
 
     EMPTY = "Empty"
     ASSIGNING = "Assigning"
@@ -86,7 +85,7 @@ TRANSITIONS: dict[tuple[State, State], str] = {
     (State.STABLE, State.EMPTY): "the last member leaves or times out",
     (State.EMPTY, State.DEAD): "the group is deleted or expires",
 }
-"""All transitions of a group. The figure and the property tests read this table."""
+"""All group state transitions. The figure and the property tests read this table."""
 
 JOIN, LEAVE, STATIC_LEAVE = 0, -1, -2
 """Special member epochs. After STATIC_LEAVE, a member keeps its partitions for one session."""
@@ -94,7 +93,7 @@ JOIN, LEAVE, STATIC_LEAVE = 0, -1, -2
 FIRST_EPOCH = 1
 SESSION, REBALANCE = "session timeout", "rebalance timeout"
 RETRY_MS = 1_000
-"""If the log refuses the removal of a member, the group tries again after this time."""
+"""The retry delay after a member's removal could not be written to the log."""
 
 NO_METADATA = MemberValue(
     instance_id=None,
@@ -130,7 +129,7 @@ class Member:
 
 
 class ConsumerGroup:
-    """See the module docstring. Methods raise KafkaError to refuse a request."""
+    """See the module docstring. Methods raise KafkaError to reject a request."""
 
     TYPE = "consumer"
     protocol_type = CONSUMER
@@ -139,7 +138,7 @@ class ConsumerGroup:
         self.group_id = group_id
         self.shard = shard
         self.state = State.EMPTY
-        # Invariant: the epoch of each member <= assignment_epoch <= epoch
+        # Invariant: each member's epoch <= assignment_epoch <= epoch
         self.epoch = self.assignment_epoch = FIRST_EPOCH
         self.assigned_at_ms = 0  # 0: never
         self.metadata_hash = 0
@@ -154,7 +153,7 @@ class ConsumerGroup:
 
     # --- the log ------------------------------------------------------------------------
     def apply(self, record: GroupRecord) -> None:
-        """Apply a record. In a compacted log, the records of a member can be in any order."""
+        """Apply a record. In a compacted log, a member's records can be in any order."""
         key, value = record.key, record.value
         match key:
             case GroupEpochKey():
@@ -199,12 +198,12 @@ class ConsumerGroup:
         self._become(self._derive_state())
 
     def _epoch_record(self, topics: Iterable[str]) -> GroupRecord:
-        """The record of the next group epoch, in which the members subscribe to `topics`."""
+        """The record for the next group epoch, in which the members subscribe to `topics`."""
         value = GroupEpochValue(self.epoch + 1, hash_topics(topics, self.shard.image))
         return GroupRecord(GroupEpochKey(self.group_id), value)
 
     def _subscription_records(self, old: MemberValue, new: MemberValue) -> list[GroupRecord]:
-        """The next epoch after a change of a member, and the tombstone of an unused expression."""
+        """The next epoch after a member changes, and a tombstone if its regex is now unused."""
         records = [self._epoch_record(self.subscriptions.after(old, new))]
         regex = old.subscribed_topic_regex or ""
         if regex != new.subscribed_topic_regex and self.subscriptions.regexes[regex] == 1:
@@ -227,7 +226,7 @@ class ConsumerGroup:
     def heartbeat(
         self, request: ConsumerGroupHeartbeatRequest, client: Client, now: int
     ) -> ConsumerGroupHeartbeatResponse:
-        """Let a member join, stay or leave. A field that is null has not changed."""
+        """Let a member join, stay or leave. Null fields are unchanged."""
         epoch, member_id = request.member_epoch, request.member_id or uuid4(self.shard.random)
         reported = None if request.topic_partitions is None else flat(request.topic_partitions)
         if epoch == JOIN and member_id not in self.members:
@@ -256,7 +255,7 @@ class ConsumerGroup:
 
     def _join(self, member_id: str, metadata: MemberValue, now: int) -> Member:
         former = self.static_member(metadata.instance_id)
-        # A classic member does not announce that it stops, so it can always be replaced.
+        # A classic member does not announce its shutdown, so it can always be replaced.
         if former is not None and former.current.epoch != STATIC_LEAVE and not former.is_classic:
             why = f"Member {former.member_id} still uses this instance id."
             raise KafkaError(ErrorCode.UNRELEASED_INSTANCE_ID, why)
@@ -283,7 +282,7 @@ class ConsumerGroup:
         return next((each for each in members if each.metadata.instance_id == instance_id), None)
 
     def add(self, member_id: str, metadata: MemberValue, now: int) -> Member:
-        """Add a member. A static member takes over the partitions of its predecessor."""
+        """Add a member. A static member takes over its predecessor's partitions."""
         former = self.static_member(metadata.instance_id)
         if former is None:
             limit = self.shard.config.group_consumer_max_size
@@ -305,7 +304,7 @@ class ConsumerGroup:
         return self.members[member_id]
 
     def update(self, member: Member, metadata: MemberValue, now: int) -> None:
-        """Store the metadata of a member if it has changed."""
+        """Store a member's metadata if it has changed."""
         if metadata != member.metadata:
             records = [GroupRecord(MemberKey(self.group_id, member.member_id), metadata)]
             if affects_targets(member.metadata, metadata):
@@ -313,7 +312,7 @@ class ConsumerGroup:
             self._write(records, now, "member_updated", member=member.member_id)
 
     def remove(self, member: Member, why: str, now: int) -> None:
-        """Remove a member. Its partitions are free at once."""
+        """Remove a member. Its partitions are released immediately."""
         if not self.shard.maybe_downgrade(self, member, why, now):
             records = self._member_tombstones(member.member_id)
             records += self._subscription_records(member.metadata, NO_METADATA)
@@ -321,7 +320,7 @@ class ConsumerGroup:
 
     # --- the three steps ----------------------------------------------------------------
     def advance(self, member: Member, reported: Set[Partition] | None, now: int) -> None:
-        """Update the group epoch, then the targets, then the assignment of this member."""
+        """Update the group epoch, then the targets, then this member's assignment."""
         if member.metadata.subscribed_topic_regex:
             self._update_matches(member.metadata.subscribed_topic_regex, now)
         self.update_targets(now)
@@ -377,14 +376,14 @@ class ConsumerGroup:
         self._write(records, now, "assigned", generation=self.epoch, members=len(members))
 
     def assignor(self) -> str:
-        """The assignor that most members ask for. The broker's order breaks ties."""
+        """The assignor that most members request. The broker's order breaks ties."""
         votes = Counter(each.metadata.server_assignor for each in self.members.values())
         return max(self.shard.config.assignors, key=lambda name: votes[name])
 
     def next_step(self, member: Member, reported: Set[Partition] | None) -> Current:
-        """The next assignment of a member. It is `member.current` if nothing can change now."""
+        """A member's next assignment, or `member.current` if nothing can change yet."""
         target = member.target
-        if self.assignment_epoch < self.epoch:  # the member may have unsubscribed from some of it
+        if self.assignment_epoch < self.epoch:  # the target may include unsubscribed topics
             topics = existing(self.subscriptions.of(member.metadata), self.shard.image)
             subscribed = {topic.topic_id for topic in topics}
             target = frozenset(each for each in target if each[0] in subscribed)
@@ -447,7 +446,7 @@ class ConsumerGroup:
                 self.shard.timers.cancel(member.timers.pop(name))
 
     def on_loaded(self, now: int) -> None:
-        """The group was loaded or converted: start the timers of all members."""
+        """Start all members' timers after the group is loaded or converted."""
         self.state = self._derive_state()
         for member in self.members.values():
             self.extend_session(member, now)
@@ -460,7 +459,7 @@ class ConsumerGroup:
             self._become(State.DEAD)
 
     def close(self, now: int, error: KafkaError) -> None:
-        """This broker is not the coordinator any more."""
+        """Stop all work, because this broker is no longer the coordinator."""
         for member in self.members.values():
             self.stop_timers(member, SESSION, REBALANCE)
         for search in self.subscriptions.searches.values():
@@ -476,7 +475,7 @@ class ConsumerGroup:
     ) -> None:
         """Raise KafkaError unless this client may commit offsets for these partitions.
 
-        A heartbeat can raise the epoch while a commit is in flight. So an older epoch is valid for
+        A heartbeat can raise the epoch while a commit is in flight, so an older epoch is valid for
         partitions that the member has owned since that epoch.
         """
         if epoch < 0 and self.is_empty:
@@ -501,11 +500,11 @@ class ConsumerGroup:
         return self.subscriptions.of_all().intersection(topics)
 
     def unused_since_ms(self, commit_ms: int) -> int:
-        """The retention time of an offset without subscribers counts from its commit."""
+        """For unsubscribed topics, offset retention starts at the commit time."""
         return commit_ms
 
     def named(self, partitions: Iterable[Partition]) -> list[tuple[bytes, str, list[int]]]:
-        """Id, name and partition indexes of each topic. Deleted topics are left out."""
+        """Each topic's id, name and partition indexes. Deleted topics are left out."""
         known = self.shard.image.topics_by_id
         return [(id, known[id].name, each) for id, each in by_topic(partitions) if id in known]
 
@@ -556,19 +555,19 @@ def check_heartbeat(request: ConsumerGroupHeartbeatRequest, config: CoordinatorC
         if is_wrong:
             raise KafkaError(ErrorCode.INVALID_REQUEST, why)
     if request.server_assignor not in (None, *config.assignors):
-        why = f"The broker has only these assignors: {', '.join(config.assignors)}."
+        why = f"The broker supports only these assignors: {', '.join(config.assignors)}."
         raise KafkaError(ErrorCode.UNSUPPORTED_ASSIGNOR, why)
     if regex:
         compile_regex(regex)
 
 
 def check_epoch(current: Current, epoch: int, reported: Set[Partition] | None) -> None:
-    """Fence a member with a wrong epoch, unless it has only missed the last response."""
+    """Fence a member with the wrong epoch, unless it has only missed the last response."""
     if epoch in (JOIN, current.epoch):
         return
     is_harmless = reported is not None and all(each in current.assigned for each in reported)
     if not (epoch == current.previous_epoch < current.epoch and is_harmless):
-        why = f"The member's epoch is {current.epoch}, not {epoch}. It has to join again."
+        why = f"The member's epoch is {current.epoch}, not {epoch}. It must rejoin."
         raise KafkaError(ErrorCode.FENCED_MEMBER_EPOCH, why)
 
 
@@ -580,7 +579,7 @@ def stale_epoch(member: Member) -> KafkaError:
 def updated(
     old: MemberValue, request: ConsumerGroupHeartbeatRequest, client: Client
 ) -> MemberValue:
-    """The metadata of a member after this heartbeat."""
+    """A member's metadata after this heartbeat."""
     names, timeout_ms = request.subscribed_topic_names, request.rebalance_timeout_ms
     fields = {
         "instance_id": request.instance_id,

@@ -1,17 +1,17 @@
-"""The records of `__consumer_offsets` for groups of the newer protocol (KIP-848).
+"""The `__consumer_offsets` records for the consumer protocol (KIP-848).
 
       key                                 value
-      00 03 │ group                       epoch of the group, hash of its topics
-      00 05 │ group, member               who the member is, and what it subscribes to
-      00 07 │ group, member               the partitions that it should have: its target
+      00 03 │ group                       group epoch, hash of its topics
+      00 05 │ group, member               the member's identity and subscription
+      00 07 │ group, member               its target assignment
       00 06 │ group                       the epoch for which the targets were calculated
-      00 08 │ group, member               the partitions that it has, and its own epoch
+      00 08 │ group, member               its current assignment and epoch
       00 10 │ group, regular expression   the topics that match it
 
-A group of the classic protocol is one record with all its members. Here each member has records of
-its own, so changing one member of a thousand writes only a small record.
+A classic group stores all its members in one record. Here each member has its own records, so
+changing one member out of a thousand writes only a small record.
 
-The fields are those of Apache Kafka 4.3.1. Type 4 predates 4.1: it is read and has no effect.
+The fields match Apache Kafka 4.3.1. Type 4 predates 4.1: it is read and ignored.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class MemberValue(Message, api_key=5, versions="0", flexible="0+"):
     subscribed_topic_regex: str | None = string(nullable="0+")
     rebalance_timeout_ms: int = int32(default=-1)
     server_assignor: str | None = string(nullable="0+")
-    # Null has to be written: Kafka reads a missing tag as an empty struct, which means a classic
+    # Null must be explicit: Kafka reads a missing tag as an empty struct, which means a classic
     # member.
     classic_member_metadata: ClassicMetadata | None = struct(ClassicMetadata, nullable="0+", tag=0)
 
@@ -123,7 +123,7 @@ class CurrentKey(Message, api_key=8, versions="0"):
 
 
 class CurrentPartitions(Struct):
-    """Partitions of a topic. `assignment_epochs` has the epoch in which each was assigned."""
+    """A topic's partitions. `assignment_epochs` has the epoch in which each was assigned."""
 
     topic_id: bytes = uuid()
     partitions: list[int] = array(int32)

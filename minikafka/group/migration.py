@@ -1,20 +1,21 @@
 """How a running group changes from the classic protocol to the consumer protocol, and back.
 
-      classic group ── the first member of the consumer protocol joins ──► consumer group
+      classic group ── the first consumer-protocol member joins ─────────► consumer group
                     ◄─ the last one leaves, and classic members remain ───
 
-So an application can change `group.protocol` with a rolling restart. One batch deletes the records
-of the old group and creates the new one. Members keep their partitions, and offsets stay.
+This lets an application change `group.protocol` with a rolling restart. One batch deletes the old
+group's records and creates the new group. Partition assignments and offsets are preserved.
 
-In between, the coordinator translates the requests of classic members (`ClassicAdapter`):
+In between, the coordinator translates classic members' requests (`ClassicAdapter`):
 
       Heartbeat   REBALANCE_IN_PROGRESS if the member can take a step towards its target
       JoinGroup   takes that step. The generation is the member's epoch, and there is no leader
       SyncGroup   returns the member's current assignment
 
-Members can have different epochs at a downgrade, but a classic group has one generation. So it also
-accepts each member's epoch until the next generation. Kafka's record has no field for these epochs:
-if the coordinator fails meanwhile, a member with an older epoch loses its partitions and rejoins.
+Members can have different epochs at a downgrade, but a classic group has one generation. It
+therefore also accepts each member's epoch until the next generation. Kafka's record has no field
+for these epochs: if the coordinator fails before then, a member with an older epoch loses its
+partitions and rejoins.
 
 `group.consumer.migration.policy` can forbid either direction for groups with members. See KIP-848.
 """
@@ -122,7 +123,7 @@ def plan_downgrade(group: ConsumerGroup, leaving: Member, now: int) -> list[Grou
 
     The new group still has the departing member. If the coordinator fails before the rebalance
     ends, this member times out at the next coordinator. Without it, the group would look stable
-    there, and nobody would get its partitions.
+    there, and its partitions would never be reassigned.
     """
     if len(group.members) == 1 or not can_downgrade(group, leaving):
         return []
@@ -180,7 +181,7 @@ class ClassicAdapter:
         elif member_id in group.members or instance_id is not None:
             member = self._member(member_id, instance_id)
             group.update(member, metadata, now)
-        elif reported:  # it was removed, and has to learn that it has lost these partitions
+        elif reported:  # it was removed, and must be told that it lost these partitions
             raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
         else:
             member = group.add(member_id, metadata, now)
@@ -217,7 +218,7 @@ class ClassicAdapter:
             raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         self.group.extend_session(member, now)
         self._on_expected_request(member)
-        # The target can be older than the subscription, and clients refuse unexpected topics.
+        # The target can be older than the subscription, and clients reject unexpected topics.
         names = member.metadata.subscribed_topic_names
         topics = [each for each in self.group.named(member.current.assigned) if each[1] in names]
         return SyncGroupResponse(
@@ -235,7 +236,7 @@ class ClassicAdapter:
         return ErrorCode.REBALANCE_IN_PROGRESS
 
     def leave(self, leaving: Iterable[MemberIdentity], now: int) -> list[ErrorCode]:
-        """Remove members. An operator can remove members of both protocols this way."""
+        """Remove members. Operators can use this for members of either protocol."""
         group, results = self.group, list[ErrorCode]()
         for each in leaving:
             if group.shard.groups[group.group_id] is not group:  # a removal has downgraded it
@@ -268,7 +269,7 @@ class ClassicAdapter:
 def _translate(
     member: classic_member.Member, image: MetadataImage
 ) -> tuple[MemberValue, set[Partition]]:
-    """The metadata of a classic member, and the partitions that it owned when it joined.
+    """A classic member's metadata, and the partitions that it owned when it joined.
 
     Raises MalformedFrame.
     """
@@ -303,7 +304,7 @@ def _with_ids(topics: Iterable[TopicPartitions], image: MetadataImage) -> set[Pa
 
 
 def _assignment_bytes(topics: Iterable[tuple[bytes, str, list[int]]]) -> bytes:
-    """An assignment in version 0, which every client reads. Later versions have the same fields."""
+    """A version 0 assignment, which all clients can read. Later versions have the same fields."""
     partitions = [TopicPartitions(name, indexes) for _, name, indexes in topics]
     return bytes(2) + joined(encode(ConsumerProtocolAssignment(partitions), 0))
 

@@ -1,6 +1,6 @@
 """Reconciliation: how one member gets from its current assignment to its target (KIP-848).
 
-      B has joined. The target of epoch 3 is A: 0 1, B: 2 3.
+      B has joined. The target for epoch 3 is A: 0 1, B: 2 3.
 
       heartbeat of        epoch   assigned   revoking   state
       A, owns 0 1 2 3     2       0 1        2 3        UnrevokedPartitions
@@ -9,8 +9,8 @@
       B                   3       2 3                   Stable
 
 Two rules ensure that a partition never has two owners. A member enters the new epoch only after it
-has revoked the partitions that are not in its target. And it gets a partition only when no other
-member owns it. A keeps reading 0 and 1 throughout. See Kafka's CurrentAssignmentBuilder.
+has revoked the partitions that are not in its target. It gets a partition only when no other member
+owns it. A keeps reading 0 and 1 throughout. See Kafka's CurrentAssignmentBuilder.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from minikafka.group.consumer_records import CurrentPartitions, CurrentValue
 
 
 class MemberState(Enum):
-    """The states of a member, in the order of their numbers in the log."""
+    """Member states, ordered by their numeric codes in the log."""
 
     STABLE = "Stable"
     UNREVOKED = "UnrevokedPartitions"
@@ -39,15 +39,15 @@ TRANSITIONS: dict[tuple[MemberState, MemberState], str] = {
     (MemberState.UNRELEASED, MemberState.STABLE): "it has received all its target partitions",
     (MemberState.UNRELEASED, MemberState.UNREVOKED): "a new target takes partitions away",
 }
-"""All transitions of a member. The figure and the property tests read this table."""
+"""All member state transitions. The figure and the property tests read this table."""
 
 _STATES = dict(enumerate(MemberState))
 
 
 class Current(NamedTuple):
-    """The current assignment of a member. It owns the partitions in `assigned` and `revoking`.
+    """A member's current assignment. It owns the partitions in `assigned` and `revoking`.
 
-    Both map a partition to the epoch in which the member got it.
+    Both map a partition to the epoch in which it was assigned.
     """
 
     epoch: int = 0
@@ -79,7 +79,7 @@ class Current(NamedTuple):
     def from_value(cls, value: CurrentValue) -> Current:
         def epochs(topics: list[CurrentPartitions]) -> dict[Partition, int]:
             found = dict.fromkeys(sorted(flat(topics)), max(value.member_epoch, 0))
-            for each in topics:  # Kafka stores these epochs since 4.3
+            for each in topics:  # Kafka 4.3 and later store these epochs
                 pairs = zip(each.partitions, each.assignment_epochs or (), strict=False)
                 found.update({(each.topic_id, index): epoch for index, epoch in pairs})
             return found
@@ -100,10 +100,10 @@ def reconcile(
     reported: Set[Partition] | None,
     taken: Container[Partition],
 ) -> Current:
-    """The next step of a member towards its target.
+    """A member's next step towards its target.
 
-    `reported` are the partitions that the member says it owns, or None if its heartbeat has no such
-    list. `taken` are the partitions that have an owner.
+    `reported` holds the partitions that the member says it owns, or None if its heartbeat has no
+    such list. `taken` holds the partitions that have an owner.
     """
 
     def may_own(partitions: Mapping[Partition, int]) -> bool:

@@ -1,17 +1,17 @@
 """Regular expressions for topic names, in RE2's syntax, matched without backtracking.
 
       a(b|c)*        ─► [a] ─► ( ) ─► match          [a] reads a character
-                               ▲ ├─► [b] ─┐          ( ) continues on all its arrows at once
+                               ▲ ├─► [b] ─┐          ( ) follows all its edges at once
                                │ └─► [c] ─┤
                                └──────────┘
 
 A member can subscribe with an expression, and the broker matches it (KIP-848). Python's `re` tries
-one path after the other, so `(a*)*b` and a name of 50 letters would stop the broker for years.
-This automaton follows all paths at once (Thompson's construction). A character costs at most one
-visit of each state, and the number of states is limited. `select` also pauses regularly, so the
-broker serves other requests in between. Kafka uses the library RE2/J for the same reason.
+one path at a time, so `(a*)*b` and a 50-letter name would stall the broker for years. This
+automaton follows all paths at once (Thompson's construction). A character costs at most one visit
+to each state, and the number of states is limited. `select` also pauses regularly, so the broker
+serves other requests in between. Kafka uses the RE2/J library for the same reason.
 
-Topic names have only 65 different characters, so a character class is a small set.
+Topic names use only 65 different characters, so a character class is a small set.
 
 Not done: Unicode scripts other than Latin (`\\p{Greek}`), which no topic name can match.
 Not done: expressions with more than 10,000 characters or parts, or 50 levels of parentheses.
@@ -63,7 +63,7 @@ class Regex:
     """A compiled expression. Raises KafkaError INVALID_REGULAR_EXPRESSION."""
 
     def __init__(self, text: str) -> None:
-        # For each state: the characters that it reads, or its assertion ("": none); its arrows.
+        # Each state has a character set or an assertion ("" for none), and its outgoing edges.
         self._states: list[tuple[frozenset[str] | str, list[int]]] = [(frozenset(), [])]
         self._size = 0
         self._start = self._compile(_Parser(text).parse(), MATCH)
@@ -87,7 +87,7 @@ class Regex:
         return selected
 
     def _step(self, active: list[int], before: str, character: str) -> tuple[list[int], set[int]]:
-        """Read a character ("": the end). Returns the next states, and all visited states."""
+        """Read a character ("" at the end). Returns the next states, and all visited states."""
         is_boundary = (before in ("", ".", "-")) != (character in ("", ".", "-"))
         holds = {"": True, "^": not before, "$": not character}
         holds["b"], holds["B"] = is_boundary, not is_boundary
@@ -97,18 +97,18 @@ class Regex:
             state = active.pop()
             if state not in visited:
                 visited.add(state)
-                condition, arrows = self._states[state]
+                condition, edges = self._states[state]
                 if isinstance(condition, str):
-                    active += arrows if holds[condition] else ()
+                    active += edges if holds[condition] else ()
                 elif character in condition:
-                    following += arrows
+                    following += edges
         return following, visited
 
     def _compile(self, tree: Tree, then: int) -> int:
         """Add states that match `tree` and continue with state `then`. Returns the first one."""
         self._size += 1
         if self._size > MAX_SIZE:
-            _refuse(f"it has more than {MAX_SIZE} parts when its repetitions are written out")
+            _refuse(f"it has more than {MAX_SIZE} parts when its repetitions are expanded")
         match tree:
             case "read" | "assert", condition:
                 then = self._add(condition, [then])
@@ -128,8 +128,8 @@ class Regex:
                     then = self._compile(body, then)
         return then
 
-    def _add(self, condition: frozenset[str] | str, arrows: list[int]) -> int:
-        self._states.append((condition, arrows))
+    def _add(self, condition: frozenset[str] | str, edges: list[int]) -> int:
+        self._states.append((condition, edges))
         return len(self._states) - 1
 
 
@@ -140,7 +140,7 @@ def compile_regex(text: str) -> Regex:
 
 
 class _Parser:
-    """Recursive descent. `re` only recognizes the tokens, with fixed patterns."""
+    """A recursive descent parser. `re` only recognizes the tokens, with fixed patterns."""
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -198,10 +198,10 @@ class _Parser:
 
     def _atom(self, depth: int) -> Tree:
         if found := self._take(r"\((?:(?!\?)|\?P?<\w+>|\?([imsU]*)(-[imsU]+)?:)"):
-            outside = self.ignores_case
+            outer_ignores_case = self.ignores_case
             self._set_flags(*found.groups(""))
             tree = self._alternatives(depth + 1)
-            self.ignores_case = outside
+            self.ignores_case = outer_ignores_case
             return tree if self._take(r"\)") else self._fail("missing )")
         if found := self._take(r"\(\?.?"):
             self._fail(f"RE2 does not support {found[0]}")

@@ -1,12 +1,12 @@
-"""The topics of a consumer group (KIP-848): those subscribed to by name or by regular expression.
+"""The topics that a consumer group subscribes to, by name or by regular expression (KIP-848).
 
       member A    names: orders                                      ┐ orders, log-1, log-2
       member B    regex: log-.*  ─► search ─► record: log-1, log-2   ┘ ─► hash
 
-The log holds a hash of the ids and sizes of these topics. When a topic is created, grows or is
-deleted, the hash changes, and the group gets a new epoch. A new coordinator notices that too.
+The log holds a hash of these topics' ids and sizes. When a topic is created, grows or is deleted,
+the hash changes, and the group gets a new epoch. A new coordinator detects the change too.
 
-Differs: Kafka uses a different hash function. So a group gets one more epoch when it moves between
+Differs: Kafka uses a different hash function, so a group's epoch increases when it moves between
 Kafka and minikafka; its members keep their partitions.
 """
 
@@ -30,7 +30,7 @@ class Search:
 
     def __init__(self, regex: str, image: MetadataImage) -> None:
         self.names = list(image.topics)
-        self.offset = image.offset  # of the metadata that has these names
+        self.offset = image.offset  # the metadata offset at which the names were read
         self.found: list[str] | None = None
         self.slices = self._run(regex)
 
@@ -38,7 +38,7 @@ class Search:
         try:
             self.found = sorted((yield from compile_regex(regex).select(self.names)))
         except KafkaError:
-            return  # Kafka has stored an expression beyond our limits. Its last matches stay.
+            return  # Kafka stored an expression that exceeds our limits; keep its last matches
 
     def is_outdated(self, image: MetadataImage) -> bool:
         """Whether the search is done, and topics were created or deleted since it began."""
@@ -49,17 +49,17 @@ class Search:
 
 
 class Subscriptions:
-    """The subscriptions of all members of a group."""
+    """The subscriptions of all group members."""
 
     def __init__(self) -> None:
-        self.names: Counter[str] = Counter()  # the number of members that subscribe to each
+        self.names: Counter[str] = Counter()  # subscriber count by topic name
         self.regexes: Counter[str] = Counter()
-        self.matches: dict[str, list[str]] = {}  # by expression, as the log has them
+        self.matches: dict[str, list[str]] = {}  # by expression, as stored in the log
         self.searches: dict[str, Search] = {}  # the last one for each expression
-        self._hash: tuple[int, int] | None = None  # an offset of the metadata, and the hash there
+        self._hash: tuple[int, int] | None = None  # (metadata offset, hash)
 
     def replace(self, old: MemberValue, new: MemberValue) -> None:
-        """The subscription of a member has changed."""
+        """Replace a member's subscription."""
         self.names.update(new.subscribed_topic_names)
         self.names -= Counter(old.subscribed_topic_names)
         if new.subscribed_topic_regex:
@@ -78,7 +78,7 @@ class Subscriptions:
         self._hash = None
 
     def of(self, member: MemberValue) -> set[str]:
-        """The topic names of one member."""
+        """One member's subscribed topics."""
         matches = self.matches.get(member.subscribed_topic_regex or "", ())
         return {*member.subscribed_topic_names, *matches}
 
@@ -92,7 +92,7 @@ class Subscriptions:
         return self._hash[1]
 
     def after(self, old: MemberValue, new: MemberValue) -> set[str]:
-        """The topic names of all members after `replace(old, new)`. This changes nothing."""
+        """The topics that would be subscribed to after `replace(old, new)`."""
         names = self.names - Counter(old.subscribed_topic_names)
         regexes = self.regexes - Counter([old.subscribed_topic_regex or ""])
         return self.of(new).union(names, *(self.matches.get(each, ()) for each in regexes))

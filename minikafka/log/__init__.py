@@ -9,20 +9,20 @@ Read in this order:
     index.py        offset → position and timestamp → offset, sparse
     segment.py      one .log file with its indexes
     epochs.py       which leader epoch began at which offset
-    producers.py    the last batches of each producer, to recognise retries
+    producers.py    each producer's last batches, to detect retries
     retries.py      finds a retried batch in the log after a restart
     validate.py     the checks before an append
-    recovery.py     opens a log, also after a crash
+    recovery.py     opens a log and recovers it after a crash
     retention.py    deletes old segments
-    log.py          the log of one partition: all of the above together
-    directory.py    all logs of one broker
+    log.py          a partition's log, which combines all of the above
+    directory.py    all of a broker's logs
     dump.py         prints the files
 
 Compaction:
 
     cleaner.py      which log is cleaned, and when
-    cleaning.py     which records stay
+    cleaning.py     which records are kept
     offset_map.py   the latest offset of each key
-    rewrite.py      a batch with fewer records
+    rewrite.py      rebuilds a batch with fewer records
     swap.py         replaces segments safely
 """

@@ -1,7 +1,7 @@
-"""Reads, checks and writes the small text files of a data directory.
+"""Reads, checks and writes the small text files in a data directory.
 
     meta.properties                    which cluster and node this directory belongs to
-    .kafka_cleanshutdown               exists only after a clean stop
+    .kafka_cleanshutdown               exists only after a clean shutdown
     recovery-point-offset-checkpoint   how far each log is known to be flushed
     log-start-offset-checkpoint        where each log begins, if not with its first segment
     replication-offset-checkpoint      the high watermarks
@@ -10,24 +10,24 @@
         leader-epoch-checkpoint        which leader epoch began at which offset
         partition.metadata             the topic's id
 
-The five checkpoints have one format: a version, the number of entries, and the entries.
+The five checkpoints share one format: a version, the number of entries, and the entries.
 
     0
     2
     orders 0 1200
     orders 1 987
 
-A file is replaced as a whole (write a copy, flush, rename), so a crash leaves the old or the new
+A file is replaced atomically (write a copy, flush, rename), so a crash leaves the old or the new
 file. Damage is therefore rare, and it loses no records. If a file is missing:
 
     recovery points     all segments are checked after a crash
-    log start offsets   records that DeleteRecords has hidden return, if their segments exist
+    log start offsets   records hidden by DeleteRecords reappear, if their segments exist
     cleaner offsets     all segments count as dirty
     clean shutdown      the logs are checked as after a crash
     leader epochs       they are read from the batches
-    topic id            the log gets the id of the topic with its name
+    topic id            the log gets the id of the topic with the same name
 
-A damaged file is reported with the event `file_damaged`, and then counts as missing. Only
+A damaged file is reported with the event `file_damaged` and then treated as missing. Only
 meta.properties is required (broker/identity.py refuses to start without it). See Kafka's
 CheckpointFile, PartitionMetadataFile and CleanShutdownFileHandler.
 """
@@ -56,7 +56,7 @@ VERSION = 0
 TopicPartition = tuple[str, int]
 
 Emit = Callable[..., None] | None
-"""`Node.emit`, which receives the events of the log; None if they are not needed."""
+"""`Node.emit`, which receives the log's events; None if they are not needed."""
 
 T = TypeVar("T")
 
@@ -85,23 +85,23 @@ def write_lines(files: Files, path: str, lines: Iterable[str], *, flush: bool = 
 
 
 def _entries(data: bytes, word_count: int) -> list[list[str]]:
-    """The words of each entry of a checkpoint. Raises ValueError if the format is wrong."""
+    """Split each checkpoint entry into fields. Raises ValueError if the format is wrong."""
     version, count, *lines = [*data.decode().splitlines(), "", ""]
     entries = [line.split() for line in lines[:-2]]
     if version != str(VERSION):
-        raise ValueError(f"version {version or 'none'}, not {VERSION}")
+        raise ValueError(f"expected version {VERSION}, found {version or 'none'}")
     if count != str(len(entries)):
-        raise ValueError(f"{len(entries)} entries, not {count or 'the stated number'}")
+        raise ValueError(f"found {len(entries)} entries, but the header has {count or 'no count'}")
     if not data.endswith(b"\n"):  # `1 13` may have been cut to `1 1`
         raise ValueError("the last line is incomplete")
     for words in entries:
         if len(words) != word_count:
-            raise ValueError(f"{len(words)} words in an entry, not {word_count}")
+            raise ValueError(f"expected {word_count} fields per entry, found {len(words)}")
     return entries
 
 
 def _number(text: str) -> int:
-    if not (text.isascii() and text.isdecimal()):  # int() takes "-5" and "1_0" as well
+    if not (text.isascii() and text.isdecimal()):  # int() also accepts "-5" and "1_0"
         raise ValueError(f"{text!r} is not a number")
     if len(text) > 18:  # it might not fit into 64 bits
         raise ValueError(f"{text} is too large")
@@ -111,7 +111,7 @@ def _number(text: str) -> int:
 def write_offsets(
     files: Files, path: str, offsets: Mapping[TopicPartition, int], *, flush: bool = True
 ) -> None:
-    """Replace an offset checkpoint: `topic partition offset` in each line."""
+    """Replace an offset checkpoint: `topic partition offset` on each line."""
     lines = (f"{topic} {partition} {offset}" for (topic, partition), offset in offsets.items())
     write_lines(files, path, lines, flush=flush)
 
@@ -142,25 +142,25 @@ def _epochs(data: bytes) -> list[tuple[int, int]]:
     entries = [(_number(epoch), _number(offset)) for epoch, offset in _entries(data, 2)]
     for entry, following in pairwise(entries):
         if entry[0] >= following[0] or entry[1] >= following[1]:
-            raise ValueError(f"epoch and offset {following} after {entry}")
+            raise ValueError(f"epoch and offset {following} cannot follow {entry}")
     if not data.endswith(b"\n"):  # it is not flushed, so a power loss may have truncated it
         raise ValueError("the last line is incomplete")
     return entries
 
 
 def write_topic_id(files: Files, path: str, topic_id: str, *, flush: bool = True) -> None:
-    """Write partition.metadata. `topic_id` in Kafka's text form: 22 characters of base64."""
+    """Write partition.metadata. `topic_id` is in Kafka's text form: 22 base64 characters."""
     files.replace(path, f"version: {VERSION}\ntopic_id: {topic_id}".encode(), flush=flush)
 
 
 def read_topic_id(files: Files, path: str, emit: Emit = None) -> str | None:
     """The topic id in partition.metadata; None when it is missing or damaged.
 
-    An invalid UUID counts as damage. If it counted as the id of another topic, the log would be set
-    aside, and the partition would be empty. A log without an id gets the id of the topic with its
-    name. That is safe, because deleting a topic renames its directories. (Kafka marks the whole
-    data directory as failed.) Damage that produces a different valid id cannot be detected, so that
-    log is set aside as a stray.
+    An invalid UUID counts as damage. If it were treated as another topic's id, the log would be set
+    aside, and the partition would be empty. A log without an id gets the id of the topic with the
+    same name. That is safe, because deleting a topic renames its directories. (Kafka marks the
+    whole data directory as failed.) Damage that produces a different valid id cannot be detected,
+    so that log is set aside as a stray.
     """
     return read_checked(files, path, _topic_id, emit)
 
@@ -169,7 +169,7 @@ def _topic_id(data: bytes) -> str:
     properties = _split(data, ": ")
     version, topic_id = properties.get("version"), properties.get("topic_id", "")
     if version != str(VERSION):
-        raise ValueError(f"version {version or 'none'}, not {VERSION}")
+        raise ValueError(f"expected version {VERSION}, found {version or 'none'}")
     if not is_uuid(topic_id) or topic_id == uuid_text(ZERO_UUID):
         raise ValueError(f"topic_id {topic_id or 'none'} is not a valid id")
     return topic_id
@@ -182,7 +182,7 @@ def write_clean_shutdown(files: Files, broker_epoch: int = -1) -> None:
 
 
 def take_clean_shutdown(files: Files, emit: Emit = None) -> bool:
-    """Whether the last stop was clean. Removes the file, so that a later crash is detected.
+    """Whether the last shutdown was clean. Removes the file, so that a later crash is detected.
 
     A damaged file counts as missing: a check costs time, but skipping it could lose records.
     """
@@ -195,7 +195,7 @@ def take_clean_shutdown(files: Files, emit: Emit = None) -> bool:
 def _mark(data: bytes) -> dict[str, int]:
     mark = json.loads(data.decode())
     if not isinstance(mark, dict) or mark.get("version") != VERSION:
-        raise ValueError(f"no clean shutdown mark of version {VERSION}")
+        raise ValueError(f"not a version {VERSION} clean shutdown marker")
     return mark
 
 
@@ -206,7 +206,7 @@ def write_meta_properties(files: Files, properties: Mapping[str, str]) -> None:
 
 
 def read_meta_properties(files: Files) -> dict[str, str] | None:
-    """The content of meta.properties; None for a directory that was never formatted."""
+    """The contents of meta.properties; None for a directory that was never formatted."""
     if not files.exists(META_PROPERTIES):
         return None
     return _split(files.read(META_PROPERTIES), "=")

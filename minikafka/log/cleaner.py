@@ -6,15 +6,15 @@
                                              an open transaction, or has a record younger than
                                              min.compaction.lag.ms
 
-A cleaning (cleaning.py) copies the clean part, too. So it only starts when the dirty part has more
-than `min.cleanable.dirty.ratio` of the bytes of both, or is older than `max.compaction.lag.ms`.
-The dirtiest log comes first. Every replica cleans its own log.
+Cleaning (cleaning.py) also copies the clean part, so it starts only when the dirty part exceeds
+`min.cleanable.dirty.ratio` of their combined size or is older than `max.compaction.lag.ms`. The
+dirtiest log is cleaned first. Every replica cleans its own log.
 
-`cleaner-offset-checkpoint` stores the first dirty offsets. It is written after a cleaning, so an
-interrupted cleaning starts again, on the segments that it has already made smaller.
+`cleaner-offset-checkpoint` stores the first dirty offsets. It is written after each run, so an
+interrupted run starts over on the partly compacted segments.
 
-The cleaner works for about 2 ms in every 4 ms, and the broker handles requests in between. It has
-no timer while no compacted log has a closed, dirty segment. The metadata log is not in the
+The cleaner works for about 2 ms in every 4 ms, and the broker handles requests in between. It sets
+a timer only while a compacted log has a closed, dirty segment. The metadata log is not in the
 `LogDirectory`, so it is never cleaned. See Kafka's LogCleaner and LogCleanerManager.
 
 Not done: threads. `log.cleaner.threads` logs are cleaned in turn, on the broker's only core.
@@ -38,11 +38,11 @@ if TYPE_CHECKING:
 
 SLICE_INTERVAL_US = 4 * MS
 RETRY_US = 600_000 * MS
-"""The pause after a failed cleaning. Kafka does not try again until it restarts."""
+"""The delay after a failed run. Kafka does not retry until it restarts."""
 
 
 class Cleanable(NamedTuple):
-    """A log that needs a cleaning below `end_offset`."""
+    """A log that needs cleaning below `end_offset`."""
 
     log: Log
     end_offset: int
@@ -74,7 +74,7 @@ def cleanable(log: Log, high_watermark: int, now_ms: int) -> Cleanable | None:
 
 
 class Cleaner:
-    """Cleans the compacted logs of a directory, which calls `poll`. Times are in µs."""
+    """Cleans a directory's compacted logs. The directory calls `poll`. Times are in µs."""
 
     def __init__(self, directory: LogDirectory) -> None:
         self.directory = directory
@@ -89,7 +89,7 @@ class Cleaner:
         self._next_slice = 0
 
     def configure(self, config: BrokerLogConfig) -> None:
-        """Use these `log.cleaner.*` configs. Running cleanings keep their offset maps."""
+        """Use these `log.cleaner.*` configs. Runs in progress keep their offset maps."""
         if config is not self.config:
             self.config = config
             self._next_slice = 0
@@ -101,7 +101,7 @@ class Cleaner:
         self.directory.poll_soon()
 
     def abort(self, log: Log, reason: str) -> None:
-        """End the cleaning of this log, if there is one."""
+        """Abort cleaning this log, if a run is in progress."""
         if log in self.cleanings:
             self.cleanings.pop(log).close()
             log.emit_event("cleaning_aborted", reason=reason)
@@ -168,7 +168,7 @@ class Cleaner:
         )
 
     def _step(self, now: int) -> None:
-        """Give one slice to the cleaning that has waited longest."""
+        """Give one slice to the run that has waited longest."""
         log = next(iter(self.cleanings))
         cleaning = self.cleanings[log] = self.cleanings.pop(log)
         try:
@@ -187,7 +187,7 @@ class Cleaner:
 
     def _finish(self, log: Log, cleaning: Cleaning, now: int) -> None:
         if cleaning.end_offset <= cleaning.dirty_offset:
-            log.emit_event("cleaning_aborted", reason="the end of a transaction is not committed")
+            log.emit_event("cleaning_aborted", reason="a transaction marker is not committed")
             self._paused_until[log] = now + self._backoff_us
             return
         log.cleaned_to = cleaning.end_offset

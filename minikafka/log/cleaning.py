@@ -1,37 +1,36 @@
-"""One cleaning of one log: removes the records whose keys have a later record.
+"""One cleaner run over a log: removes records superseded by a later record with the same key.
 
                 clean          │ dirty                        │ active segment
     before      0 tea  1 jam   │ 2 tea  3 bun  4 jam=∅  5 tea │ 6 bun
     offset map                   tea → 5, bun → 3, jam → 4
     after                               3 bun  4 jam=∅  5 tea │ 6 bun
 
-A cleaning has three passes:
+A run has three passes:
 
 1. Read the batch headers, to learn which transactions were aborted.
-2. Read the keys of the dirty part into the offset map. If the map gets full, the cleaning ends at
-   that offset, and the next cleaning continues there.
+2. Read the dirty part's keys into the offset map. If the map fills up, the run ends at that offset,
+   and the next one continues there.
 3. Copy the segments without the obsolete records, and swap the copies in (swap.py). Adjacent small
    segments are merged. The oldest come first, so a tombstone never disappears before
    the values that it deletes.
 
-A tombstone (∅, a null value) stays for `delete.retention.ms` after its first cleaning, so that
-consumers can see it. The marker of a transaction stays for the same time after its last batch is
-removed.
+A tombstone (∅, a null value) is kept for `delete.retention.ms` after its first cleaning, so that
+consumers can see it. A transaction marker is kept equally long after its last batch is removed.
 
 Some batches keep their header when all their records are gone:
 
 - the last one, so that consumers and followers reach the end of the log;
-- the last five of each producer, so that a new replica recognises them when they are sent again;
-- the first one after a change of the leader, so that a new replica learns where the epoch begins,
-  and can later tell others where to truncate.
+- each producer's last five, so that a new replica recognises retries;
+- the first one after a leader change, so that a new replica learns where the epoch begins, and can
+  later tell others where to truncate.
 
-Kafka's Cleaner runs in a thread. Here the passes are generators. They yield the approximate cost
-of their work in µs, and `step` stops when a slice is full. No clock is needed, so a simulation
-repeats exactly.
+Kafka's Cleaner runs in a thread. Here the passes are generators. They yield the approximate cost of
+their work in µs, and `step` stops when a slice is full. No clock is needed, so simulations are
+deterministic.
 
-Differs: Kafka keeps only the last header of each producer, and none for a leader epoch. So it can
-remove the markers of a producer's last transactions sooner. It also empties a marker that only
-holds a producer's epoch; here that marker stays whole.
+Differs: Kafka keeps only each producer's last header, and none for a leader epoch, so it can remove
+the markers of a producer's last transactions sooner. It also empties a marker that only holds a
+producer's epoch; here that marker stays intact.
 """
 
 from __future__ import annotations
@@ -65,16 +64,16 @@ MAX_SEGMENT_BYTES = (1 << 31) - 1
 """Indexes hold 32-bit positions, so a larger copy is split. A copy can be larger than its original,
 because a delete horizon lengthens the timestamps, and compression can be weaker."""
 RESERVED_BYTES = 16 << 20
-"""The cleaner leaves this much of the disk free, because a failed write stops the broker."""
+"""The cleaner leaves this much disk space free, because a failed write stops the broker."""
 
 Work = Iterator[int]
 
 
 class Cleaning:
-    """Cleans `log` below `end_offset`, which is the base offset of a segment.
+    """Cleans `log` below `end_offset`, which is a segment's base offset.
 
-    The log calls `Cleaner.abort` before it truncates or deletes segments. So between two steps,
-    nothing below `high_watermark` changes.
+    The log calls `Cleaner.abort` before it truncates or deletes segments, so nothing below
+    `high_watermark` changes between steps.
     """
 
     def __init__(self, log: Log, end_offset: int, high_watermark: int, map_bytes: int) -> None:
@@ -92,12 +91,12 @@ class Cleaning:
         self._in_transaction: set[int] = set()  # in pass 3: producers whose next marker is needed
         self._epoch_starts = {offset for _, offset in log.epochs.entries[1:]}
         self._last_batch = -1  # its base offset
-        self._copies: list[Segment] = []  # of the current group
+        self._copies: list[Segment] = []  # for the current group
         self._now = self._io_bytes = 0
         self._work = self._run()
 
     def step(self, now: int, max_bytes: int) -> int:
-        """Do one slice of the work. Returns the number of bytes that it has read and written.
+        """Do one slice of work. Returns the number of bytes read and written.
 
         Raises RecordError if the log is damaged, and KafkaError if there is no room for the copy.
         """
@@ -113,7 +112,7 @@ class Cleaning:
         return self._io_bytes
 
     def close(self) -> None:
-        """Free the offset map and remove unfinished copies. Finished swaps stay."""
+        """Free the offset map and remove unfinished copies. Finished swaps are kept."""
         self._work.close()
         for copy in self._copies:
             copy.close()
@@ -144,7 +143,7 @@ class Cleaning:
 
     # --- pass 1 ---
     def _scan_headers(self) -> Work:
-        """Find the aborted transactions, and end the cleaning before the first undecided one."""
+        """Find the aborted transactions, and end the run before the first undecided one."""
         open_since: dict[int, int] = {}
         for segment, position, header in self._headers(self.log.segments[:]):
             yield HEADER_US
@@ -163,8 +162,8 @@ class Cleaning:
         self.end_offset = min(open_since.values(), default=self.end_offset)
 
     def _is_aborted(self, header: BatchHeader) -> bool:
-        borders = self._aborted.get(header.producer_id, ())
-        return header.is_transactional and bisect_right(borders, header.base_offset) % 2 == 1
+        boundaries = self._aborted.get(header.producer_id, ())
+        return header.is_transactional and bisect_right(boundaries, header.base_offset) % 2 == 1
 
     # --- pass 2 ---
     def _map_keys(self) -> Work:
@@ -186,7 +185,7 @@ class Cleaning:
 
     # --- pass 3 ---
     def _groups(self) -> list[list[Segment]]:
-        """Divide the segments into groups that fit into one segment, even if all records stay."""
+        """Divide the segments into groups that fit into one segment, even if nothing is removed."""
         log = self.log
         groups: list[list[Segment]] = []
         size_bytes = index_bytes = 0
@@ -238,7 +237,7 @@ class Cleaning:
         yield SLICE_US
 
     def _clean_batch(self, batch: bytes, header: BatchHeader) -> Generator[int, None, bytes]:
-        """Returns the batch with the records that stay, or b"" if none stays."""
+        """Returns the batch with only the retained records, or b"" if there are none."""
         is_marker = header.is_control
         if is_marker:
             has_batches = header.producer_id in self._in_transaction
@@ -316,10 +315,10 @@ class Cleaning:
 
     # --- reading ---
     def _headers(self, segments: list[Segment]) -> Iterator[tuple[Segment, int, BatchHeader]]:
-        """Segment, position and header of all batches. Raises CorruptBatch.
+        """Yield each batch's segment, position and header. Raises CorruptBatch.
 
-        No CRC covers offsets and lengths. They are checked here, because a copy would silently
-        lose the batches after a wrong one.
+        The CRC does not cover offsets and lengths. They are checked here, because a copy would
+        silently lose the batches after a corrupt one.
         """
         next_offset = 0
         for segment in segments:

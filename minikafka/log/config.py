@@ -1,19 +1,19 @@
-"""The configs of a topic, as Kafka 4.3 defines them, and where their defaults come from.
+"""Topic configs as Kafka 4.3 defines them, and where their defaults come from.
 
-A topic's config is found in three layers; the first that sets it wins:
+A topic's config is looked up in three layers; the first that sets it wins:
 
     topic      segment.ms = 60000                     (CreateTopics, IncrementalAlterConfigs)
     broker     log.roll.ms, else log.roll.hours       (server.properties)
     built in   604800000                              (LogConfig below)
 
-The broker's names differ from the topic's for historical reasons, and some have other units.
+The broker's names differ from the topic's for historical reasons, and some have different units.
 `SYNONYMS` lists them in order of priority, each with its unit conversion factor.
 
 See Kafka's TopicConfig, LogConfig and ServerTopicConfigSynonyms; KIP-1030 for
 the bounds.
 
 Not done: tiered storage (KIP-405). `remote.storage.enable` can only be false.
-Not done: preallocation. `preallocate=true` is accepted and changes nothing.
+Not done: preallocation. `preallocate=true` is accepted but ignored.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ from minikafka.config import (
 )
 
 UNLIMITED = (1 << 63) - 1
-"""Java's Long.MAX_VALUE: how Kafka says "never" in a number of ms or messages."""
+"""Java's Long.MAX_VALUE, which Kafka uses for "never" in durations and message counts."""
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
@@ -66,7 +66,7 @@ class ThrottledReplicas:
 
 
 class LogConfig(Config, kind="topic"):
-    """The configs of a topic."""
+    """A topic's configs."""
 
     cleanup_policy: tuple[str, ...] = list_(
         ("delete",),
@@ -84,8 +84,8 @@ class LogConfig(Config, kind="topic"):
     )
     compression_type: str = string(
         "producer",
-        "The codec in which batches are stored. producer keeps what the producer chose; any "
-        "other value makes the broker recompress where it differs.",
+        "The codec for stored batches. producer keeps the producer's codec; with any other value, "
+        "the broker recompresses batches as needed.",
         one_of("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
     )
     compression_zstd_level: int = int_(
@@ -98,21 +98,21 @@ class LogConfig(Config, kind="topic"):
     )
     file_delete_delay_ms: int = long(
         60_000,
-        "How long the files of a deleted segment or partition stay on the disk.",
+        "How long the files of a deleted segment or partition stay on disk.",
         at_least(0),
     )
     flush_messages: int = long(
         UNLIMITED,
         "Flush when this many records are unflushed, before the last one is acknowledged. With 1, "
         "a power failure loses no acknowledged record, and each append waits for the disk. By "
-        "default, a log is flushed when a segment is full and at a clean stop.",
+        "default, a log is flushed when a segment is full and on a clean shutdown.",
         at_least(1),
     )
     flush_ms: int = long(
         UNLIMITED,
-        "Flush to the disk when the oldest unflushed record is this old. The broker looks for "
-        "such logs every log.flush.scheduler.interval.ms, and by default never. If both are set, "
-        "a power failure loses at most the records written within the sum of the two intervals.",
+        "Flush to disk when the oldest unflushed record is this old. The broker looks for such "
+        "logs every log.flush.scheduler.interval.ms (by default, never). If both are set, a power "
+        "failure loses at most the records written within the sum of the two intervals.",
         at_least(0),
     )
     follower_replication_throttled_replicas: tuple[str, ...] = list_(
@@ -122,12 +122,12 @@ class LogConfig(Config, kind="topic"):
     )
     index_interval_bytes: int = int_(
         4096,
-        "Distance in the log between two index entries. A lower value finds an offset with less "
-        "reading and makes the indexes larger.",
+        "The number of log bytes between index entries. A lower value makes lookups faster and "
+        "indexes larger.",
         at_least(0),
     )
     internal_segment_bytes: int | None = int_(
-        None, "Overrides segment.bytes and may be smaller than it allows. For tests."
+        None, "Overrides segment.bytes and may be below its minimum. For tests."
     )
     leader_replication_throttled_replicas: tuple[str, ...] = list_(
         (),
@@ -153,14 +153,14 @@ class LogConfig(Config, kind="topic"):
         at_least(0),
     )
     message_timestamp_after_max_ms: int = long(
-        HOUR_MS, "How far a producer's timestamp may lie ahead of the broker's clock.", at_least(0)
+        HOUR_MS, "How far a producer's timestamp may be ahead of the broker's clock.", at_least(0)
     )
     message_timestamp_before_max_ms: int = long(
-        UNLIMITED, "How far a producer's timestamp may lie behind the broker's clock.", at_least(0)
+        UNLIMITED, "How far a producer's timestamp may be behind the broker's clock.", at_least(0)
     )
     message_timestamp_type: str = string(
         "CreateTime",
-        "Which timestamp a record has: the producer's (CreateTime) or that of the append "
+        "Which timestamp a record has: the producer's (CreateTime) or the broker's "
         "(LogAppendTime).",
         one_of("CreateTime", "LogAppendTime"),
     )
@@ -173,9 +173,7 @@ class LogConfig(Config, kind="topic"):
     min_insync_replicas: int = int_(
         1, "How many replicas must be in sync to accept a write with acks=all.", at_least(1)
     )
-    preallocate: bool = boolean(
-        False, "Whether to reserve the disk space of a new segment at once."
-    )
+    preallocate: bool = boolean(False, "Whether to preallocate disk space for new segments.")
     remote_log_copy_disable: bool = boolean(
         False, "With tiered storage, stop copying segments to the remote tier."
     )
@@ -183,14 +181,14 @@ class LogConfig(Config, kind="topic"):
         False, "With tiered storage, delete the remote part when it is disabled."
     )
     remote_storage_enable: bool = boolean(
-        False, "Tiered storage, which this broker does not have.", one_of(False)
+        False, "Tiered storage, which this broker does not support.", one_of(False)
     )
     retention_bytes: int = long(
-        -1, "Delete the oldest segments while the partition is larger than this; -1: no limit."
+        -1, "Delete the oldest segments while the partition is larger than this; -1 for no limit."
     )
     retention_ms: int = long(
         7 * DAY_MS,
-        "Delete segments whose newest record is older than this; -1: keep for ever.",
+        "Delete segments whose newest record is older than this; -1 for no limit.",
         at_least(-1),
     )
     segment_bytes: int = int_(
@@ -198,13 +196,13 @@ class LogConfig(Config, kind="topic"):
     )
     segment_index_bytes: int = int_(
         10 << 20,
-        "The largest size of an index file; a segment whose index is full is closed.",
+        "The maximum size of an index file; a segment whose index is full is closed.",
         at_least(4),
     )
     segment_jitter_ms: int = long(
         0,
-        "The maximum by which segment.ms is shortened, a different amount for each segment, so "
-        "that not all partitions roll at once.",
+        "The maximum jitter subtracted from segment.ms for each segment, so that partitions do "
+        "not all roll at once.",
         at_least(0),
     )
     segment_ms: int = long(
@@ -212,7 +210,7 @@ class LogConfig(Config, kind="topic"):
     )
     unclean_leader_election_enable: bool = boolean(
         False,
-        "Whether a replica that is not in sync may lead when no other is left, losing records.",
+        "Whether an out-of-sync replica may become leader as a last resort, risking data loss.",
     )
 
     producer_id_expiration_ms: int = DAY_MS
@@ -220,7 +218,7 @@ class LogConfig(Config, kind="topic"):
 
     @classmethod
     def of_topic(cls, topic: Mapping[str, object], broker: Mapping[str, Value]) -> LogConfig:
-        """The config of a topic that sets `topic`, on a broker with the parsed configs `broker`.
+        """A topic's config, from its overrides `topic` and the parsed broker configs `broker`.
 
         Invalid values are ignored. Another version may have accepted and stored them.
         """
@@ -233,9 +231,11 @@ class LogConfig(Config, kind="topic"):
     ) -> None:
         """Raises ConfigError when a topic's configs contradict each other or its broker's."""
         config = cls.of_topic(topic, broker or {})
-        least, most = config.min_compaction_lag_ms, config.max_compaction_lag_ms
-        if least > most:
-            raise ConfigError(f"min.compaction.lag.ms ({least}) > max.compaction.lag.ms ({most})")
+        min_lag_ms, max_lag_ms = config.min_compaction_lag_ms, config.max_compaction_lag_ms
+        if min_lag_ms > max_lag_ms:
+            raise ConfigError(
+                f"min.compaction.lag.ms ({min_lag_ms}) > max.compaction.lag.ms ({max_lag_ms})"
+            )
 
     @property
     def compact(self) -> bool:
@@ -244,22 +244,22 @@ class LogConfig(Config, kind="topic"):
 
     @property
     def compaction(self) -> tuple[bool, int]:
-        """The configs that decide which records a cleaning may remove."""
+        """The configs that decide which records the cleaner may remove."""
         return self.compact, self.min_compaction_lag_ms
 
     @property
     def roll_bytes(self) -> int:
-        """The size at which a segment is full. The internal one may be small, for tests."""
+        """The size at which a segment is full. The internal override may be small, for tests."""
         return self.internal_segment_bytes or self.segment_bytes
 
     @property
     def roll_ms(self) -> int:
-        """The age at which a segment is full; segments must close in time for compaction."""
+        """The age at which a segment rolls; segments must close in time for compaction."""
         return min(self.segment_ms, self.max_compaction_lag_ms) if self.compact else self.segment_ms
 
 
 INTERNAL = frozenset({"internal.segment.bytes", "producer.id.expiration.check.interval.ms"})
-"""Keys that DescribeConfigs shows only where they are set."""
+"""Keys that DescribeConfigs shows only if they are set."""
 
 SYNONYMS: dict[str, tuple[tuple[str, int], ...]] = {
     "cleanup.policy": (("log.cleanup.policy", 1),),
@@ -299,20 +299,20 @@ SYNONYMS: dict[str, tuple[tuple[str, int], ...]] = {
 
 
 def _broker_keys() -> list[ConfigKey]:
-    """The broker configs in SYNONYMS. Of several names, only the last one has a default."""
+    """The broker configs in SYNONYMS. Only the last name in each list has a default."""
     keys = []
     for name, synonyms in SYNONYMS.items():
         topic_key = LogConfig.TABLE[name]
-        for place, (synonym, unit_ms) in enumerate(synonyms):
+        for position, (synonym, unit_ms) in enumerate(synonyms):
             if synonym == "log.flush.scheduler.interval.ms":
-                continue  # a config of its own, below
-            is_last = place == len(synonyms) - 1
+                continue  # defined separately below
+            is_last = position == len(synonyms) - 1
             keys.append(
                 topic_key._replace(
                     name=synonym,
                     type=topic_key.type if unit_ms == 1 else ConfigType.INT,
                     default=_in_units(topic_key.default, unit_ms) if is_last else None,
-                    allowed=_allowed(name, is_main=place == 0),
+                    allowed=_allowed(name, is_main=position == 0),
                     importance=Importance.HIGH,
                 )
             )
@@ -320,8 +320,8 @@ def _broker_keys() -> list[ConfigKey]:
 
 
 def _allowed(name: str, is_main: bool) -> Allowed | None:
-    """The bounds of a broker config are those of the topic config. But retention may be negative,
-    and `check_together` checks its coarser units only if they are used.
+    """A broker config has the same bounds as its topic config, except that retention may be
+    negative. `check_together` checks the coarser retention units only if they are used.
     """
     if name == "retention.ms":
         return NotZero() if is_main else None
@@ -343,15 +343,15 @@ def _in_units(value: Value, unit_ms: int) -> Value:
 
 
 class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
-    """The broker's configs for logs, including the defaults of topics."""
+    """The broker's log configs, including topic defaults."""
 
     log_cleaner_backoff_ms: int = long(
         15_000, "How long the cleaner waits when no log needs cleaning.", at_least(0)
     )
     log_cleaner_dedupe_buffer_size: int = long(
         128 << 20,
-        "The memory for the keys of all running cleanings, in bytes. A key takes 24 bytes. A log "
-        "with more dirty keys needs several cleanings.",
+        "The total memory for the cleaner's offset maps, in bytes. Each key takes 24 bytes. If a "
+        "log's dirty keys do not fit, cleaning takes several runs.",
     )
     log_cleaner_enable: bool = boolean(True, "Whether compacted topics are cleaned.")
     log_cleaner_io_buffer_load_factor: float = double(
@@ -366,15 +366,15 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     log_cleaner_threads: int = int_(1, "How many logs are cleaned at the same time.", at_least(1))
     log_flush_offset_checkpoint_interval_ms: int = int_(
         60_000,
-        "How often the recovery points, where crash recovery starts, are written. "
-        "It flushes no log.",
+        "How often the recovery points, where crash recovery starts, are written. This does not "
+        "flush the logs.",
         at_least(0),
         importance=Importance.HIGH,
     )
     log_flush_scheduler_interval_ms: int = long(
         UNLIMITED,
-        "How often the broker finds logs whose flush.ms has passed, and flushes them; by default "
-        "never. It is also the default of flush.ms where log.flush.interval.ms is not set.",
+        "How often the broker flushes logs whose flush.ms has elapsed (by default, never). Also "
+        "the default for flush.ms if log.flush.interval.ms is not set.",
         importance=Importance.HIGH,
     )
     log_flush_start_offset_checkpoint_interval_ms: int = int_(
@@ -395,7 +395,7 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     )
     producer_id_expiration_ms: int = int_(
         DAY_MS,
-        "A producer is forgotten after this time without a write. Its retries are then no longer "
+        "A producer id expires after this long without a write. Its retries are then no longer "
         "recognised as duplicates.",
         at_least(1),
         importance=Importance.LOW,
@@ -405,8 +405,8 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     def check_together(cls, values: Mapping[str, Any]) -> None:
         """Raises ConfigError for conflicting values. The keys of `values` are in snake case.
 
-        Of several synonyms, the first that is set counts. It must be within the bounds of the main
-        name: log.retention.hours may only be 0 if a finer unit is set.
+        The first synonym that is set applies. It must be within the bounds of the main name:
+        log.retention.hours may only be 0 if a finer unit is set.
         """
         for synonyms in SYNONYMS.values():
             main, *others = (cls.TABLE[synonym] for synonym, _ in synonyms)
@@ -419,10 +419,10 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
                 f"log.cleaner.dedupe.buffer.size = {size}: must be at least 1 MiB per thread,"
                 f" and log.cleaner.threads is {threads}"
             )
-        shortest, longest = (f"log.cleaner.{end}.compaction.lag.ms" for end in ("min", "max"))
-        least, most = (values[cls.TABLE[name].snake] for name in (shortest, longest))
-        if least > most:
-            raise ConfigError(f"{shortest} ({least}) > {longest} ({most})")
+        min_name, max_name = (f"log.cleaner.{end}.compaction.lag.ms" for end in ("min", "max"))
+        min_lag_ms, max_lag_ms = (values[cls.TABLE[name].snake] for name in (min_name, max_name))
+        if min_lag_ms > max_lag_ms:
+            raise ConfigError(f"{min_name} ({min_lag_ms}) > {max_name} ({max_lag_ms})")
 
 
 def broker_defaults(broker: Mapping[str, Value]) -> dict[str, Value]:

@@ -1,4 +1,4 @@
-"""All logs of one broker: Kafka's LogManager.
+"""Manages all of a broker's logs, like Kafka's LogManager.
 
     data directory/
       meta.properties  .kafka_cleanshutdown  recovery-point-offset-checkpoint  …   checkpoint.py
@@ -8,12 +8,12 @@
 
 `open` reads the clean-shutdown file and removes it, so that a later crash is detected. `close`
 closes each log, writes the checkpoints, and writes that file last. In between, `poll` runs the
-periodic tasks: retention, compaction, flushes, checkpoints, the expiry of producers, and the
-removal of deleted files.
+periodic tasks: retention, compaction, flushes, checkpoints, producer expiry, and the removal of
+deleted files.
 
 A checkpoint may be behind its log, but never ahead. If a recovery point is too low, recovery checks
-more. If it were too high, recovery would trust unflushed bytes. So `truncate` also writes the lower
-recovery point.
+more data. If it were too high, recovery would trust unflushed bytes. That is why `truncate` also
+writes the lower recovery point.
 
 Not done: `__cluster_metadata-0` is opened by the quorum, not here.
 Not done: several data directories, and continuing without one whose disk has failed.
@@ -84,7 +84,7 @@ class LogDirectory:
         emit: Emit,
         intervals: Intervals = DEFAULT_INTERVALS,
     ) -> LogDirectory:
-        """Open all existing partitions. `config_of` gives a topic's config; `now` in µs.
+        """Open all existing partitions. `config_of` gives a topic's config; `now` is in µs.
 
         A directory without a log is left unchanged, whatever its name.
         """
@@ -116,16 +116,16 @@ class LogDirectory:
         return directory
 
     def __getitem__(self, key: TopicPartition) -> Log:
-        """The log of a partition. Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION if it is missing."""
+        """A partition's log. Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION if it is missing."""
         log = self.logs.get(key)
         if log is None:
             raise KafkaError(
-                ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no log {key[0]}-{key[1]} here"
+                ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"no log found for {key[0]}-{key[1]}"
             )
         return log
 
     def create(self, topic: str, partition: int, topic_id: str, config: LogConfig, now: int) -> Log:
-        """The log of a partition, created if necessary. `now` in µs.
+        """A partition's log, created if necessary. `now` is in µs.
 
         Raises KafkaError INCONSISTENT_TOPIC_ID if the log belongs to a deleted topic of the same
         name, and INVALID_REQUEST for the metadata log, which must have only one writer.
@@ -150,9 +150,9 @@ class LogDirectory:
     ) -> None:
         """Delete partitions. Their directories are renamed now, and removed after a delay.
 
-        A rename is atomic, so no crash can leave half a partition; the delay gives an
-        operator a chance to rescue it. `now` in µs. The topic's own `file.delete.delay.ms` is
-        for its segments only, as in Kafka.
+        A rename is atomic, so no crash can leave half a partition; the delay gives an operator a
+        chance to rescue it. `now` is in µs. The topic's own `file.delete.delay.ms` is for its
+        segments only, as in Kafka.
         """
         renamed = {}
         for partition in partitions:
@@ -172,11 +172,11 @@ class LogDirectory:
 
     def truncate(self, topic: str, partition: int, offset: int, now: int) -> bool:
         """Call `Log.truncate_to`, and write the lower recovery point before the next append."""
-        was_cut = self[topic, partition].truncate_to(offset, now)
-        if was_cut:
+        was_truncated = self[topic, partition].truncate_to(offset, now)
+        if was_truncated:
             self.checkpoint_recovery_points(now)
             self._next_task = now
-        return was_cut
+        return was_truncated
 
     # --- housekeeping --------------------------------------------------------------
 
@@ -219,7 +219,7 @@ class LogDirectory:
         self._apply_retention_to(self.logs.values(), now)
 
     def _apply_retention_to(self, logs: Iterable[Log], now: int) -> None:
-        """Retention waits for a running cleaning. Otherwise a long cleaning might never finish."""
+        """Retention waits for the cleaner. Otherwise a long run might never finish."""
         self._awaiting_retention = []
         for log in logs:
             if log in self.cleaner.cleanings:
@@ -243,7 +243,7 @@ class LogDirectory:
         checkpoint.write_offsets(self.files, checkpoint.RECOVERY_POINTS, offsets)
 
     def checkpoint_log_start_offsets(self, now: int) -> None:
-        """Write the log start offsets that differ from the base offset of the first segment."""
+        """Write the log start offsets that differ from the first segment's base offset."""
         offsets = {
             key: log.log_start_offset
             for key, log in self.logs.items()
@@ -254,8 +254,8 @@ class LogDirectory:
     def checkpoint_high_watermarks(self, high_watermarks: Mapping[TopicPartition, int]) -> None:
         """Write the high watermarks.
 
-        This happens every 5 s without a flush, which could block a busy broker for a second. A
-        broker that loses the file learns the high watermarks from the other replicas.
+        This happens every 5 s and does not flush, because that could block a busy broker for a
+        second. A broker that loses the file learns the high watermarks from the other replicas.
         """
         path = checkpoint.HIGH_WATERMARKS
         checkpoint.write_offsets(self.files, path, high_watermarks, flush=False)
@@ -265,7 +265,7 @@ class LogDirectory:
         return checkpoint.read_offsets(self.files, checkpoint.HIGH_WATERMARKS, self.emit)
 
     def close(self, now: int, broker_epoch: int = -1) -> None:
-        """Close all logs and write the clean-shutdown file. `now` in µs."""
+        """Close all logs and write the clean-shutdown file. `now` is in µs."""
         for log in self.logs.values():
             log.close(now)
         self.checkpoint_recovery_points(now)

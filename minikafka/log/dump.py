@@ -1,4 +1,4 @@
-"""Reads a file of a log row by row, for `minikafka dump-log`.
+"""Reads a log's files row by row, for `minikafka dump-log`.
 
     00000000000000000000.log              LogStartRow, then for each batch a BatchRow and its
     0…-0….checkpoint (a KRaft snapshot)   RecordRows, and a GapRow where offsets are missing
@@ -71,7 +71,7 @@ class LogStartRow(Row):
 
 @dataclass(frozen=True, slots=True)
 class BatchRow(Row):
-    """The header fields of a batch, and whether its CRC is valid."""
+    """A batch's header fields, and whether its CRC is valid."""
 
     base_offset: int
     last_offset: int
@@ -109,7 +109,7 @@ class BatchRow(Row):
 
 @dataclass(frozen=True, slots=True)
 class RecordRow(Row):
-    """A record of the batch above it. `control` describes a control record."""
+    """A record in the preceding batch. `control` describes a control record."""
 
     offset: int
     timestamp_type: str
@@ -169,7 +169,7 @@ class TimeIndexRow(Row):
 
 @dataclass(frozen=True, slots=True)
 class ProducerRow(Row):
-    """The state of a producer. The last five fields are None if it has no batch."""
+    """A producer's state. The last five fields are None if it has no batch."""
 
     producer_id: int
     producer_epoch: int
@@ -247,9 +247,9 @@ def dump(
 ) -> Iterator[Row]:
     """The rows of a file. `name`, without a directory, decides how `data` is read.
 
-    With `records`, the records of each batch are included. If `log` is the .log file of an index,
-    the entries are compared with its batches. Raises UnknownFile at once. Invalid content gives a
-    ProblemRow, and no exception.
+    With `records`, the records of each batch are included. If `log` is given, index entries are
+    checked against its batches. Raises UnknownFile immediately. Invalid content yields a ProblemRow
+    instead of an exception.
     """
     suffix = name[name.rfind(".") :] if "." in name else ""
     match suffix:
@@ -293,7 +293,7 @@ def _dump_batches(data: Buffer, records: bool) -> Iterator[Row]:
         try:
             header = _whole_batch(data, position)
         except RecordError as error:
-            yield ProblemRow(position, f"no batch, the rest is skipped: {error}")
+            yield ProblemRow(position, f"invalid batch, skipping the rest: {error}")
             return
         if next_offset not in (None, header.base_offset):
             yield GapRow(next_offset - 1, header.base_offset)
@@ -306,7 +306,7 @@ def _whole_batch(data: Buffer, position: int) -> BatchHeader:
     header = read_header(data, position)
     remaining = len(data) - position
     if header.size_bytes > remaining:
-        raise BadLength(f"{header} has {header.size_bytes} bytes, only {remaining} remain")
+        raise BadLength(f"{header} has {header.size_bytes} bytes, but only {remaining} remain")
     return header
 
 
@@ -420,7 +420,7 @@ def _dump_time_index(base_offset: int, data: Buffer, log: Buffer | None) -> Iter
             if header is None:
                 yield ProblemRow(at, f"no batch in the log ends with offset {row.offset}")
             elif header.max_timestamp != timestamp:
-                yield ProblemRow(at, f"in the log {header} goes up to {header.max_timestamp}")
+                yield ProblemRow(at, f"{header} has max timestamp {header.max_timestamp}")
     yield from _partial_entry(data, TimeIndex.ENTRY)
 
 
@@ -437,7 +437,7 @@ def _by_last_offset(log: Buffer) -> dict[int, BatchHeader]:
 def _entries(
     data: Buffer, entry: Struct, relative_column: int
 ) -> Iterator[tuple[int, tuple[int, ...]]]:
-    """Position and fields of each entry. While Kafka runs, zeros follow the last entry."""
+    """Each entry's position and fields. While Kafka runs, zeros follow the last entry."""
     for at in range(0, len(data) - entry.size + 1, entry.size):
         values: tuple[int, ...] = entry.unpack_from(data, at)
         if at > 0 and values[relative_column] == 0:
@@ -481,7 +481,7 @@ def _producer_row(producer_id: int, state: ProducerState) -> ProducerRow:
 
 
 def _dump_checkpoint(data: Buffer) -> Iterator[Row]:
-    """Lines of two numbers are epochs, lines of a topic and two numbers are offsets."""
+    """A line with two numbers is an epoch; one with a topic and two numbers is an offset."""
     lines = bytes(data).decode(errors="replace").splitlines()
     if len(lines) < 2:
         yield ProblemRow(0, "the version and the line count are missing")
@@ -505,7 +505,7 @@ def _checkpoint_row(position: int, line: str) -> Row:
                 return OffsetRow(topic, int(partition), int(offset))
     except ValueError:
         pass
-    return ProblemRow(position, f"{line!r} is neither an epoch nor an offset of a partition")
+    return ProblemRow(position, f"{line!r} is neither an epoch nor a partition offset")
 
 
 # -- text -------------------------------------------------------------------------

@@ -3,16 +3,16 @@
     epoch  start                 records  0 1 2 3 4 5 6 7 8 9      end 10
       0      0                   epoch    0 0 0 0 2 2 2 5 5 5
       2      4
-      5      7                   end of epoch 0: 4     (where the next epoch that wrote began)
+      5      7                   end of epoch 0: 4     (where the next non-empty epoch began)
                                  end of epoch 3: 2 → 7 (epoch 2 is the last one up to 3)
                                  end of epoch 5: 10    (the latest: the log end offset)
 
-The epoch of a partition increases with each new leader. A leader stores the offset of its first
-record. A follower or consumer that has records of an older leader asks the new one where that epoch
-ends, and truncates there. Originally, Kafka truncated at the high watermark, which could lose
-records and leave replicas different (KIP-101, KIP-279). See LeaderEpochFileCache.
+A partition's epoch increases with each new leader. A leader stores the offset of its first record.
+A follower or consumer that has records from an older leader asks the new one where that epoch ends,
+and truncates there. Originally, Kafka truncated at the high watermark, which could lose records and
+leave replicas inconsistent (KIP-101, KIP-279). See LeaderEpochFileCache.
 
-An epoch may end without a record. So it is kept in memory, and written with its first record. A
+An epoch may end without any records, so it stays in memory until its first record is written. A
 broker that starts with thousands of idle partitions writes nothing.
 """
 
@@ -43,7 +43,7 @@ class LeaderEpochs:
 
     @classmethod
     def load(cls, files: Files, directory: str, emit: Emit = None) -> tuple[LeaderEpochs, bool]:
-        """The epochs of a log, and whether their file exists and is valid."""
+        """A log's epochs, and whether their file exists and is valid."""
         entries = read_epochs(files, f"{directory}/{LEADER_EPOCHS}", emit)
         return cls(files, directory, entries or []), entries is not None
 
@@ -63,10 +63,9 @@ class LeaderEpochs:
         return True
 
     def assign(self, epoch: int, start_offset: int) -> None:
-        """Call `note`, and save before the first record of the epoch is written.
+        """Call `note`, and save before the epoch's first record is written.
 
-        This does not flush. If the power fails, recovery finds the epoch in the records that are
-        left.
+        This does not flush. If the power fails, recovery finds the epoch in the surviving records.
         """
         if self.note(epoch, start_offset) or self.saved != self.latest:
             self.save(flush=False)
@@ -105,8 +104,8 @@ class LeaderEpochs:
     def truncate_from_end(self, end_offset: int) -> None:
         """Forget epochs that began at `end_offset` or later.
 
-        Epochs without records are not in the file, so thousands of partitions can change their
-        leader without a write.
+        Epochs without records are not in the file, so thousands of partitions can change leaders
+        without a write.
         """
         while self.entries and self.entries[-1][1] >= end_offset:
             self.entries.pop()
@@ -115,7 +114,7 @@ class LeaderEpochs:
             self.save()
 
     def truncate_from_start(self, start_offset: int) -> None:
-        """Remove epochs that ended before `start_offset`, and let the first one begin there."""
+        """Remove epochs that ended before `start_offset`, and make the first one start there."""
         earlier = [entry for entry in self.entries if entry[1] <= start_offset]
         if earlier:
             self._become([(earlier[-1][0], start_offset), *self.entries[len(earlier) :]])

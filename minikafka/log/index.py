@@ -1,6 +1,6 @@
-"""Sparse indexes: finding an offset or a time in a segment without reading the segment.
+"""Sparse indexes, which locate an offset or a timestamp without scanning the segment.
 
-      00000000000000004200.log        .index: 8 bytes an entry    .timeindex: 12 bytes
+      00000000000000004200.log        .index: 8 bytes per entry   .timeindex: 12 bytes
       position  batch                 offset - 4200 → position    timestamp → offset - 4200
            0    4200..4201
         1800    4202..4202
@@ -13,13 +13,13 @@ or before the target, and scans at most one interval of the log from there. An e
 *last* offset of its batch, so a lookup of any earlier offset in that batch starts at the previous
 entry.
 
-An entry of the time index holds the largest timestamp up to its offset. So a record with an earlier
+A time index entry holds the largest timestamp up to its offset, so a record with an earlier
 timestamp adds no entry.
 
 A textbook index lives in memory, and Kafka maps the files into memory. Here entries written since
 the segment was opened are kept in two arrays (readers near the end of the log use these), and older
-ones stay on the disk: a binary search over 10 MB of index is 20 reads of 8 bytes, about 20 µs. So a
-broker starts without reading any index, and its memory does not grow with its disk.
+ones stay on disk: a binary search over 10 MB of index takes 20 reads of 8 bytes, about 20 µs. A
+broker therefore starts without reading any index, and its memory use does not grow with its data.
 
 Not done: preallocation. Kafka creates the active segment's index files at their full size of 10 MB
 and trims them later. Here the files hold only the entries.
@@ -70,7 +70,7 @@ class SparseIndex:
 
     @property
     def last(self) -> tuple[int, int] | None:
-        """The last entry, None if there is none."""
+        """The last entry, or None if there is none."""
         if self._last is None and len(self):
             self._last = self[len(self) - 1]
         return self._last
@@ -106,13 +106,13 @@ class SparseIndex:
         self._last = None
 
     def cool(self) -> None:
-        """Free the entries in memory, because the index is complete."""
+        """Free the in-memory entries, because the index is complete."""
         self.cold_count = len(self)
         self.warm = (array("q"), array("q"))
 
 
 class OffsetIndex(SparseIndex):
-    """Maps offsets to positions in the log file. `.index`"""
+    """The `.index` file, which maps offsets to positions in the log file."""
 
     __slots__ = ("base_offset",)
 
@@ -123,7 +123,7 @@ class OffsetIndex(SparseIndex):
         self.base_offset = base_offset
 
     def lookup(self, offset: int) -> tuple[int, int]:
-        """An offset up to `offset` and the position of its batch; the segment's start if none."""
+        """The last (offset, position) entry at or before `offset`, or else the segment's start."""
         slot = self.slot_of(0, offset - self.base_offset)
         if slot < 0:
             return self.base_offset, 0
@@ -140,7 +140,7 @@ class OffsetIndex(SparseIndex):
 
 
 class TimeIndex(SparseIndex):
-    """The largest timestamp up to an offset. `.timeindex`"""
+    """The `.timeindex` file, which holds the largest timestamp up to each indexed offset."""
 
     __slots__ = ("base_offset",)
 
@@ -167,7 +167,7 @@ class TimeIndex(SparseIndex):
         return found, self.base_offset + relative
 
     def maybe_append(self, timestamp: int, offset: int) -> None:
-        """Add an entry if its timestamp is larger than that of the last entry."""
+        """Add an entry if its timestamp is larger than the last entry's."""
         if timestamp > self.largest[0]:
             self.add(timestamp, offset - self.base_offset)
 

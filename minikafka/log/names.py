@@ -16,7 +16,7 @@
       Copy of orders-0/                         not a valid topic name: not the broker's
       please-delete/                            not the broker's
 
-A broker decides by name what it removes, and a removal cannot be undone. So each rule matches
+The broker selects files for removal by name, and removal cannot be undone, so each rule matches
 exactly the names that minikafka or Kafka writes. Kafka is less strict: it treats `5.log` as a
 segment and removes any `x.deleted`. It also refuses to start if a directory is not named like a
 partition. See LogFileUtils, LocalLog and UnifiedLog.
@@ -45,7 +45,7 @@ DELETED_SUFFIX = ".deleted"
 DELETED_DIRECTORY_SUFFIX = "-delete"
 STRAY_SUFFIX = "-stray"
 
-LONGEST_NAME = 255  # of a directory, in most file systems; a topic's name may have 249
+LONGEST_NAME = 255  # the limit in most file systems; a topic name may have 249 characters
 
 _AT_OFFSET = re.compile(r"([0-9]{20})(\.(?:log|index|timeindex|txnindex|snapshot|unflushed))")
 _LEFTOVER = re.compile(
@@ -71,7 +71,7 @@ def offset_of(name: str, suffix: str) -> int | None:
 
 
 def is_leftover(name: str) -> bool:
-    """Whether an interrupted write or deletion has left this file."""
+    """Whether this file was left behind by an interrupted write or deletion."""
     return _LEFTOVER.fullmatch(name) is not None
 
 
@@ -84,12 +84,12 @@ def parse_partition(name: str) -> TopicPartition | None:
 def holds_log(files: Files, name: str) -> bool:
     """Whether this is a directory that contains any log files."""
     checkpoints = (LEADER_EPOCHS, PARTITION_METADATA)
-    inside = _list_directory(files, name) or []
-    return any(_AT_OFFSET.fullmatch(each) or each in checkpoints for each in inside)
+    entries = _list_directory(files, name) or []
+    return any(_AT_OFFSET.fullmatch(each) or each in checkpoints for each in entries)
 
 
 def is_deleted(files: Files, name: str) -> bool:
-    """Whether this is the directory of a partition that was deleted (`LocalLog`)."""
+    """Whether this is a deleted partition's directory (`LocalLog`)."""
     return (
         _DELETED_DIRECTORY.fullmatch(name) is not None and _list_directory(files, name) is not None
     )
@@ -107,7 +107,7 @@ def aside(files: Files, directory: str, now: int, suffix: str) -> str:
     """A new name that takes a partition's directory out of use: `orders-0.4f1a…<suffix>`.
 
     The middle part is unique, and the topic is shortened if the name would be too long (Kafka's
-    `UnifiedLog.logDeleteDirName`). `now` in µs.
+    `UnifiedLog.logDeleteDirName`). `now` is in µs.
     """
     topic, _, partition = directory.rpartition("-")
     crc = crc32c(directory.encode())

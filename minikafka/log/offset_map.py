@@ -2,9 +2,9 @@
 
     key "tea" ─► hash (16 bytes) ─► bucket 2:  hash offset │ hash offset │ hash offset
 
-A `dict` needs more than 100 bytes per entry, and also the key, which can have any size. This table
-stores only a hash of the key. A bucket is one `bytes` object with about 50 entries, so a lookup is
-one call of `bytes.find`. Memory grows with the keys, and the table is never rebuilt.
+A `dict` needs more than 100 bytes per entry, plus the key, which can be any size. This table stores
+only a hash of the key. A bucket is one `bytes` object with about 50 entries, so a lookup is one
+call to `bytes.find`. Memory grows with the keys, and the table is never rebuilt.
 
 Two keys with the same hash would count as one key. Among a billion keys, the chance of that is
 below 1 in 10^20. Kafka's SkimpyOffsetMap takes the same risk, with MD5.

@@ -1,4 +1,4 @@
-"""The last batches of each producer, which the log uses to recognise retries (KIP-98).
+"""Each producer's last batches, which the log uses to recognise retries (KIP-98).
 
 A producer with `enable.idempotence` numbers its records per partition. The log keeps,
 for each producer id, the current epoch and its last five batches:
@@ -6,10 +6,10 @@ for each producer id, the current epoch and its last five batches:
     producer 7, epoch 2      sequences  0..4   5..5   6..10   11..11   12..14
                              offsets  100..104  107   110..114  120   121..123
 
-    arrives                      response
+    incoming batch               response
     epoch 2, sequences 15..17    in order: append
     epoch 2, sequences 6..10     a retry whose first attempt was written: offset 110 again
-    epoch 2, sequences 18..18    something is missing: OUT_OF_ORDER_SEQUENCE_NUMBER
+    epoch 2, sequences 18..18    a sequence gap: OUT_OF_ORDER_SEQUENCE_NUMBER
     epoch 3, sequence 0          a new epoch begins at 0: append
     epoch 1, anything            a zombie: INVALID_PRODUCER_EPOCH
 
@@ -27,7 +27,7 @@ the last snapshot need to be read:
                      last offset int64, offset delta int32, timestamp int64, coordinator
                      epoch int32, first offset of its open transaction int64 (-1: none)
 
-A snapshot has Kafka's format, and holds only the last batch of each producer. retries.py finds the
+A snapshot has Kafka's format, and holds only each producer's last batch. retries.py finds the
 earlier ones. See ProducerStateManager and ProducerStateEntry.
 
 Not done: transactions are tracked (open, ended by a marker) but do not hold back
@@ -65,7 +65,7 @@ class DamagedSnapshot(ValueError):
 
 
 class SentBatch(NamedTuple):
-    """The fields of a batch that are needed to recognise a retry and to respond to it."""
+    """The batch fields needed to recognise a retry and respond to it."""
 
     last_sequence: int
     last_offset: int
@@ -81,7 +81,7 @@ class SentBatch(NamedTuple):
         return (self.last_sequence - self.offset_delta) & LAST_SEQUENCE
 
 
-# tuple's constructor saves the call of SentBatch(...).
+# Calling tuple's constructor directly avoids the overhead of SentBatch(...).
 _new_sent: Callable[[type[SentBatch], tuple[int, int, int, int]], SentBatch] = tuple.__new__
 
 
@@ -125,11 +125,11 @@ class ProducerState:
             return NotImplemented
         return all(getattr(self, name) == getattr(other, name) for name in self.__slots__)
 
-    __hash__ = None  # type: ignore[assignment]  # it changes
+    __hash__ = None  # type: ignore[assignment]  # mutable
 
 
 class Producers:
-    """The state of all producers at the end of the log, and the snapshots of earlier offsets."""
+    """The state of all producers at the end of the log, and the snapshots at earlier offsets."""
 
     __slots__ = ("directory", "emit", "expiration_ms", "files", "incomplete", "snapshots", "states")
 
@@ -146,12 +146,12 @@ class Producers:
             if (offset := offset_of(name, SNAPSHOT_SUFFIX)) is not None
         )
 
-    # --- an append -----------------------------------------------------------------
+    # --- appending -----------------------------------------------------------------
 
     def check(self, header: BatchHeader, from_client: bool) -> SentBatch | None:
         """Returns None if the batch is its producer's next one, or the batch that it repeats.
 
-        Otherwise raises KafkaError. Only the batches of clients have sequence numbers.
+        Otherwise raises KafkaError. Only client batches have sequence numbers.
         """
         state = self.states.get(header.producer_id)
         if state is None:
@@ -159,8 +159,8 @@ class Producers:
         if header.producer_epoch < state.epoch:
             raise KafkaError(
                 ErrorCode.INVALID_PRODUCER_EPOCH,
-                f"producer {header.producer_id} has epoch {header.producer_epoch}, "
-                f"it has been fenced by epoch {state.epoch}",
+                f"producer {header.producer_id} has epoch {header.producer_epoch}, but has been "
+                f"fenced by epoch {state.epoch}",
             )
         if from_client:
             expected = state.next_sequence(header.producer_epoch)
@@ -169,15 +169,15 @@ class Producers:
                 if repeated is None:
                     raise KafkaError(
                         ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
-                        f"producer {header.producer_id} epoch {header.producer_epoch} sends "
-                        f"sequence {header.base_sequence}, {expected} comes next",
+                        f"producer {header.producer_id} epoch {header.producer_epoch} sent "
+                        f"sequence {header.base_sequence}, expected {expected}",
                     )
                 return repeated
         if state.open_since != NO_OFFSET and not (header.is_transactional or header.is_control):
             raise KafkaError(
                 ErrorCode.INVALID_TXN_STATE,
-                f"producer {header.producer_id} writes outside of the transaction "
-                f"that it began at offset {state.open_since}",
+                f"producer {header.producer_id} wrote outside the transaction that it began at "
+                f"offset {state.open_since}",
             )
         return None
 
@@ -217,7 +217,7 @@ class Producers:
         return state
 
     def expire(self, now: int) -> None:
-        """Remove producers that have been idle for too long. `now` in ms."""
+        """Remove producers that have been idle for too long. `now` is in ms."""
         for producer_id, state in list(self.states.items()):
             if self._is_expired(state, now):
                 del self.states[producer_id]
@@ -267,7 +267,7 @@ class Producers:
     def forget_snapshots(self, keep: list[int]) -> None:
         """Delete all snapshots but the latest and those at the offsets in `keep`.
 
-        Callers keep the base offsets of segments, where recovery and truncation begin to read.
+        Callers keep segment base offsets, where recovery and truncation start reading.
         """
         for offset in sorted(set(self.snapshots[:-1]) - set(keep)):
             self._delete(offset)
@@ -294,7 +294,7 @@ class Producers:
 
 
 def encode_snapshot(states: dict[int, ProducerState]) -> bytes:
-    """The content of a snapshot file."""
+    """The contents of a snapshot file."""
     parts = [_COUNT.pack(len(states))]
     for producer_id, state in states.items():
         last = state.batches[-1] if state.batches else SentBatch(-1, -1, 0, -1)
@@ -321,13 +321,13 @@ def decode_snapshot(data: bytes) -> dict[int, ProducerState]:
     version, crc = _PREFIX.unpack_from(data)
     body = memoryview(data)[_PREFIX.size :]
     if version != SNAPSHOT_VERSION:
-        raise DamagedSnapshot(f"version {version}, not {SNAPSHOT_VERSION}")
+        raise DamagedSnapshot(f"expected version {SNAPSHOT_VERSION}, found {version}")
     if crc32c(body) != crc:
         raise DamagedSnapshot(f"stored CRC {crc:#010x}, computed CRC {crc32c(body):#010x}")
     (count,) = _COUNT.unpack_from(body)
     entries = body[_COUNT.size :]
     if len(entries) != count * _ENTRY.size:
-        raise DamagedSnapshot(f"{len(entries)} bytes for {count} producers")
+        raise DamagedSnapshot(f"{len(entries)} bytes is the wrong size for {count} producers")
     states = {}
     for entry in _ENTRY.iter_unpack(entries):
         producer_id, epoch, last_sequence, last_offset, delta, timestamp, coordinator, since = entry

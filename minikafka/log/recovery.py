@@ -6,7 +6,7 @@
     not closed  recovery point ┐
                 00…00.log  ████│██████   checked byte by byte from this segment on
                 00…12.log  ███████▒▒      ← the first batch that is incomplete or whose
-                00…24.log  ████              CRC is wrong: cut here, and drop what follows
+                00…24.log  ████              CRC is wrong: truncate the log here
 
 A crash damages only unflushed data, so the check begins at the recovery point. All batches after a
 damaged one are dropped, even valid ones, so that the replica fetches the missing records from its
@@ -23,8 +23,8 @@ Other damage needs no truncation. Indexes, leader epochs and producer states are
 batch headers. swap.py completes an interrupted compaction. The events `recovered`, `index_rebuilt`,
 `file_damaged` and `stray` report the repairs. See LogLoader.
 
-Not done: noticing a gap in an uncompacted log with one replica during its first minute, when it has
-no known recovery point.
+Not done: detecting a gap in an uncompacted log with one replica during its first minute, when it
+has no known recovery point.
 Not done: checking several logs at the same time (num.recovery.threads.per.data.dir).
 """
 
@@ -63,9 +63,9 @@ if TYPE_CHECKING:
 
 
 def load(log: Log, now: int, clean: bool, epochs_are_good: bool, point_is_known: bool) -> None:
-    """Load a log from its directory. The caller has set its checkpointed offsets. `now` in µs.
+    """Load a log from its directory. The caller has set its checkpointed offsets. `now` is in µs.
 
-    `point_is_known` says that the recovery point comes from a checkpoint.
+    `point_is_known` means that the recovery point comes from a checkpoint.
     """
     names = set(log.files.list(log.directory))
     if any(name.endswith(SWAP_SUFFIX) for name in names):
@@ -120,10 +120,10 @@ def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
     This can happen after a crash, if DeleteRecords had deleted unflushed records. The log then
     continues at the start offset, empty, as in Kafka. But the checkpoint might be wrong, so the
     files are moved aside, whereas Kafka deletes them. They are moved one by one, so that the next
-    start can continue after another crash. After a clean stop, the checkpoint must be wrong, and
-    the log begins with its first segment.
+    start can continue after another crash. After a clean shutdown, the checkpoint must be wrong,
+    and the log begins with its first segment.
     """
-    reason = f"the log begins at {log.log_start_offset}, beyond its end {log.log_end_offset}"
+    reason = f"start offset {log.log_start_offset} is beyond end offset {log.log_end_offset}"
     if clean:
         log.emit_event("file_damaged", file=LOG_START_OFFSETS, reason=reason)
         log.log_start_offset = log.base_offsets[0]
@@ -142,11 +142,11 @@ def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
 
 
 def _check_indexes(segment: Segment, names: set[str]) -> None:
-    """Rebuild missing or invalid indexes. `names` are the files that existed at the start."""
+    """Rebuild missing or invalid indexes. `names` are the files that existed at startup."""
     stem = file_name(segment.base_offset)
     missing = [s for s in (INDEX_SUFFIX, TIME_INDEX_SUFFIX) if stem + s not in names]
     if missing:
-        segment.rebuild(f"there is no {' and no '.join(missing)}")
+        segment.rebuild(f"missing {' and '.join(missing)}")
     else:
         segment.check_indexes()
 
@@ -154,7 +154,8 @@ def _check_indexes(segment: Segment, names: set[str]) -> None:
 def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
     """Check every byte from the recovery point on, and truncate at the first damaged batch.
 
-    A gap above the offset `floor` is damage, too. Returns the segments before the recovery point.
+    A gap above the offset `floor` also counts as damage. Returns the segments before the recovery
+    point.
     """
     size_bytes = log.size_bytes
     damage = None
@@ -167,7 +168,7 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
         is_short = floor is not None and end is not None and scan.next_offset < end > floor
         is_short |= any(scan.next_offset < each <= (end or 0) for each in log.unflushed_ends)
         if damage is None and is_short:
-            damage = f"offset {scan.next_offset} is missing, the next segment begins at {end}"
+            damage = f"offset {scan.next_offset} is missing; the next segment begins at {end}"
         if damage is not None:
             log.was_damaged = True
             while log.active is not segment:
@@ -179,7 +180,7 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
             truncated_bytes=size_bytes - log.size_bytes,
             log_start_offset=max(log.log_start_offset, log.base_offsets[0]),
             offset=_load_tail(log),
-            reason=damage or "not closed cleanly; nothing is damaged",
+            reason=damage or "not closed cleanly; no damage found",
         )
     return trusted
 
@@ -219,7 +220,7 @@ def _save_tail(log: Log, file: File, position: int) -> None:
         copy.append(file.read(start, READ_BYTES))
         copy.flush()
     copy.close()
-    log.emit_event("file_damaged", file=file.path, reason=f"the rest is kept in {copy.path}")
+    log.emit_event("file_damaged", file=file.path, reason=f"truncated bytes saved in {copy.path}")
 
 
 def _below(
@@ -228,7 +229,7 @@ def _below(
     """Yield the batches. Raises CorruptBatch for the first one that reaches `end`."""
     for position, header in batches:
         if end is not None and header.next_offset > end:
-            raise BadDelta(f"{header} reaches into the next segment, which begins at {end}")
+            raise BadDelta(f"{header} overlaps the next segment, which begins at {end}")
         yield position, header
 
 
@@ -288,7 +289,7 @@ def _load_tail(log: Log) -> int:
 
 
 def _load_epochs(log: Log, are_good: bool) -> None:
-    """Make the leader epochs match the records of the log.
+    """Make the leader epochs match the log's records.
 
     A checkpoint without an epoch below the log end offset does not describe this log.
     """
@@ -309,7 +310,7 @@ def rebuild_producers(log: Log, now: int) -> None:
     """Rebuild the producer state from the last valid snapshot and the batch headers after it.
 
     This writes a snapshot at the start of each segment, for the next truncation or recovery. `now`
-    in µs.
+    is in µs.
     """
     end_offset = log.log_end_offset
     start_offset = log.producers.load(log.log_start_offset, end_offset, now // MS)
@@ -323,7 +324,7 @@ def rebuild_producers(log: Log, now: int) -> None:
 
 
 def _replay(log: Log, segment: Segment, offset: int) -> None:
-    """Apply the batches from `offset` on to the producers' state."""
+    """Apply the batches from `offset` on to the producer state."""
     first = segment.find(offset)
     if first is None:
         return

@@ -5,8 +5,8 @@ without it, or if its newest record is older than `retention.ms`. Uncommitted re
 deleted. See Kafka's UnifiedLog.deleteOldSegments.
 
 Not done: `local.*` and `remote.*` retention (tiered storage).
-Not done: the age of a segment without timestamps counts from its opening; Kafka uses the
-modification time of the file.
+Not done: the age of a segment without timestamps is measured from when it was opened; Kafka uses
+the file's modification time.
 """
 
 from __future__ import annotations

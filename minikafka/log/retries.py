@@ -4,8 +4,8 @@
       in the snapshot                           9        then the broker restarted
       the retry                            8             the log is read backwards from 9
 
-Differs: after a restart, Kafka knows only the last batch of each producer, and refuses the retry of
-an earlier one as out of order. The producer then writes it again under a new epoch. Here the broker
+Differs: after a restart, Kafka knows only each producer's last batch, and rejects a retry of an
+earlier one as out of order. The producer then writes it again under a new epoch. Here the broker
 looks for it in the previous 100,000 batches, so it is not written twice.
 """
 

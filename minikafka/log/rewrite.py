@@ -3,14 +3,14 @@
     before   Batch(10..13, pid 7)   10 tea=3   11 jam=4   12 tea=5   13 bun=2
     after    Batch(10..13, pid 7)              11 jam=4   12 tea=5
 
-The header keeps its first and last offset, its producer and its sequence numbers. So replicas agree
-on batch boundaries, however far each has cleaned. A record stores its offset as the distance from
-the first offset of the batch, so its bytes can be copied.
+The header keeps its first and last offset, its producer and its sequence numbers, so replicas agree
+on batch boundaries, however far each has cleaned. A record stores its offset as a delta from the
+batch's base offset, so its bytes can be copied.
 
-The *delete horizon* of a batch is the time from which its tombstones may be removed (KIP-534). The
-header has no field for it, so it replaces the base timestamp, and a bit of the attributes says so.
-Records store their times as distances from the base timestamp, so these have to be encoded again.
-See Kafka's MemoryRecords.filterTo.
+The *delete horizon* of a batch is the time after which its tombstones may be removed (KIP-534). The
+header has no field for it, so it replaces the base timestamp, and an attribute bit signals this.
+Records store their timestamps as deltas from the base timestamp, so they must be re-encoded. See
+Kafka's MemoryRecords.filterTo.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ StoredRecord = tuple[int, int, bytes | None, bool, bytes]
 
 
 def delete_horizon(header: BatchHeader) -> int | None:
-    """The delete horizon of a batch in ms, or None if the cleaner has not set one."""
+    """A batch's delete horizon in ms, or None if the cleaner has not set one."""
     return header.base_timestamp if header.attributes & DELETE_HORIZON else None
 
 
 def body_of(batch: bytes, header: BatchHeader) -> bytes:
-    """The encoded records of a batch, decompressed. Raises RecordError."""
+    """A batch's encoded records, decompressed. Raises RecordError."""
     body = batch[HEADER_BYTES:]
     if body and header.attributes & CODEC_MASK:
         return decompress(header.compression, body, DECOMPRESSED_LIMIT_BYTES)
@@ -76,7 +76,7 @@ def chunks(body: bytes, header: BatchHeader, record_count: int) -> Iterator[list
                 if at > end:
                     raise BadLength(f"{header}: a record is shorter than its key")
                 if not offset < base_offset + offset_delta <= last_offset:
-                    raise BadDelta(f"{header}: a record has the offset delta {offset_delta}")
+                    raise BadDelta(f"{header}: a record has offset delta {offset_delta}")
                 is_tombstone = body[at : at + 1] == NULL
                 offset = base_offset + offset_delta
                 chunk.append((offset, time_delta, key, is_tombstone, body[start:end]))
@@ -84,7 +84,7 @@ def chunks(body: bytes, header: BatchHeader, record_count: int) -> Iterator[list
             raise BadLength(f"{header}: the data ends inside a record") from None
         yield chunk
     if end != len(body):
-        raise BadCount(f"{header} does not consist of {record_count} records")
+        raise BadCount(f"{header} does not contain exactly {record_count} records")
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:
@@ -112,7 +112,7 @@ def rebuilt(
     max_time_delta: int = 0,
     horizon_ms: int | None = None,
 ) -> bytes:
-    """Rebuild the batch of `header` with the given records (none by default).
+    """Rebuild the batch for `header` with the given records (none by default).
 
     `max_time_delta` is relative to the old base timestamp. With a new `horizon_ms`, the records
     must already be `shifted`.

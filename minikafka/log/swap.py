@@ -2,17 +2,17 @@
 
     step                    files                                        after a crash
     1 write, flush a copy   0.log          12.log          0.log.cleaned   the copy is removed
-    2 rename the copy       0.log          12.log          0.log.swap      steps 3 and 4 are done
-    3 rename the old files  0.log.deleted  12.log.deleted  0.log.swap      step 4 is done
+    2 rename the copy       0.log          12.log          0.log.swap      steps 3 and 4 are run
+    3 rename the old files  0.log.deleted  12.log.deleted  0.log.swap      step 4 is run
     4 rename the copy       0.log.deleted  12.log.deleted  0.log
 
-Step 2 is the commit point. Steps 2 to 4 happen within one turn, so no request sees a state between
-them. A response that is still being sent holds the descriptor of the old file, and finishes sending
+Step 2 is the commit point. Steps 2 to 4 happen within one turn, so no request sees an intermediate
+state. A response that is still being sent holds the old file's descriptor, and finishes sending
 from that file.
 
-The copy does not say which segments it replaces. After a crash, those that begin before its last
-offset are removed. Later segments, from which nothing was copied, may stay. That is safe: they are
-as they were before, and the next cleaning removes them.
+The copy does not record which segments it replaces. After a crash, those that begin before its last
+offset are removed. Later segments, from which nothing was copied, may remain. That is safe: they
+are unchanged, and the next cleaner run removes them.
 
 More than 2 GiB of data needs several copies, and each begins where the previous one ends. Step 2
 renames the first copy last, which commits them all.
@@ -45,7 +45,7 @@ SUFFIXES = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX)
 
 
 def swap(log: Log, old: list[Segment], copies: list[Segment], now: int) -> None:
-    """Steps 2 to 4: replace adjacent segments with their flushed copies. `now` in µs."""
+    """Steps 2 to 4: replace adjacent segments with their flushed copies. `now` is in µs."""
     for copy in reversed(copies):
         copy.close()
         rename_together(log.files, _paths(copy), SWAP_SUFFIX, CLEANED_SUFFIX)
@@ -63,9 +63,9 @@ def _paths(segment: Segment) -> list[str]:
 
 
 def complete_swaps(log: Log, names: list[str]) -> None:
-    """Finish the swaps that a crash has interrupted, before the log opens its segments.
+    """Finish swaps interrupted by a crash, before the log opens its segments.
 
-    `names` are the files of its directory. Recovery rebuilds the indexes of the copy.
+    `names` are the files in its directory. Recovery rebuilds the copy's indexes.
     """
     unfinished = _offsets(names, CLEANED_SUFFIX, SUFFIXES)
     for base_offset in _offsets(names, SWAP_SUFFIX):

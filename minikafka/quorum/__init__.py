@@ -6,7 +6,7 @@ controller.py       a method for each request, which returns its decision as rec
 cluster.py          ... the state and configs that decisions are based on
 topics.py           ... creating topics, with placement.py: assigning replicas to brokers
 partitions.py       ... changing the ISR, the leader or the replicas, with elections.py
-brokers.py          ... registration, fencing and shutdown of brokers
+brokers.py          ... broker registration, fencing and shutdown
 features.py         ... feature levels
 configs.py          ... changing configs, and quotas.py: changing quotas
 
@@ -15,5 +15,5 @@ leader.py           ... the leader, with followers.py: the progress of the other
 follower.py         ... followers and observers
 reconfiguration.py  ... adding and removing voters
 delivery.py         ... passing committed records to the controller and the broker
-replicated_log.py   the log of a node, with snapshots.py, voters.py and quorum_state.py
+replicated_log.py   a node's log, with snapshots.py, voters.py and quorum_state.py
 """

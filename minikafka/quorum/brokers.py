@@ -1,14 +1,14 @@
-"""The life cycle of brokers: registration, heartbeats, fencing, controlled shutdown.
+"""The broker life cycle: registration, heartbeats, fencing, controlled shutdown.
 
       broker 1                               controller
       BrokerRegistration ──────────────►     RegisterBroker(1, fenced)
            ◄────── epoch 7                   the epoch identifies this run of the broker
       BrokerHeartbeat(want_fence) ─────►     (it loads its logs)
-      BrokerHeartbeat ─────────────────►     unfenced: may lead, clients are told about it
+      BrokerHeartbeat ─────────────────►     unfenced: may lead, and is visible to clients
         … every 2 s …
-      BrokerHeartbeat(want_shut_down) ─►     shutting down: its leaderships move away first
+      BrokerHeartbeat(want_shut_down) ─►     shutting down: leadership is handed over first
            ◄────── should_shut_down          when the other brokers know the new leaders
-      (silence for 9 s)                      fenced: as if it had asked for it
+      (silence for 9 s)                      fenced, as with want_fence
 
 A *fenced* broker is registered, but out of service. Heartbeats are not in the log, so a new active
 controller gives every broker another 9 s. See Kafka's ClusterControlManager and
@@ -55,7 +55,7 @@ class State(Enum):
     FENCED = "fenced"
     ACTIVE = "active"
     SHUTTING_DOWN = "in controlled shutdown"
-    STOPPED = "may stop"  # fenced, too
+    STOPPED = "may stop"  # also fenced
 
 
 TRANSITIONS: dict[tuple[State, State], str] = {
@@ -78,14 +78,14 @@ class Session:
     def __init__(self, epoch: int, now: int) -> None:
         self.epoch = epoch
         self.contact = now  # the time of the last heartbeat, in µs
-        self.metadata_offset = -1  # how far it had read the metadata log then
+        self.metadata_offset = -1  # its position in the metadata log at that time
         self.known_at = -1  # the metadata offset of the leader changes for its shutdown; -1: unset
 
 
 def next_state(
     cluster: Cluster, sessions: Mapping[int, Session], body: BrokerHeartbeatRequest
 ) -> tuple[State, State]:
-    """The state of the broker that sends this heartbeat, and the next one."""
+    """The current and next state of the broker that sent this heartbeat."""
     broker = cluster.image.brokers[body.broker_id]
     if broker.fenced:
         if body.want_shut_down:
@@ -101,7 +101,7 @@ def next_state(
             return State.ACTIVE, State.SHUTTING_DOWN if leads else State.STOPPED
         return State.ACTIVE, State.ACTIVE
     session = sessions[body.broker_id]
-    if session.known_at < 0:  # a new controller
+    if session.known_at < 0:  # the controller has changed
         session.known_at = cluster.image.offset
     others = (
         sessions[each.broker_id].metadata_offset if each.broker_id in sessions else -1
@@ -171,7 +171,7 @@ def register(cluster: Cluster, body: BrokerRegistrationRequest) -> tuple[list[An
         record.fenced, record.in_controlled_shutdown = before.fenced, before.in_controlled_shutdown
     elif cluster.has_elr and (
         before is None or before.broker_epoch != body.previous_broker_epoch
-    ):  # only a clean stop preserves the previous epoch
+    ):  # only a clean shutdown preserves the previous epoch
         plan.forget(body.broker_id)
     else:
         plan.stop(body.broker_id)

@@ -20,7 +20,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import RegisterBrokerRecord
 
 Decided = tuple[list[Any], Any]
-"""The records of a decision, and the response that is sent when they are committed."""
+"""A decision's records, and the response to send once they are committed."""
 
 ELR_VERSION = "eligible.leader.replicas.version"
 MIN_ISR = "min.insync.replicas"
@@ -59,7 +59,7 @@ class Cluster:
 
     @property
     def has_elr(self) -> bool:
-        """Whether there are eligible leader replicas (KIP-966)."""
+        """Whether eligible leader replicas are enabled (KIP-966)."""
         return self.image.features.get(ELR_VERSION, 0) > 0
 
     def min_isr(self, topic: str) -> int:
@@ -87,7 +87,7 @@ class Cluster:
         return directories[0] if len(directories) == 1 else UNASSIGNED
 
     def broker(self, broker_id: int, epoch: int) -> RegisterBrokerRecord:
-        """The broker that sends a request. Raises KafkaError if it has registered again since."""
+        """The broker that sent a request. Raises KafkaError if it has since re-registered."""
         broker = self.image.brokers.get(broker_id)
         if broker is None:
             why = f"No broker registration found for broker id {broker_id}"

@@ -1,9 +1,9 @@
-"""The configs of the metadata quorum, with Kafka's names and defaults (QuorumConfig, KIP-595).
+"""Metadata quorum configs, with Kafka's names and defaults (QuorumConfig, KIP-595).
 
 leader   ── BeginQuorumEpoch every 1 s to voters that do not fetch; resigns after 3 s
             without a majority
 follower ── Fetch, Fetch, …; asks for votes after 2 s without a response
-others   ── ask for votes after a random 1 to 2 s, so that they do not all stand at once
+others   ── ask for votes after a random 1 to 2 s, to avoid split votes
 """
 
 from __future__ import annotations
@@ -12,19 +12,19 @@ from minikafka.config import Config, at_least, boolean, int_, long
 
 
 class QuorumConfig(Config, kind="quorum"):
-    """The configs of a quorum member."""
+    """A quorum member's configs."""
 
     controller_quorum_election_timeout_ms: int = int_(
         1000, "A voter waits between one and two times this long for a leader or for votes."
     )
     controller_quorum_fetch_timeout_ms: int = int_(
         2000,
-        "A follower whose fetches fail for this long asks for votes. A leader from which no "
-        "majority has fetched for one and a half times as long resigns.",
+        "A follower whose fetches fail for this long asks for votes. A leader resigns if no "
+        "majority has fetched for 1.5 times this long.",
         at_least(0),
     )
     controller_quorum_election_backoff_max_ms: int = int_(
-        1000, "The longest that a candidate waits after a lost election.", at_least(0)
+        1000, "A candidate's maximum backoff after losing an election.", at_least(0)
     )
     controller_quorum_request_timeout_ms: int = int_(
         2000, "How long a member waits for a response from another member.", at_least(0)
@@ -39,7 +39,7 @@ class QuorumConfig(Config, kind="quorum"):
         1 << 20, "The maximum size in bytes of the records in one fetch.", at_least(1)
     )
     controller_quorum_fetch_snapshot_max_bytes: int = int_(
-        1 << 20, "The maximum size in bytes of a snapshot piece in one fetch.", at_least(1)
+        1 << 20, "The maximum size in bytes of a snapshot chunk in one fetch.", at_least(1)
     )
     metadata_log_max_record_bytes_between_snapshots: int = long(
         20 << 20, "A snapshot is due when the log has grown by this many bytes.", at_least(1)

@@ -1,13 +1,13 @@
 """Validates config changes, and turns them into records.
 
-      set        retention.ms = 1000                    this value from now on
-      delete     retention.ms                           back to the default
+      set        retention.ms = 1000                    sets an override
+      delete     retention.ms                           restores the default
       append     cleanup.policy: delete + compact       adds an element to a list
       subtract   cleanup.policy: delete,compact - delete
 
-A change names only what differs, so two people can change different configs of a topic without
-undoing each other's work (KIP-339). The old AlterConfigs names all configs to set, and resets the
-rest. Both APIs produce a list of changes, which is applied completely or not at all.
+A request lists only the changed configs, so two people can change different configs of a topic
+without undoing each other's work (KIP-339). The old AlterConfigs lists all configs to set, and
+resets the rest. Both APIs produce a list of changes, which is applied atomically.
 
 See Kafka's ConfigurationControlManager.
 
@@ -29,7 +29,7 @@ from minikafka.wire.messages.metadata_records import ClearElrRecord, ConfigRecor
 
 
 class Change(NamedTuple):
-    """One change of one config. The value of a DELETE does not matter."""
+    """A change to one config. DELETE ignores the value."""
 
     name: str
     operation: int
@@ -37,7 +37,7 @@ class Change(NamedTuple):
 
 
 class Rules(NamedTuple):
-    """The rules for the configs of one kind of resource.
+    """The config rules for one resource type.
 
     Configs in `fixed` cannot change while a broker runs. `refusal` is the error code for a bad
     value. `check` gets the resulting overrides and the changed names, and raises ConfigError if
@@ -77,7 +77,7 @@ def plan_changes(
 
 
 def changed_configs(own: Mapping[str, str], records: Sequence[ConfigRecord]) -> dict[str, str]:
-    """The overrides of a resource after its `records` are committed."""
+    """A resource's overrides after its `records` are committed."""
     changed = {**own, **{record.name: record.value for record in records}}
     return {name: value for name, value in changed.items() if value is not None}
 
@@ -85,7 +85,7 @@ def changed_configs(own: Mapping[str, str], records: Sequence[ConfigRecord]) -> 
 def elr_records(records: Sequence[ConfigRecord]) -> list[ClearElrRecord]:
     """The records that must follow these in a cluster with eligible leader replicas (KIP-966).
 
-    Which replicas are eligible depends on min.insync.replicas. So changing it clears them. All
+    Which replicas are eligible depends on min.insync.replicas, so changing it clears them. All
     brokers must have the same value. Raises KafkaError INVALID_CONFIG.
     """
     changes = [record for record in records if record.name == "min.insync.replicas"]
@@ -127,7 +127,7 @@ def _new_value(rules: Rules, own: Mapping[str, str], change: Change) -> str | No
     name, operation, value = change
     if operation == Operation.DELETE:
         return None
-    assert value is not None, "checked before"
+    assert value is not None, "already validated"
     if name not in rules.table.keys:
         kind = rules.table.kind
         raise KafkaError(ErrorCode.INVALID_CONFIG, f"Unknown {kind} config name: {name}")
@@ -135,12 +135,12 @@ def _new_value(rules: Rules, own: Mapping[str, str], change: Change) -> str | No
     if operation in (Operation.APPEND, Operation.SUBTRACT):
         value = _changed_list(key, own.get(name), operation, value)
     elif operation != Operation.SET:
-        raise KafkaError(ErrorCode.INVALID_REQUEST, f"there is no operation {operation}")
+        raise KafkaError(ErrorCode.INVALID_REQUEST, f"unknown operation {operation}")
     size = len(value.encode())
-    if size > MAX_STRING_BYTES:  # no record of the metadata log could hold it
+    if size > MAX_STRING_BYTES:  # too large for a metadata record
         raise KafkaError(
             ErrorCode.INVALID_CONFIG,
-            f"{name} would have {size} bytes, {MAX_STRING_BYTES} are allowed",
+            f"{name} would be {size} bytes long; the limit is {MAX_STRING_BYTES}",
         )
     try:
         key.parse(value)

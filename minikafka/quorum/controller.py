@@ -2,18 +2,19 @@
 
       request ──► controller.alter_partition(body, now) ──► records, response
                      │                                        │
-                     └── or KafkaError: why not               └── sent when these are committed
+                     └── or KafkaError, if rejected           └── sent when these are committed
 
       topics.py      creating topics, with placement.py
       partitions.py  changing the ISR, the leader or the replicas, with elections.py
-      brokers.py     registration, fencing and shutdown of brokers
+      brokers.py     broker registration, fencing and shutdown
       features.py    feature levels
 
-A plan changes nothing. So "validate only" is a plan that nobody commits, a request for ten topics
-needs ten plans but only one commit and one fsync, and a test can inspect the records of a decision.
+Planning has no side effects. As a result, "validate only" is just an uncommitted plan, a request
+for ten topics needs only one commit and one fsync, and a test can inspect a decision's records.
 
-The active controller plans on its own image, to which its records are applied as soon as they are
-appended (see replica/decisions.py). Only sessions, which come from heartbeats, are not in the log.
+The active controller plans against its own image, to which its records are applied as soon as they
+are appended (see replica/decisions.py). Only sessions, which come from heartbeats, are not in the
+log.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ if TYPE_CHECKING:
 __all__ = ["INTERNAL_TOPICS", "MAX_RECORDS", "Controller", "NewTopic", "check_topic_name"]
 
 PRODUCER_ID_BLOCK = 1_000
-"""Producer ids that one commit reserves; a restart skips what is left of its block."""
+"""The number of producer ids reserved per commit. A restart skips the rest of the block."""
 
 MAX_ELECTIONS = 1_000
 """The maximum number of leader changes in one round of leader balancing."""
@@ -76,7 +77,7 @@ Decide = Callable[[Sequence[Any], int], None]
 
 
 class Controller(Cluster):
-    """Plans changes of the metadata.
+    """Plans metadata changes.
 
     Each request method returns the records and the response, which is sent when they are committed.
     It raises KafkaError to reject the request.
@@ -106,7 +107,7 @@ class Controller(Cluster):
 
     # --- timers -----------------------------------------------------------------------------
     def lead(self, now: int, timers: Timers, decide: Decide) -> None:
-        """Start the timers of the active controller.
+        """Start the active controller's timers.
 
         `decide` gets the records that they produce, which fence silent brokers and return
         leadership to preferred replicas.
@@ -184,8 +185,8 @@ class Controller(Cluster):
         broker, session = self.image.brokers.get(body.broker_id), self._sessions.get(body.broker_id)
         is_new = broker is None or broker.incarnation_id != body.incarnation_id
         if broker is not None and is_new and session is not None:
-            is_over = now >= session.contact + self._session_us
-            if session.epoch == broker.broker_epoch and not is_over:
+            is_expired = now >= session.contact + self._session_us
+            if session.epoch == broker.broker_epoch and not is_expired:
                 why = "Another broker is registered with that broker id."
                 raise KafkaError(ErrorCode.DUPLICATE_BROKER_REGISTRATION, why)
         records, epoch = brokers.register(self, body)

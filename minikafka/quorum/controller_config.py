@@ -1,4 +1,4 @@
-"""The configs of the controller."""
+"""The controller's configs."""
 
 from __future__ import annotations
 
@@ -7,21 +7,21 @@ from minikafka.log.config import BrokerLogConfig
 
 
 class ControllerConfig(BrokerLogConfig, kind="broker"):
-    """The controller's configs. They include the log configs, which are the defaults of topics."""
+    """The controller's configs. They include the log configs, which provide topic defaults."""
 
     broker_session_timeout_ms: int = int_(
         9000,
-        "A broker that sends no heartbeat for this long is fenced, and loses its leaderships.",
+        "A broker that sends no heartbeat for this long is fenced, and stops leading partitions.",
     )
     auto_leader_rebalance_enable: bool = boolean(
         True,
-        "Whether the controller regularly lets the preferred replicas lead again.",
+        "Whether the controller periodically returns leadership to the preferred replicas.",
         importance=Importance.HIGH,
     )
     leader_imbalance_check_interval_seconds: int = long(
         300,
-        "How often the controller restores preferred leaders, and checks partitions without a "
-        "leader for a possible unclean election.",
+        "How often the controller restores preferred leaders, and checks leaderless partitions "
+        "for a possible unclean election.",
         at_least(1),
         importance=Importance.HIGH,
     )

@@ -3,7 +3,7 @@
       snapshot ─► begin_snapshot, on_snapshot_records, …, end_snapshot     a slice of 1 MB
       log      ─► on_committed, on_committed, …                            per turn
 
-A node that starts, or is far behind, may have a gigabyte to deliver. In a single turn, that would
+A node that is starting or far behind may have a gigabyte to deliver. In a single turn, that would
 block all responses, and the other nodes would consider it dead. Only a lone voter, which no other
 node waits for, delivers everything at once.
 """
@@ -21,7 +21,7 @@ from minikafka.timers import Timers
 
 
 class Listener(Protocol):
-    """The reader of the metadata log: the controller and the broker of this node."""
+    """The reader of the metadata log: this node's controller and broker."""
 
     def on_leader(self, leader_id: int, epoch: int, now: int) -> None:
         """The quorum has a new leader, or none (-1). If it is this node, the listener has already
@@ -39,7 +39,7 @@ class Listener(Protocol):
         ...
 
     def on_snapshot_records(self, records: Iterable[Record], now: int) -> None:
-        """These records are a part of the snapshot."""
+        """Apply the next records from the snapshot."""
         ...
 
     def end_snapshot(self, end_offset: int, now: int) -> None:

@@ -1,22 +1,22 @@
-"""Elects the leader of a partition, and derives the changes that follow.
+"""Elects a partition's leader and derives the resulting changes.
 
       broker 1 is fenced                    t-0: replicas 1 2 3, isr 1 2, leader 1
         │  it leaves every ISR                   isr 2
         ▼  a new leader, if it led               isr 2, leader 2
       PartitionChange(t-0: isr 2, leader 2)
 
-A leader must have every committed record, or those records are lost. So it comes from the ISR. What
-if the ISR is empty? With *eligible leader replicas* (KIP-966) a replica that leaves an ISR smaller
-than min.insync.replicas stays eligible: nothing was committed without it. It stops being eligible
-after an unclean stop, because its disk may have lost records.
+A leader must have every committed record, or those records are lost. It is therefore chosen from
+the ISR, unless that is empty. With *eligible leader replicas* (KIP-966), a replica that leaves an
+ISR smaller than min.insync.replicas stays eligible: nothing was committed without it. It stops
+being eligible after an unclean shutdown, because its disk may have lost records.
 
       preferred     the first replica, if it is in the ISR; else as below
       online        the current leader, else the first replica in the ISR, else an eligible one,
-                    else the last leader, if nobody is eligible any more (balanced recovery)
+                    else the last leader, if no eligible replica is left (balanced recovery)
       unclean       else any replica that is alive: records can be lost
 
-A reassignment also ends here: as soon as every added replica is in the ISR, the old replicas are
-removed. See Kafka's PartitionChangeBuilder, which produces the same records.
+This module also completes reassignments: as soon as every added replica is in the ISR, the old
+replicas are removed. See Kafka's PartitionChangeBuilder, which produces the same records.
 
 Differs: in Kafka a broker can stay eligible, or lead as the last leader, after it has stopped being
 a replica.
@@ -51,7 +51,7 @@ class Rules(NamedTuple):
     has_elr: bool
     election: Election = Election.ONLINE
     unclean: int = NO_LEADER
-    """A broker that was not stopped cleanly: its replicas are no longer eligible."""
+    """A broker that did not shut down cleanly: its replicas are no longer eligible."""
 
 
 def settle(old: PartitionImage, wanted: PartitionImage, rules: Rules) -> PartitionImage:
@@ -83,7 +83,7 @@ def settle(old: PartitionImage, wanted: PartitionImage, rules: Rules) -> Partiti
 def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
     """Remove the old replicas once the added ones are in sync.
 
-    If fewer replicas are added than removed, all that stay must be in sync.
+    If fewer replicas are added than removed, all remaining replicas must be in sync.
     """
     adding, removing = partition.adding_replicas, partition.removing_replicas
     if not partition.is_reassigning:
@@ -139,7 +139,7 @@ class Plan:
         self._starting = self._stopping = NO_LEADER  # a broker whose state this decision changes
 
     def partition(self, topic: TopicImage, index: int) -> PartitionImage:
-        """The partition as it is planned."""
+        """The partition's planned state."""
         return self._changed.get((topic.topic_id, index)) or topic.partitions[index]
 
     def partitions_of(self, broker_id: int) -> Iterator[tuple[TopicImage, int, PartitionImage]]:
@@ -155,7 +155,7 @@ class Plan:
         election: Election | None = None,
         unclean: int = NO_LEADER,
     ) -> PartitionImage:
-        """Change a partition to `wanted`, with all consequences. Returns its new state.
+        """Change a partition to `wanted`, with all resulting changes. Returns its new state.
 
         Without `election`, the topic's config decides whether the election may be unclean.
         """
@@ -189,7 +189,7 @@ class Plan:
                 self.change(topic, index, partition._replace(isr=isr))
 
     def stop(self, broker_id: int) -> None:
-        """Move all leaderships away from a broker that is stopping or unreachable."""
+        """Move partition leadership away from a broker that is stopping or unreachable."""
         self._stopping = broker_id
         self.reset_isr(broker_id)
 

@@ -1,14 +1,14 @@
-"""Features: the capabilities of the whole cluster, each with a level (KIP-584, KIP-1022).
+"""Features: cluster-wide capabilities, each with a level (KIP-584, KIP-1022).
 
       metadata.version                   30    which records the metadata log may hold
-      group.version                       1    the coordinator of a group assigns (KIP-848)
+      group.version                       1    the coordinator assigns partitions (KIP-848)
       eligible.leader.replicas.version    1    see elections.py
 
-A level is *finalized* for all nodes, so it can only be one that every node supports. That is how a
-cluster is upgraded: first the software on each node, then the level.
+A level is *finalized* for all nodes, so every node must support it. That is how a cluster is
+upgraded: first the software on each node, then the level.
 
-`kraft.version` belongs to the quorum: at level 1, its voters can change. The records of the voters
-store this level (reconfiguration.py), and not a FeatureLevel record.
+`kraft.version` belongs to the quorum: at level 1, its voters can change. This level is stored with
+the voter records (reconfiguration.py), not in a FeatureLevel record.
 
 Not done: lowering `metadata.version`.
 """
@@ -51,7 +51,7 @@ SUPPORTED = {
     "share.version": (0, 1),
     "streams.version": (0, 1),
 }
-"""The levels that this release supports. They are those of Apache Kafka 4.3."""
+"""The levels that this release supports, the same as in Apache Kafka 4.3."""
 
 UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE = 1, 2, 3
 """Upgrade types."""
@@ -66,7 +66,8 @@ def supported_features() -> list[SupportedFeature]:
 def group_version(image: MetadataImage) -> int:
     """1 if groups may use the consumer protocol, or else 0.
 
-    A stand-alone broker does not register, and has no older nodes to wait for. It always has 1.
+    A stand-alone broker does not register, and has no older nodes to wait for. Its level is always
+    1.
     """
     return image.features.get(GROUP_VERSION, 0 if _has_nodes(image) else 1)
 
@@ -101,18 +102,18 @@ def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
         return [], response
     records: list[Any] = []
     for each in body.feature_updates:
-        if each.max_version_level == _present(cluster, each.feature):
+        if each.max_version_level == _current_level(cluster, each.feature):
             continue
         if each.feature == KRAFT_VERSION and cluster.quorum is not None:
             cluster.quorum.upgrade(now)
-            records.append(NoOpRecord())  # committed after the voters' records, as is the response
+            records.append(NoOpRecord())  # delays the response until the voters are committed
         else:
             records.append(FeatureLevelRecord(each.feature, each.max_version_level))
     return records, response
 
 
-def _present(cluster: Cluster, name: str) -> int:
-    """The level that a feature has now."""
+def _current_level(cluster: Cluster, name: str) -> int:
+    """A feature's current level."""
     if name == KRAFT_VERSION and cluster.quorum is not None:
         return cluster.quorum.kraft_version
     if name == GROUP_VERSION:
@@ -125,7 +126,7 @@ def _check(cluster: Cluster, wanted: FeatureUpdateKey) -> None:
     name, level, kind = wanted.feature, wanted.max_version_level, wanted.upgrade_type
     if wanted.allow_downgrade:  # version 0 has this instead of upgrade types
         kind = SAFE_DOWNGRADE
-    present = _present(cluster, name)
+    current = _current_level(cluster, name)
     objection = next(_objections(cluster, name, level), None)
     if not UPGRADE <= kind <= UNSAFE_DOWNGRADE:
         reason = "The controller does not support the given upgrade type."
@@ -133,18 +134,18 @@ def _check(cluster: Cluster, wanted: FeatureUpdateKey) -> None:
         reason = "A feature version cannot be less than 0."
     elif objection is not None:
         reason = objection
-    elif level < present and kind == UPGRADE:
+    elif level < current and kind == UPGRADE:
         reason = (
             "Can't downgrade the version of this feature without setting the upgrade type to "
             "either safe or unsafe downgrade."
         )
-    elif level > present and kind != UPGRADE:
+    elif level > current and kind != UPGRADE:
         reason = "Can't downgrade to a newer version."
-    elif level < present and name == KRAFT_VERSION:
+    elif level < current and name == KRAFT_VERSION:
         reason = "Can't downgrade the version of this feature."
-    elif level < present and name == GROUP_VERSION and not _has_nodes(cluster.image):
+    elif level < current and name == GROUP_VERSION and not _has_nodes(cluster.image):
         reason = "A stand-alone broker always has this feature."
-    elif level < present and name == METADATA_VERSION:
+    elif level < current and name == METADATA_VERSION:
         reason = "Refusing to perform the requested downgrade because it might delete metadata."
     else:
         return
@@ -155,7 +156,7 @@ def _check(cluster: Cluster, wanted: FeatureUpdateKey) -> None:
 
 
 def _objections(cluster: Cluster, name: str, level: int) -> Iterator[str]:
-    """The nodes that do not support this level."""
+    """Yield an error message for each node that does not support this level."""
     is_quorum_feature = name == KRAFT_VERSION and cluster.quorum is not None
     low, high = KRAFT_LEVELS if is_quorum_feature else SUPPORTED.get(name, (0, 0))
     if not low <= level <= high:

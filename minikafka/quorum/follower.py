@@ -1,11 +1,11 @@
-"""A member that does not lead: it fetches the log from the leader, or looks for the leader.
+"""A non-leader member, which discovers the leader and fetches the log from it.
 
       Fetch(offset 12, epoch 3) ─► the leader    ◄── records: write, flush, then Fetch(14, epoch 3)
                                                  ◄── your epoch 3 ends at 9: truncate, Fetch(9, 3)
-                                                 ◄── a snapshot: FetchSnapshot, piece by piece
+                                                 ◄── a snapshot: FetchSnapshot, in chunks
                                 ─► another node  ◄── node 2 leads epoch 4: follow it
 
-A Fetch confirms that all records before its offset are on this node's disk. So the next one is sent
+A Fetch confirms that all records before its offset are on this node's disk, so the next one is sent
 only after the last records have been flushed. See Kafka's FollowerState and UnattachedState.
 """
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from minikafka.wire.messages import fetch_snapshot
 
 FETCHES = "quorum-fetch"
-"""The lane of these requests: a Vote must not wait behind a Fetch that waits at the leader."""
+"""Fetches have their own lane, so that a Vote is never queued behind a waiting Fetch."""
 
 MAX_WAIT_MS = 500
 DOUBLINGS = 3
@@ -41,11 +41,11 @@ CANDIDATE_SPACING_MS = 50
 
 
 class Follower:
-    """The fetch state of a member. Each leader and each epoch gets a new object."""
+    """A member's fetch state. It is recreated whenever the leader or the epoch changes."""
 
     def __init__(self, raft: Raft) -> None:
         self.raft = raft
-        # µs; until then, the leader counts as alive, so pre-votes are refused.
+        # Until this time (µs), the leader is presumed alive and pre-votes are rejected.
         self.trusts_until = 0
         self._doubts_leader = False  # no response: another node may know a newer leader
         self._has_given_up = False
@@ -103,7 +103,7 @@ class Follower:
         )
 
     def _fetch_later(self, now: int) -> None:
-        """Retry after a growing backoff."""
+        """Retry with exponential backoff."""
 
         def retry(now: int) -> None:
             if self.raft.follower is self:
@@ -118,7 +118,7 @@ class Follower:
         """Handle a Fetch response. A node other than the leader can only name the leader."""
         raft, log = self.raft, self.raft.log
         has_failed = isinstance(response, KafkaError)
-        # After a connection has ended, the next try shows whether the process is gone.
+        # After a disconnect, the next attempt shows whether the process is gone.
         self._doubts_leader = has_failed and response.code != ErrorCode.NETWORK_EXCEPTION
         if has_failed and node_id == raft.leader_id and raft.is_voter:
             self._maybe_give_up(response, now)
@@ -147,24 +147,24 @@ class Follower:
 
         Its process is gone, so there is no need to wait for controller.quorum.fetch.timeout.ms. All
         followers notice this at the same time, and would split the vote if they stood for election
-        together. So they take turns, in the order of their ids.
+        together, so they take turns in id order.
         """
         if error.code == ErrorCode.BROKER_NOT_AVAILABLE and not self._has_given_up:
             self._has_given_up, self.trusts_until = True, now
             raft = self.raft
             others = raft.voters.others(raft.leader_id)
-            place = sum(voter.node_id < raft.me.node_id for voter in others)
-            raft.wait(place * CANDIDATE_SPACING_MS * MS, raft.miss_leader, now)
+            rank = sum(voter.node_id < raft.me.node_id for voter in others)
+            raft.wait(rank * CANDIDATE_SPACING_MS * MS, raft.miss_leader, now)
 
     def _on_piece(self, now: int, node_id: int, response: Any) -> None:
-        """Store a piece of a snapshot. After the last one, the log continues from the snapshot."""
+        """Store a snapshot chunk. After the last one, the log continues from the snapshot."""
         raft, download = self.raft, self._download
         self._doubts_leader = isinstance(response, KafkaError)
         if self._doubts_leader:
             self._fetch_later(now)
             return
         if download is None or response.error_code or response.position != download.size_bytes:
-            self._download = None  # the leader may have a newer one: ask it again
+            self._download = None  # the leader may have a newer snapshot, so start over
             self._fetch_later(now)
             return
         download.append(_bytes_of(response.unaligned_records))
@@ -235,7 +235,7 @@ class Follower:
                 voter_id=me.node_id,
                 voter_directory_id=me.directory_id,
                 listeners=[messages.add_raft_voter.Listener(*each) for each in me.listeners],
-                ack_when_committed=False,  # this node has to fetch it before it can be committed
+                ack_when_committed=False,  # the commit may depend on this node's next fetch
             )
         raft.send(now, raft.leader_id, request, lambda now, response: None)
 

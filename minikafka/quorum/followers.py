@@ -1,13 +1,13 @@
 """The quorum leader's view of the other nodes: their log end offsets and last fetch times.
 
-      voter       on its disk up to
+      voter       flushed up to
       1 (leader)  ████████████│██  12      sorted: 14 12 7      the second of three: a majority
       2           ████████████│    14               ──►         has everything below 12
       3           ███████          7
 
-A follower's Fetch names the end of its log. That is also an acknowledgement, because a voter asks
-for the next record only when the previous one is on its disk. In the Raft paper, the leader sends
-records and counts the responses (§5.3). Here, it counts the Fetch requests.
+A follower's Fetch carries its log end offset. That is also an acknowledgement, because a voter
+requests the next record only when the previous one is on its disk. In the Raft paper, the leader
+sends records and counts the responses (§5.3). Here, it counts the Fetch requests.
 
 These requests also show that the followers are alive. If no majority fetches, the leader may have
 been replaced without noticing, so it resigns (Raft's thesis, §6.2, "check quorum").
@@ -30,7 +30,7 @@ INACTIVE_MS = 300_000
 
 
 class Progress:
-    """The progress of a replica. Times are in µs, and -1 means never."""
+    """A replica's progress. Times are in µs, and -1 means never."""
 
     __slots__ = ("caught_up_at", "end_offset", "fetched_at", "leader_end_offset")
 
@@ -62,12 +62,12 @@ class Followers:
         progress.end_offset, progress.fetched_at = offset, now
 
     def note_alive(self, replica: Voter, now: int) -> None:
-        """Record that a replica is alive because it fetches a snapshot."""
+        """Record that a replica is alive because it is fetching a snapshot."""
         progress = self._progress.setdefault((replica.node_id, replica.directory_id), Progress())
         progress.fetched_at = now
 
     def of(self, voter: Voter) -> Progress:
-        """The progress of a voter. If its directory id is unknown, any directory matches."""
+        """A voter's progress. If its directory id is unknown, any directory matches."""
         found = [each for key, each in self._progress.items() if voter.matches(*key)]
         return max(found, key=lambda each: each.fetched_at, default=NEW)
 
@@ -94,7 +94,7 @@ class Followers:
         return sorted(times, reverse=True)[voters.majority - 1]
 
     def by_progress(self, voters: VoterSet) -> list[Voter]:
-        """The other voters, those with the longest log first."""
+        """The other voters, longest log first."""
         return sorted(voters.others(self.me.node_id), key=lambda each: -self.of(each).end_offset)
 
     def describe(

@@ -5,17 +5,17 @@
       image   brokers  {1: RegisterBroker(1, fenced)}
               topics   {"t": t ─► {0: leader 1, replicas 1 2, isr 1}}   also by id
 
-A record says what has changed, never why. So every node that applies the same records gets the same
-image, whether it restarts or takes over. `records` does the reverse: it returns the shortest log
-that produces this image, for a snapshot. See Kafka's MetadataImage.
+A record describes what has changed, never why. Every node that applies the same records gets the
+same image, whether it restarts or takes over. `records` does the reverse: it returns the shortest
+log that produces this image, for a snapshot. See Kafka's MetadataImage.
 
 Partition changes carry no epochs. Each one adds 1 to the partition epoch; one that names a leader
 adds 1 to the leader epoch, too.
 
-The records of a transaction (KIP-868) take effect when it ends, and never if it is aborted.
+A transaction's records (KIP-868) take effect when it ends, and never if it is aborted.
 
 Access control entries, credentials and delegation tokens are kept as they are, for snapshots and
-other nodes: nothing here acts on them yet. Records of a migration from ZooKeeper are skipped.
+other nodes: nothing here acts on them yet. ZooKeeper migration records are skipped.
 """
 
 from __future__ import annotations
@@ -73,17 +73,17 @@ MIGRATING, UNASSIGNED, LOST = (bytes(15) + bytes([number]) for number in range(3
 
 QuotaEntity = tuple[tuple[str, str | None], ...]
 """The target of a quota: pairs of type (`user`, `client-id` or `ip`) and name, sorted by type. The
-name None is the default for all that have no quota of their own."""
+name None is the default for entities without their own quota."""
 
 M = TypeVar("M", bound=Message)
 
 
 class PartitionImage(NamedTuple):
-    """The leader and the replicas of a partition. Kafka's PartitionRegistration.
+    """A partition's leader and replicas. Kafka's PartitionRegistration.
 
-    `replicas` are broker ids, the preferred leader first; `isr` is the part of them that has
-    every committed record. `leader_epoch` grows when the leader changes, `partition_epoch`
-    when anything does.
+    `replicas` are broker ids, the preferred leader first; `isr` is the subset that has every
+    committed record. `leader_epoch` increases when the leader changes, `partition_epoch` when
+    anything does.
     """
 
     leader: int
@@ -95,8 +95,8 @@ class PartitionImage(NamedTuple):
     removing_replicas: tuple[int, ...] = ()  # during a reassignment
     adding_replicas: tuple[int, ...] = ()
     leader_recovery_state: int = 0  # 1 after an unclean election, until the leader has recovered
-    eligible_leader_replicas: tuple[int, ...] = ()  # not in the ISR, with every committed record
-    last_known_elr: tuple[int, ...] = ()  # while there is no leader: the last one (KIP-966)
+    eligible_leader_replicas: tuple[int, ...] = ()  # outside the ISR, with all committed records
+    last_known_elr: tuple[int, ...] = ()  # the last leader of a leaderless partition (KIP-966)
 
     @property
     def is_reassigning(self) -> bool:
@@ -136,7 +136,7 @@ class PartitionImage(NamedTuple):
 
 
 LISTS = tuple(field.name for field in PartitionChangeRecord.FIELDS if field.default is None)
-"""The lists of a partition, which a change may replace."""
+"""The partition's list fields, which a change may replace."""
 
 _values = attrgetter(*PartitionImage._fields)
 """The values of a PartitionRecord, in the order of the image's fields."""
@@ -170,12 +170,12 @@ class TopicImage:
 
 
 def quota_entity(named: Iterable[tuple[str, str | None]]) -> QuotaEntity:
-    """Sort (type, name) pairs into an entity. If a type appears twice, the last one counts."""
+    """Sort (type, name) pairs into an entity. If a type appears twice, the last one wins."""
     return tuple(sorted(dict(named).items()))
 
 
 def changed(message: M, **changes: Any) -> M:
-    """A copy of a message in which some fields are different."""
+    """A copy of a message with some fields replaced."""
     values = {field.name: getattr(message, field.name) for field in message.FIELDS}
     return type(message)(**{**values, **changes})
 
@@ -186,14 +186,14 @@ def is_active(broker: RegisterBrokerRecord | None) -> bool:
 
 
 def has_online(broker: RegisterBrokerRecord, directory: bytes) -> bool:
-    """Whether a replica in this directory of a broker can be used."""
+    """Whether a replica in this broker directory is online."""
     if directory in (MIGRATING, UNASSIGNED) or not broker.log_dirs:
         return True
     return directory in broker.log_dirs
 
 
 class MetadataImage:
-    """All metadata of the cluster. Only `apply` changes it.
+    """All cluster metadata. Only `apply` changes it.
 
     A broker is stored as its registration record, with the current values of `fenced`,
     `in_controlled_shutdown` and the directories. Such a record is replaced, never changed, so
@@ -208,7 +208,7 @@ class MetadataImage:
         self.topics: dict[str, TopicImage] = {}
         self.topics_by_id: dict[bytes, TopicImage] = {}
         self._hosted: dict[int, dict[bytes, dict[int, None]]] = {}
-        """By broker: its partitions, by topic id and then by index. See `partitions_of`."""
+        """Each broker's partitions, by topic id and then by index. See `partitions_of`."""
         self.configs: dict[tuple[int, str], dict[str, str]] = {}
         self.quotas: dict[QuotaEntity, dict[str, float]] = {}
         self.features: dict[str, int] = {}
@@ -216,9 +216,9 @@ class MetadataImage:
         """Access control entries, credentials and tokens, keyed as in their removal records."""
         self.next_producer_id = 0
         self.transaction: list[tuple[Message, int]] | None = None
-        """The records of a transaction that has not ended, with their offsets."""
+        """The records of the open transaction, with their offsets."""
         self.offset = -1
-        """Offset of the last record applied; the epoch of `features` for clients."""
+        """The last applied record's offset. Clients see it as the epoch of `features`."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, MetadataImage) and vars(self) == vars(other)
@@ -362,7 +362,7 @@ class MetadataImage:
 
         Do not call this during a transaction, which may still be aborted.
         """
-        assert self.transaction is None, "a snapshot cannot hold a part of a transaction"
+        assert self.transaction is None, "a snapshot cannot hold a partial transaction"
         for name in sorted(self.features, key=lambda name: (name != "metadata.version", name)):
             yield FeatureLevelRecord(name, self.features[name])
         yield from self.brokers.values()
@@ -384,7 +384,7 @@ class MetadataImage:
 
     # --- queries --------------------------------------------------------------------------
     def topic_configs(self, topic: str) -> Mapping[str, str]:
-        """The config overrides of this topic, as they were given."""
+        """This topic's config overrides, unparsed."""
         return self.configs.get((TOPIC_RESOURCE, topic), {})
 
     def partitions(self) -> Iterator[tuple[TopicImage, int, PartitionImage]]:
@@ -417,7 +417,7 @@ class MetadataImage:
         return next((each for each in broker.end_points if each.name == listener), None)
 
     def offline_replicas(self, partition: PartitionImage) -> list[int]:
-        """The replicas of a partition whose broker or directory is not in service.
+        """The replicas whose broker or directory is offline.
 
         A stand-alone broker is not registered, and its replicas are always online.
         """
@@ -493,7 +493,7 @@ class MetadataImage:
 
 
 def partition_record(topic_id: bytes, index: int, partition: PartitionImage) -> PartitionRecord:
-    """The record with the complete state of a partition."""
+    """The record with a partition's complete state."""
     values: dict[str, Any] = {
         name: list(value) if isinstance(value, tuple) else value
         for name, value in partition._asdict().items()

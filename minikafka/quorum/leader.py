@@ -1,13 +1,13 @@
-"""The leader of the metadata quorum: it writes the log, and serves the fetches of other nodes.
+"""The metadata quorum's leader, which writes the log and serves other nodes' fetches.
 
       append ─► the log ─► the disk: the leader's own copy          ┐
                   │                                                 ├─ a majority: committed
-                  └──────► waiting fetches ─► Fetch for what follows ┘
+                  └──────► waiting fetches ─► followers' next Fetch  ┘
 
 The leader sends records to the followers while it is still flushing them (Raft's thesis, §10.2.1),
-so a commit takes one flush and not two.
+so a commit takes one flush instead of two.
 
-Records of earlier epochs are never committed by counting alone (Raft §5.4.2). A leader therefore
+Records from earlier epochs are never committed by counting alone (Raft §5.4.2). A leader therefore
 begins with a record of its own, LeaderChange, and the high watermark is unknown until that one is
 committed. See Kafka's LeaderState.
 """
@@ -49,7 +49,7 @@ class WaitingFetch(NamedTuple):
 
 
 class Leader:
-    """The state of the leader. Each epoch that this node leads gets a new object."""
+    """The leader's state. It is recreated for each epoch that this node leads."""
 
     def __init__(self, raft: Raft, now: int) -> None:
         self.raft = raft
@@ -90,7 +90,7 @@ class Leader:
             self.advance(now)
 
     def end(self, now: int) -> None:
-        """End the leadership, and fail the waiting requests so that they go to the next leader."""
+        """Step down, and fail the waiting requests so that they go to the next leader."""
         waiting, self._waiting = self._waiting, []
         for each in waiting:
             each.reply(now, self.raft.fetch_response(ErrorCode.NOT_LEADER_OR_FOLLOWER))
@@ -137,7 +137,7 @@ class Leader:
                 raft.ask(now, voter.node_id, request)
         raft.wait(min(fetch_timeout_us // 2, resign_at - now), self.announce, now)
 
-    # --- requests of followers --------------------------------------------------------------
+    # --- follower requests ------------------------------------------------------------------
     def on_fetch(self, request: fetch.FetchRequest, requested: Any, now: int, reply: Reply) -> None:
         """Report where the two logs diverge, or send the next records, now or later."""
         raft, log = self.raft, self.raft.log
@@ -160,7 +160,7 @@ class Leader:
             raft.context.timers.at(waiting.deadline, self._complete_fetches)
 
     def _maybe_complete(self, waiting: WaitingFetch, now: int) -> bool:
-        """Answer a Fetch if records or the high watermark are new, or if it has timed out."""
+        """Complete a Fetch on new records, a higher high watermark or a timeout."""
         raft, requested = self.raft, waiting.requested
         if raft.leader is not self:  # this Fetch has made the leader resign
             waiting.reply(now, raft.fetch_response(ErrorCode.NOT_LEADER_OR_FOLLOWER))
@@ -179,7 +179,7 @@ class Leader:
     def on_fetch_snapshot(
         self, request: fetch_snapshot.FetchSnapshotRequest, requested: Any, piece: Any, now: int
     ) -> None:
-        """Put a piece of a snapshot into the response."""
+        """Put a snapshot chunk into the response."""
         snapshots = self.raft.log.snapshots
         snapshot = SnapshotId(requested.snapshot_id.end_offset, requested.snapshot_id.epoch)
         if snapshot not in snapshots.ids or snapshot.end_offset == 0:

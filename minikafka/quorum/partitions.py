@@ -1,22 +1,22 @@
 """Requests that change the ISR, the leader or the replicas of existing partitions.
 
       AlterPartition           the leader of t-0      isr 1 2 3 → 1 2       3 has fallen behind
-      ElectLeaders             an admin               leader 2 → 1          1 is preferred, and back
+      ElectLeaders             an admin               leader 2 → 1          preferred 1 has returned
       AlterPartitionReass…     an admin               replicas 1 2 → 2 3
 
-      a reassignment    replicas 1 2 → 2 3 1, adding 3, removing 1     3 begins to copy
-                        isr 1 2 → 2 3 1    (AlterPartition)            3 has caught up, so at once:
+      a reassignment    replicas 1 2 → 2 3 1, adding 3, removing 1     3 starts copying
+                        isr 1 2 → 2 3 1    (AlterPartition)            3 has caught up, so:
                         replicas 2 3, isr 2 3                          1 may delete its copy
 
-A leader's view of its partition may be out of date. So its request includes the leader epoch and
-the partition epoch, and is rejected if either is old. A member of the new ISR is accepted only in
+A leader's view of its partition may be out of date, so its request includes the leader epoch and
+the partition epoch, and is rejected if either is stale. A member of the new ISR is accepted only in
 the broker epoch in which it has caught up (KIP-903).
 
 Each partition succeeds or fails independently. See Kafka's ReplicationControlManager; KIP-455,
 KIP-497, KIP-704, KIP-841.
 
 Differs: a new reassignment completely replaces the old one. In Kafka, a replica that was being
-removed is still removed although the new reassignment keeps it, if that reassignment adds and
+removed is still removed even though the new reassignment keeps it, if that reassignment adds and
 removes no other replica. Also, if only new replicas are in sync when a reassignment is cancelled,
 minikafka holds an unclean election, and the leader counts as recovering. In Kafka, the first
 replica leads as if it had been in sync.
@@ -50,11 +50,11 @@ if TYPE_CHECKING:
     )
 
 PREFERRED, UNCLEAN = 0, 1
-"""Election types of ElectLeaders."""
+"""The ElectLeaders election types."""
 
 
 def find(cluster: Cluster, name: str, index: int) -> TopicImage:
-    """The topic of a partition. Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION."""
+    """A partition's topic. Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION."""
     topic = cluster.image.topics.get(name)
     if topic is None:
         raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"No such topic as {name}")
@@ -117,7 +117,7 @@ def _alter(
             raise KafkaError(ErrorCode.INELIGIBLE_REPLICA)
     wanted = old._replace(isr=isr, leader_recovery_state=requested.leader_recovery_state)
     new = plan.change(topic, requested.partition_index, wanted)
-    if new.leader != sender:  # it has completed a reassignment that removes the sender
+    if new.leader != sender:  # this change completed a reassignment that removes the sender
         raise KafkaError(ErrorCode.NEW_LEADER_ELECTED)
     return new
 
@@ -189,8 +189,8 @@ def _elect(plan: Plan, topic: TopicImage, index: int, is_unclean: bool) -> None:
 
 
 def balance(cluster: Cluster, limit: int) -> list[Any]:
-    """Let preferred replicas lead again where they can. Where there is no leader and the topic
-    allows it, hold an unclean election. At most `limit` partitions change."""
+    """Restore preferred leaders where possible. Where there is no leader and the topic allows it,
+    hold an unclean election. At most `limit` partitions change."""
     plan = Plan(cluster)
     for topic, index, partition in cluster.image.partitions():
         if len(plan.records) >= limit:
@@ -242,7 +242,7 @@ def _reassign(
     target: Sequence[int],
     may_resize: bool,
 ) -> None:
-    """Begin to move a partition to the `target` brokers."""
+    """Start moving a partition to the `target` brokers."""
     cluster, old = plan.cluster, plan.partition(topic, requested.partition_index)
     check_replicas(cluster, target)
     size = len(set(old.replicas) - set(old.removing_replicas))
@@ -266,7 +266,7 @@ def _reassign(
 
 
 def _cancel(plan: Plan, topic: TopicImage, index: int) -> None:
-    """Go back to the replicas before the reassignment."""
+    """Cancel a reassignment and restore the original replicas."""
     old = plan.partition(topic, index)
     if not old.is_reassigning:
         raise KafkaError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)

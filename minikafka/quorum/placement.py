@@ -1,25 +1,25 @@
 """Chooses the brokers for the replicas of new partitions.
 
-      racks    a: 1 4   b: 2 5   c: 3            in a ring, racks in turn: 1 2 3 4 5
+      racks    a: 1 4   b: 2 5   c: 3            in a ring, alternating racks: 1 2 3 4 5
 
-      t-0      1 2 3        the leader (first) moves on by one for each partition,
-      t-1      2 3 4        so every broker leads as many as any other;
+      t-0      1 2 3        the leader (first) advances by one for each partition,
+      t-1      2 3 4        so leadership is spread evenly;
       t-2      3 4 5        the others follow it in the ring, each in a rack
-      t-3      4 5 3        that has no replica yet, as long as there is one
+      t-3      4 5 3        that has no replica yet, if there is such a rack
       t-4      5 1 3
-      t-5      1 3 5        next round: another distance, so other brokers share the load
+      t-5      1 3 5        next round: a new shift, so other brokers share the load
 
 A rack is a group of machines that fail together, because they share power, a switch or a data
 centre. With replicas in as many racks as possible, a partition survives the loss of one. Placement
-starts at a random position in the ring, so that topics with one partition each do not all end up on
-the first broker.
+starts at a random position in the ring, so that single-partition topics do not all end up on the
+first broker.
 
 Fenced brokers get replicas only if there are too few other brokers, and never lead. Brokers that
 are shutting down, and those whose directories are all cordoned (KIP-1066), get none. See Kafka's
 StripedReplicaPlacer.
 
-Differs: Kafka goes around the racks, and shuffles them after a while, instead of changing the
-distance. That spreads leaders evenly only on average.
+Differs: Kafka cycles through the racks, and shuffles them after a while, instead of changing the
+shift. That spreads leaders evenly only on average.
 """
 
 from __future__ import annotations
@@ -64,8 +64,8 @@ def place(
 
 def _is_usable(broker: RegisterBrokerRecord) -> bool:
     cordoned = broker.cordoned_log_dirs or ()
-    is_full = bool(cordoned) and set(broker.log_dirs) <= set(cordoned)
-    return not (broker.in_controlled_shutdown or is_full)
+    is_cordoned = bool(cordoned) and set(broker.log_dirs) <= set(cordoned)
+    return not (broker.in_controlled_shutdown or is_cordoned)
 
 
 def _ring(brokers: Iterable[RegisterBrokerRecord]) -> list[int]:

@@ -3,11 +3,10 @@
       {"leaderId":102,"leaderEpoch":1,"votedId":102,"votedDirectoryId":"LB9N…","data_version":1}
 
 A voter has one vote in each epoch. If it forgot that it had voted and voted again, two candidates
-could win the same epoch. So the new file is on the disk before a response is sent (currentTerm and
-votedFor in the Raft paper, §5.1). See Kafka's FileQuorumStateStore and ElectionState.
+could win the same epoch. The new file is therefore flushed before a response is sent (currentTerm
+and votedFor in the Raft paper, §5.1). See Kafka's FileQuorumStateStore and ElectionState.
 
-Version 0 is written while `kraft.version` is 0. It has no directory ids, but a list of the voters,
-which nobody reads.
+Version 0 is written while `kraft.version` is 0. It has a list of voters instead of directory ids.
 """
 
 from __future__ import annotations
@@ -69,5 +68,5 @@ def _election(data: bytes) -> Election:
             int(state[key]) for key in ("leaderEpoch", "leaderId", "votedId")
         )
     except (AttributeError, KeyError, TypeError) as error:
-        raise ValueError(f"no election: {error!r}") from error
+        raise ValueError(f"invalid election state: {error!r}") from error
     return Election(epoch, leader_id, voted_id, voted_directory_id)

@@ -5,7 +5,7 @@
       user=alice, client-id=reports        …                               this client of this user
       ip=<default>                         connection_creation_rate = 10
 
-Each quota is one record. The changes of an entity are applied completely or not at all. See Kafka's
+Each quota is one record. An entity's changes are applied atomically. See Kafka's
 ClientQuotaControlManager.
 
 Not done: host names for `ip`, which must be an address. Kafka also accepts NaN for any quota, and
@@ -30,7 +30,7 @@ CONSUMER_BYTE_RATE = "consumer_byte_rate"
 CONTROLLER_MUTATION_RATE = "controller_mutation_rate"
 
 INT, LONG, DOUBLE = (1 << 31) - 1, (1 << 63) - 1, None
-"""The maximum of an integer quota. None marks a quota that may be a fraction."""
+"""The maximum for an integer quota. None marks a quota that may be fractional."""
 
 CLIENT_QUOTAS = {
     PRODUCER_BYTE_RATE: LONG,
@@ -41,13 +41,13 @@ CLIENT_QUOTAS = {
 IP_QUOTAS: dict[str, int | None] = {"connection_creation_rate": INT}
 
 INTEGER_TOLERANCE = 1e-6
-"""Integer quotas arrive as doubles, which may differ from a whole number by this much."""
+"""Integer quotas arrive as doubles, which may differ from an integer by this much."""
 
 
 def plan_quotas(
     entity: QuotaEntity, own: Mapping[str, float], ops: Sequence[OpData]
 ) -> list[ClientQuotaRecord]:
-    """The records that make these changes to an entity that has `own` quotas.
+    """The records that apply these changes to an entity whose current quotas are `own`.
 
     Raises KafkaError INVALID_REQUEST.
     """

@@ -3,32 +3,34 @@
       voter 1 (leader)          voter 2                     voter 3
       append 12, 13
              ◄── Fetch(12) ─────┤                                        2 has everything below 12
-             ├── 12, 13 ───────►│ to the disk
+             ├── 12, 13 ───────►│ flush
              ◄── Fetch(14) ─────┤                                        now a majority has 13:
       high watermark 14                                                  it is committed
              ├── high watermark 14 ►
-             ◄── Fetch(12) ───────────────────────────────── ┤           3 may be late
+             ◄── Fetch(12) ───────────────────────────────── ┤           3 may lag
 
 The metadata log defines the cluster, so there must be only one, and it must not lose a record. Raft
 ensures that. All records come from one leader, which a majority of the voters elects. A record is
 *committed* when a majority has it. Each election begins a new *epoch* (Raft's term). Any two
 majorities have a voter in common. That voter votes once per epoch, and never for a candidate whose
-log is behind its own. So an epoch has one leader, and each leader has every committed record.
+log is behind its own. Each epoch therefore has one leader, and each leader has every committed
+record.
 
-In KRaft, followers fetch like those of any partition. So a new leader must announce itself
-(BeginQuorumEpoch), and nodes without a vote can follow the log in the same way. All brokers do, as
+In KRaft, followers fetch like those of any partition, so a new leader must announce itself
+(BeginQuorumEpoch), and non-voters can follow the log in the same way. All brokers do, as
 *observers*.
 
 Before a node begins an epoch, it asks for *pre-votes* (KIP-996): would you vote for me? Voters that
-hear from a leader say no. So a node that was cut off for a while does not depose the leader with a
-higher epoch when it reconnects.
+hear from a leader say no. This way, a node that was isolated for a while does not depose the leader
+with a higher epoch when it reconnects.
 
-A lone voter leads at once, without a message, and its records are committed when `append` returns.
-So a stand-alone broker keeps its metadata in the same way: as a quorum of one.
+A lone voter becomes the leader immediately, without sending any messages, and its records are
+committed when `append` returns. A stand-alone broker uses this to store its metadata as a quorum of
+one.
 
-`TRANSITIONS` lists the roles and their changes; leader.py and follower.py implement the roles.
-ARCHITECTURE.md says where KRaft departs from the Raft paper. See Kafka's KafkaRaftClient, KIP-595
-(quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
+`TRANSITIONS` lists the roles and their transitions; leader.py and follower.py implement the roles.
+ARCHITECTURE.md explains where KRaft departs from the Raft paper. See Kafka's KafkaRaftClient,
+KIP-595 (quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
 
 Not done: responses always give the address of the leader's first listener, whichever listener the
 request used.
@@ -79,15 +81,15 @@ if TYPE_CHECKING:
 
 
 class Role(Enum):
-    """The role of a node in the quorum, with Kafka's names."""
+    """A node's role in the quorum, with Kafka's names."""
 
-    UNATTACHED = "Unattached"  # a voter that knows no leader
+    UNATTACHED = "Unattached"  # a voter with no known leader
     FOLLOWER = "Follower"
-    PROSPECTIVE = "Prospective"  # asks who would vote for it
+    PROSPECTIVE = "Prospective"  # asks for pre-votes
     CANDIDATE = "Candidate"  # asks for votes
     LEADER = "Leader"
-    RESIGNED = "Resigned"  # was the leader, and lets others be elected first
-    OBSERVER = "Observer"  # has no vote, and fetches from the leader or looks for it
+    RESIGNED = "Resigned"  # has stepped down, and waits for a successor
+    OBSERVER = "Observer"  # a non-voter that discovers the leader and fetches from it
 
 
 TRANSITIONS: dict[tuple[Role, Role], str] = {
@@ -126,7 +128,7 @@ Then = Callable[[int, int, Any], object]
 
 
 class Context(Listener, Protocol):
-    """What the quorum needs from its node. The node also receives the committed records."""
+    """The quorum's interface to its node, which also receives the committed records."""
 
     timers: Timers
     random: Random
@@ -139,7 +141,7 @@ class Context(Listener, Protocol):
 
 
 class Raft:
-    """A member of the quorum. See the module's docstring.
+    """A member of the quorum. See the module docstring.
 
     `me.listeners` is where others reach this node. `addresses` holds the addresses of other nodes
     that it has learned from messages.
@@ -155,9 +157,9 @@ class Raft:
         self.role = Role.UNATTACHED
         self.election = Election()
         self._catch_up_offset = -1  # the first high watermark that a leader has reported
-        self.high_watermark = 0  # invariant: it never falls, and <= log_end_offset
-        self.leader: Leader | None = None  # as long as this node leads
-        self.follower: Follower | None = None  # as long as it follows, or looks for a leader
+        self.high_watermark = 0  # invariant: never decreases, and is <= log_end_offset
+        self.leader: Leader | None = None  # set while this node leads
+        self.follower: Follower | None = None  # set while it follows, or looks for a leader
         self.addresses: dict[int, tuple[str, int]] = {}
         self.delivery = Delivery(log, context, context.timers, self._notify_leader)
         self._notified_leader = (NOBODY, -1)
@@ -184,7 +186,7 @@ class Raft:
 
     @property
     def leads(self) -> bool:
-        """Whether this node leads, and its listener knows that."""
+        """Whether this node leads, and its listener has been notified."""
         return self._notified_leader == (self.me.node_id, self.epoch)
 
     @property
@@ -241,7 +243,7 @@ class Raft:
             self._follow(election.epoch, election.leader_id, now)
 
     def resign(self, now: int) -> None:
-        """Stop leading. The voter with the longest log is asked to stand for election at once."""
+        """Stop leading. The voter with the longest log is asked to stand for election first."""
         if self.leader is None:
             return
         successors = self.leader.followers.by_progress(self.voters)
@@ -273,7 +275,7 @@ class Raft:
         if role is not self.role and (self.role, role) not in TRANSITIONS:
             raise AssertionError(f"{self} cannot become {role.value}")
         self.role, self.election = role, election
-        if not (role is Role.CANDIDATE and self.is_alone):  # it is the leader in the same turn
+        if not (role is Role.CANDIDATE and self.is_alone):  # a lone voter wins in the same turn
             self.save()
         self._role_changes += 1
         leader, self.leader, self.follower = self.leader, None, None
@@ -325,7 +327,7 @@ class Raft:
     def _follow(
         self, epoch: int, leader_id: int, now: int, voted: tuple[int, bytes] | None = None
     ) -> None:
-        """Follow this leader, or look for one. A vote of the same epoch is kept."""
+        """Follow this leader, or look for one. A vote cast in the same epoch is kept."""
         if voted is None and epoch == self.epoch:
             voted = self.election.voted_id, self.election.voted_directory_id
         if not self.is_voter:
@@ -350,7 +352,7 @@ class Raft:
         return False
 
     def on_leader_heard(self, now: int) -> None:
-        """Restart the fetch timeout, because the leader has answered a Fetch."""
+        """Restart the fetch timeout, because the leader has responded to a Fetch."""
         if self.is_voter != (self.role is Role.FOLLOWER):  # the log has added or removed this voter
             self._follow(self.epoch, self.leader_id, now)
         elif self.role is Role.FOLLOWER:
@@ -414,7 +416,7 @@ class Raft:
         elif refused > len(self.voters) - self.voters.majority:
             if self.role is Role.PROSPECTIVE:
                 self._lose_election(now)
-            else:  # wait for a random time, which may be longer after each loss, and try again
+            else:  # retry after a random, exponentially growing backoff
                 self._lost_elections += 1
                 longest_ms = LOST_ELECTION_MS << min(self._lost_elections, 10)
                 backoff_us = self.context.random.randrange(longest_ms * MS)
@@ -440,7 +442,7 @@ class Raft:
     def _resume_leading(self, now: int) -> None:
         """Continue the epoch of a node that has always been the only voter.
 
-        It has never had to vote, so it has no `quorum-state`. And it flushes its records before
+        It has never had to vote, so it has no `quorum-state`. It also flushes its records before
         other nodes see them, so no node can have a different record at the same offset.
         """
         self.role = Role.LEADER
@@ -454,7 +456,7 @@ class Raft:
     def append(
         self, records: Sequence[Message], now: int, metadata_level: int = METADATA_LEVEL
     ) -> int:
-        """Append these metadata records, all or none. Returns the offset of the first.
+        """Append these metadata records atomically. Returns the offset of the first.
 
         Raises KafkaError, and writes nothing, if this node is not the leader (NOT_CONTROLLER), or
         if a record or the whole batch is too large.
@@ -487,7 +489,7 @@ class Raft:
         """Handle the leader's high watermark, which may be beyond the end of this log."""
         if self._catch_up_offset <= 0:
             self._catch_up_offset = offset
-            if self.is_caught_up:  # no record has followed the snapshot
+            if self.is_caught_up:  # no records follow the snapshot
                 self.context.on_committed((), self.delivery.offset, now)
         self.commit(min(offset, self.log.end_offset), now)
 
@@ -508,7 +510,7 @@ class Raft:
             self.context.on_leader(*leader, now)
 
     def flush(self, now: int) -> bool:
-        """Flush the log. Returns whether all of it is on the disk.
+        """Flush the log. Returns whether all of it is on disk.
 
         Only a lone voter blocks. Other nodes continue from a timer when the flush has finished.
         """
@@ -536,14 +538,14 @@ class Raft:
     @property
     def is_snapshot_due(self) -> bool:
         """Whether the log has grown enough since the last snapshot, which began a new segment."""
-        longest = self.config.metadata_log_max_record_bytes_between_snapshots
-        return not self._is_writing_snapshot and self.log.log.active.size_bytes >= longest
+        limit_bytes = self.config.metadata_log_max_record_bytes_between_snapshots
+        return not self._is_writing_snapshot and self.log.log.active.size_bytes >= limit_bytes
 
     def take_snapshot(self, records: Iterable[Message], now: int) -> bool:
         """Start writing the listener's current state as a snapshot. Returns whether it started.
 
         `records` must build that state from an empty image. They are read over several turns, so
-        their source must not change meanwhile. Afterwards, the log deletes what it no longer needs.
+        their source must not change until then. Afterwards, the log is pruned.
         """
         latest, end_offset = self.log.snapshots.latest, self.delivery.offset
         is_new = end_offset > (latest.end_offset if latest else 0)
@@ -558,7 +560,7 @@ class Raft:
         self.work(self.log.write_snapshot(end_offset, records, now), prune, now)
         return True
 
-    # --- ask other nodes --------------------------------------------------------------------------
+    # --- send requests ----------------------------------------------------------------------------
     def ask(
         self,
         now: int,
@@ -608,7 +610,7 @@ class Raft:
 
     # --- handle requests --------------------------------------------------------------------------
     def handle(self, request: Any, now: int, reply: Reply) -> None:
-        """Answer a request of the quorum. A Fetch or a change of the voters may have to wait."""
+        """Handle a quorum request. The response to a Fetch or a voter change may be delayed."""
         try:
             if getattr(request, "cluster_id", None) not in (None, self.context.cluster_id):
                 raise KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID)
@@ -628,7 +630,7 @@ class Raft:
                 case _:
                     if self.leader is None:
                         raise KafkaError(
-                            ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self.leader_id} leads"
+                            ErrorCode.NOT_LEADER_OR_FOLLOWER, f"the leader is {self.leader_id}"
                         )
                     self.leader.changes.handle(request, now, reply)
         except KafkaError as error:
@@ -664,7 +666,7 @@ class Raft:
         data = _partition_of(request)
         last, granted = (data.last_offset_epoch, data.last_offset), False
         error = self._check_sender(data.replica_id, data.replica_epoch)
-        # A candidate has begun a new epoch, in which it can have no record yet.
+        # A candidate has begun a new epoch, so it cannot have records from that epoch yet.
         if min(last) < 0 or data.last_offset_epoch >= data.replica_epoch + data.pre_vote:
             error = ErrorCode.INVALID_REQUEST
         if not error:
@@ -685,7 +687,7 @@ class Raft:
         return self._election_response(messages.vote, request, error, vote_granted=granted)
 
     def _on_begin(self, request: begin_quorum_epoch.BeginQuorumEpochRequest, now: int) -> Message:
-        """Handle the announcement of a new leader."""
+        """Handle a new leader's announcement."""
         data = _partition_of(request)
         error = self._learn_from_leader(request, data, now)
         error = error or self._check_receiver(request.voter_id, data.voter_directory_id)
@@ -703,15 +705,15 @@ class Raft:
         return self._election_response(messages.end_quorum_epoch, request, error)
 
     def _backoff_ms(self, successors: list[int]) -> int:
-        """The delay of a successor: 0 for the first, then doubling to the maximum for the last."""
+        """A successor's delay: 0 for the first, then doubling to the maximum for the last."""
         longest_ms = self.config.controller_quorum_election_backoff_max_ms
         if self.me.node_id not in successors:
             return longest_ms
-        place = successors.index(self.me.node_id)
-        return 0 if place == 0 else longest_ms >> len(successors) - 1 - place
+        rank = successors.index(self.me.node_id)
+        return 0 if rank == 0 else longest_ms >> len(successors) - 1 - rank
 
     def _learn_from_leader(self, request: Any, data: Any, now: int) -> ErrorCode:
-        """Follow the leader that sent this request, unless its epoch is old."""
+        """Follow the leader that sent this request, unless its epoch is stale."""
         error = self._check_sender(data.leader_id, data.leader_epoch)
         if not error:
             for each in request.leader_endpoints[:1]:
@@ -727,8 +729,8 @@ class Raft:
 
     def _check_receiver(self, node_id: int, directory_id: bytes) -> ErrorCode:
         """Check that a request is for this node, not for an earlier node at the same address."""
-        is_right = node_id == NOBODY or self.me.matches(node_id, directory_id)
-        return ErrorCode.NONE if is_right else ErrorCode.INVALID_VOTER_KEY
+        is_for_me = node_id == NOBODY or self.me.matches(node_id, directory_id)
+        return ErrorCode.NONE if is_for_me else ErrorCode.INVALID_VOTER_KEY
 
     def _check_leader(self, epoch: int) -> ErrorCode:
         """Check that this node is the leader of `epoch`."""

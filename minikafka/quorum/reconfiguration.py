@@ -1,6 +1,6 @@
 """Adds and removes voters while the quorum is running (KIP-853).
 
-      admin              leader                      new voter 4, so far an observer
+      admin              leader                      new voter 4, still an observer
       AddRaftVoter(4) ─►
                          ApiVersions ──────────────► can it take part?      ◄── kraft.version 0 to 1
                          has it caught up?
@@ -9,8 +9,8 @@
 
 Only one voter is added or removed at a time, and the next change waits until that is committed: see
 voters.py. The Raft paper (§6) changes any number at once through a joint configuration, which needs
-two majorities; Raft's thesis (§4.1) calls single changes simpler. A leader may remove itself. It
-leads until that is committed, without counting itself, and then resigns.
+two majorities; Raft's thesis (§4.1) prefers single changes as simpler. A leader may remove itself.
+It leads until that is committed, without counting itself, and then resigns.
 
 With kraft.version 0, the voters are in every node's config, and cannot change. `upgrade` writes
 them to the log, with the directory ids from their fetches. After that, they can change.
@@ -45,7 +45,7 @@ Reply = Callable[[int, Any], None]
 
 
 class Change(NamedTuple):
-    """A change that has no response yet. `offset` is that of its record, or -1 until written."""
+    """A pending change. `offset` is its record's offset, or -1 until the record is written."""
 
     request: Message
     reply: Reply
@@ -53,7 +53,7 @@ class Change(NamedTuple):
 
 
 class Reconfiguration:
-    """Handles voter changes. Each epoch that this node leads gets a new object."""
+    """Handles voter changes. It is recreated for each epoch that this node leads."""
 
     def __init__(self, raft: Raft, leader: Leader) -> None:
         self.raft = raft
@@ -90,14 +90,14 @@ class Reconfiguration:
                 raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"not a voter change: {request!r}")
 
     def _add(self, request: AddRaftVoterRequest, now: int, reply: Reply) -> None:
-        """Make an observer a voter."""
+        """Promote an observer to voter."""
         raft = self.raft
         self._check_is_possible()
         listeners = listeners_of(request.listeners)
         if not listeners:
             raise KafkaError(ErrorCode.INVALID_REQUEST, "a voter needs a listener")
         if request.voter_id in raft.voters.by_id:
-            raise KafkaError(ErrorCode.DUPLICATE_VOTER, f"node {request.voter_id} is a voter")
+            raise KafkaError(ErrorCode.DUPLICATE_VOTER, f"{request.voter_id} is already a voter")
         raft.addresses[request.voter_id] = listeners[0].host, listeners[0].port
         change = self._change = Change(request, reply, -1)
 
@@ -118,7 +118,7 @@ class Reconfiguration:
             elif not voter.kraft_versions[0] <= level <= voter.kraft_versions[1]:
                 self.finish(ErrorCode.INVALID_REQUEST, now)
             elif progress.caught_up_at < now - timeout_us:
-                self.finish(ErrorCode.REQUEST_TIMED_OUT, now)  # it would hold up the commits
+                self.finish(ErrorCode.REQUEST_TIMED_OUT, now)  # it would delay commits
             else:
                 self._write(raft.voters.with_voter(voter), now)
 
@@ -126,7 +126,7 @@ class Reconfiguration:
         raft.send(now, request.voter_id, probe, on_versions)
 
     def _remove(self, request: RemoveRaftVoterRequest, now: int, reply: Reply) -> None:
-        """Make a voter an observer."""
+        """Demote a voter to observer."""
         self._check_is_possible()
         voters = self.raft.voters
         if not voters.includes(Voter(request.voter_id, request.voter_directory_id)):
@@ -137,11 +137,11 @@ class Reconfiguration:
         self._write(voters.without(request.voter_id), now)
 
     def _update(self, request: UpdateRaftVoterRequest, now: int, reply: Reply) -> None:
-        """Store the new address of a voter."""
+        """Store a voter's new address."""
         raft = self.raft
         if request.current_leader_epoch != raft.epoch:
             raise KafkaError(ErrorCode.FENCED_LEADER_EPOCH)
-        if raft.log.history.latest.kraft_version == 0:  # every config has the addresses
+        if raft.log.history.latest.kraft_version == 0:  # the addresses come from the config
             reply(
                 now,
                 request.RESPONSE(
@@ -168,7 +168,7 @@ class Reconfiguration:
         """Raises KafkaError unless the last change and a record of this epoch are committed."""
         latest = self.raft.log.history.latest
         if latest.kraft_version == 0:
-            raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, "with kraft.version 0 voters are fixed")
+            raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, "voters are fixed at kraft.version 0")
         if self._change is not None or latest.offset >= self.leader.high_watermark:
             raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, "another change is not committed yet")
 
@@ -186,7 +186,7 @@ class Reconfiguration:
         self.on_committed(now)
 
     def finish(self, error: ErrorCode, now: int) -> None:
-        """Answer the request for a change, if there is one."""
+        """Respond to the pending change request, if any."""
         change, self._change = self._change, None
         if change is not None:
             change.reply(now, change.request.RESPONSE(error_code=error))

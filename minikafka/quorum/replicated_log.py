@@ -4,8 +4,8 @@
       ████████████████████    ░░░░░ 1891 1892 1893 1894 1895 1896 1897 1898 1899
                               epoch  6    6    6    8    8    8  │ 8    8   flushed, or flushing
 
-Leaders write what they decide, and followers write what they fetch, so two logs may differ beyond
-the high watermark. They agree up to where the follower's last epoch ends in both. The leader says
+Leaders and followers write records before they are committed, so two logs may differ beyond the
+high watermark. They agree up to where the follower's last epoch ends in both. The leader reports
 where that is in its log (`check_position`), and the follower truncates (`truncate_after`), perhaps
 more than once. In the Raft paper the leader goes back one entry at a time (§5.3); here it takes one
 step for each epoch that is in only one of the logs (KIP-101, KIP-595).
@@ -52,10 +52,10 @@ from minikafka.wire.schema import Message
 
 DIRECTORY = f"{METADATA_TOPIC}-0"
 TOPIC_ID = bytes(15) + b"\x01"
-"""The id of the topic `__cluster_metadata`, the same in each cluster."""
+"""The id of the topic `__cluster_metadata`, the same in every cluster."""
 
 METADATA_LEVEL = 30
-"""4.3-IV0, the level of `metadata.version` in a log that names none."""
+"""4.3-IV0, the default `metadata.version` if the log does not specify one."""
 
 CONFIG = LogConfig(retention_ms=-1, segment_ms=UNLIMITED, max_message_bytes=8 << 20)
 """Records are deleted only after snapshots. Batches may be as large as those of Kafka's quorum
@@ -77,7 +77,7 @@ class ReplicatedLog:
     def __init__(
         self, files: Files, first: Quorum, now: int, emit: Emit = None, clean: bool = False
     ) -> None:
-        """Open the log. `first` are the voters if the log names none. `now` is in µs.
+        """Open the log. `first` supplies the voters if the log has none. `now` is in µs.
 
         Raises OSError if the latest snapshot is damaged or missing. With incomplete metadata, this
         node would set logs aside, and make wrong decisions as the controller.
@@ -117,7 +117,7 @@ class ReplicatedLog:
 
     @property
     def last_epoch(self) -> int:
-        """The epoch of the last record, which may be in a snapshot only; 0 if there is none."""
+        """The epoch of the last record, which may exist only in a snapshot; 0 if there is none."""
         if self.log.latest_epoch >= 0:
             return self.log.latest_epoch
         return self.snapshots.latest.epoch if self.snapshots.latest else 0
@@ -135,19 +135,19 @@ class ReplicatedLog:
         Raises KafkaError CORRUPT_MESSAGE if they do not continue this log.
         """
         for position, header in batches(data):
-            written = header.partition_leader_epoch
-            if header.base_offset != self.end_offset or not self.last_epoch <= written <= epoch:
+            batch_epoch = header.partition_leader_epoch
+            if header.base_offset != self.end_offset or not self.last_epoch <= batch_epoch <= epoch:
                 raise KafkaError(
                     ErrorCode.CORRUPT_MESSAGE,
                     f"{header} does not continue a log that ends at {self.end_offset} "
                     f"in epoch {self.last_epoch}",
                 )
             batch = bytes(data[position : position + header.size_bytes])
-            self.log.append(batch, now, written, from_client=False)
+            self.log.append(batch, now, batch_epoch, from_client=False)
             _note_voters(self.history, batch)
 
     def flush(self, now: int, waits: bool) -> bool:
-        """Flush the log, blocking only if `waits`. Returns whether all of it is on the disk."""
+        """Flush the log, blocking only if `waits`. Returns whether all of it is on disk."""
         if waits:
             self.log.flush(now)
         self.log.settle(now)
@@ -160,11 +160,11 @@ class ReplicatedLog:
     def _end_of_epoch(self, epoch: int) -> tuple[int, int]:
         """The latest epoch up to `epoch` in this log, and the offset after its last record."""
         found, end_offset = self.log.end_offset_for_epoch(epoch)
-        if found < 0:  # it is later than all epochs here
+        if found < 0:  # `epoch` is newer than all local epochs
             return self.last_epoch, self.end_offset
         oldest = self.snapshots.oldest
         if oldest and found == epoch and end_offset == oldest.end_offset:
-            return oldest.epoch, end_offset  # it is earlier than all epochs here
+            return oldest.epoch, end_offset  # `epoch` is older than all local epochs
         return found, end_offset
 
     def check_position(self, offset: int, epoch: int) -> SnapshotId | tuple[int, int] | None:
@@ -188,8 +188,8 @@ class ReplicatedLog:
         offset = min(own_end_offset, end_offset) if found == epoch else own_end_offset
         if offset < high_watermark:
             raise AssertionError(
-                f"ConsistentCommittedData: the leader has other records from {offset} on, "
-                f"but all below {high_watermark} are committed"
+                f"ConsistentCommittedData: the leader diverges at {offset}, but all offsets below "
+                f"{high_watermark} are committed"
             )
         self.log.truncate_to(offset, now)
         self.history.truncate(self.end_offset)
@@ -200,13 +200,13 @@ class ReplicatedLog:
         return self.log.read(offset, max_bytes).records
 
     def read_committed(self, offset: int, high_watermark: int) -> tuple[Iterator[Record], int]:
-        """Some committed records from `offset` on, without control records, and the next offset."""
+        """A chunk of committed metadata records from `offset` on, and the next offset."""
         found = self.log.read(offset, READ_BYTES, end=high_watermark).records
         data = found if isinstance(found, bytes) else found.read()
         return _state_records(data, batches(data)), offset_after(data, offset)
 
     def read_snapshot(self, snapshot: SnapshotId, position: int) -> tuple[Iterator[Record], int]:
-        """Some records of a snapshot, and the next position, which is unchanged at the end."""
+        """A chunk of snapshot records, and the next position, which is unchanged at the end."""
         data, found, next_position = self.snapshots.batches(snapshot, position)
         return _state_records(data, found), next_position
 
@@ -214,7 +214,7 @@ class ReplicatedLog:
     def write_snapshot(
         self, end_offset: int, records: Iterable[Message], now: int
     ) -> Iterator[None]:
-        """Write the state up to `end_offset` as a snapshot, a slice in each step."""
+        """Write the state up to `end_offset` as a snapshot, one slice per step."""
         snapshot = SnapshotId(end_offset, self.log.epochs.epoch_at(end_offset - 1))
         quorum = self.history.before(end_offset)
         writer = self.snapshots.create(snapshot)
@@ -249,7 +249,7 @@ class ReplicatedLog:
             self.snapshots.forget_before(start)
             self.history.forget_before(start)
         if self.log.active.size_bytes > 0:
-            self.log.roll(now // MS)  # so that the next snapshot can delete what is here now
+            self.log.roll(now // MS)  # so that a later prune can delete the current segment
         self._remove_files()
 
     def install(self, snapshot: SnapshotId, now: int) -> None:
@@ -264,7 +264,7 @@ class ReplicatedLog:
             remove_later(self.log.files, path)
         self.log.removals.clear()
 
-    # --- who votes ------------------------------------------------------------------------------
+    # --- voters ---------------------------------------------------------------------------------
     def _read_voters(self) -> VoterHistory:
         """The voters in the latest snapshot, and in the log after it."""
         history = VoterHistory(self._first)
@@ -316,8 +316,8 @@ def _note_voters(
 def values_of(records: Iterable[Message], level: int = METADATA_LEVEL) -> Iterator[bytes]:
     """Encode metadata records. Each starts with three varints: frame version, type and version.
 
-    `level` is the `metadata.version` to write, until a record changes it. Nodes of older releases
-    can read records of a lower level.
+    `level` is the `metadata.version` to write, until a record changes it. Nodes running older
+    releases can read records of a lower level.
 
     Kafka's own `kafka-dump-log --cluster-metadata-decoder` prints them.
     """
@@ -328,7 +328,7 @@ def values_of(records: Iterable[Message], level: int = METADATA_LEVEL) -> Iterat
 
 
 def offset_after(data: bytes, offset: int) -> int:
-    """The offset after the last whole batch; `offset` if there is none."""
+    """The offset after the last complete batch; `offset` if there is none."""
     for _, header in batches(data):
         offset = header.next_offset
     return offset

@@ -7,9 +7,9 @@
              …
              n   SnapshotFooter                                  a control batch
 
-A file is written under another name (`.part`) and renamed when all of it is on the disk, so a file
-with the final name is complete. The Raft paper (§7) sends a follower a snapshot; here the follower
-fetches it, piece by piece and at its own pace, as it does with the log.
+A file is written under a temporary name (`.part`) and renamed once it is flushed, so a file with
+the final name is complete. In the Raft paper (§7), the leader sends the snapshot; here the follower
+fetches it in chunks and at its own pace, as it does with the log.
 
 `00000000000000000000-0000000000.checkpoint` is special: `format` writes it, and it contains only
 the initial voters. It is never sent to other nodes.
@@ -81,7 +81,7 @@ class Snapshots:
     def batches(
         self, snapshot: SnapshotId, position: int
     ) -> tuple[bytes, list[tuple[int, BatchHeader]], int]:
-        """Some batches from `position` on: their bytes, where each begins, and the next position.
+        """Read batches from `position`: their bytes, their positions, and the next position.
 
         There are none at the end of the file.
         """
@@ -94,7 +94,7 @@ class Snapshots:
         return data, found, position + end
 
     def is_intact(self, snapshot: SnapshotId) -> bool:
-        """Whether all batches have the right CRC, and the last one is the footer."""
+        """Whether all batches have a valid CRC, and the last one is the footer."""
         position, has_footer = 0, False
         try:
             while True:

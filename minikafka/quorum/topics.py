@@ -2,9 +2,9 @@
 
       create(NewTopic("t", partitions=2))  ──►  TopicRecord, ConfigRecord…, PartitionRecord × 2
                      │                              │
-                     └── or KafkaError: why not     └── in effect once the metadata log has them
+                     └── or KafkaError, if invalid  └── in effect once the metadata log has them
 
-Rules and error codes are those of Kafka's ReplicationControlManager.
+Rules and error codes follow Kafka's ReplicationControlManager.
 
 Not done: create-topic policies.
 """
@@ -27,7 +27,7 @@ from minikafka.wire.messages.metadata_records import ConfigRecord, PartitionReco
 from minikafka.wire.types import random_uuid
 
 DEFAULT = -1
-"""For partitions and replication factor: the broker's default, or "see the assignments"."""
+"""As a partition count or replication factor: use the broker's default or the assignments."""
 
 MAX_NAME_LENGTH = 249
 """The directory is called `<name>-<partition>`, and file names may have 255 characters."""
@@ -66,7 +66,7 @@ def plan_topic(
     check_topic_name(new_topic.name)
     if new_topic.name == METADATA_TOPIC:
         raise KafkaError(
-            ErrorCode.INVALID_REQUEST, f"{METADATA_TOPIC} belongs to the cluster itself"
+            ErrorCode.INVALID_REQUEST, f"{METADATA_TOPIC} is reserved for the metadata log"
         )
     _check_is_free(cluster, new_topic.name)
     configs = _config_records(new_topic, broker)
@@ -82,7 +82,7 @@ def plan_topic(
         _check_size(1 + count)
         placed = place(cluster.brokers.values(), count, factor, random)
     topic_id = random_uuid(random)
-    while topic_id in cluster.image.topics_by_id:  # two topics under one id would share partitions
+    while topic_id in cluster.image.topics_by_id:  # two topics with one id would share partitions
         topic_id = random_uuid(random)
     if cluster.has_elr:
         configs += elr_records(configs)
@@ -139,17 +139,17 @@ def check_replicas(cluster: Cluster, brokers: Sequence[int], factor: int | None 
 
     `factor` is the number of replicas that other partitions of the topic have.
     """
-    where = "The manual partition assignment includes"
+    prefix = "The manual partition assignment includes"
     if not brokers:
-        reason = f"{where} an empty replica list."
+        reason = f"{prefix} an empty replica list."
     elif unknown := [each for each in brokers if each not in cluster.brokers]:
-        reason = f"{where} broker {unknown[0]}, but no such broker is registered."
+        reason = f"{prefix} broker {unknown[0]}, but no such broker is registered."
     elif len(set(brokers)) < len(brokers):
-        twice = next(each for each in brokers if brokers.count(each) > 1)
-        reason = f"{where} the broker {twice} more than once."
+        duplicate = next(each for each in brokers if brokers.count(each) > 1)
+        reason = f"{prefix} the broker {duplicate} more than once."
     elif factor is not None and len(brokers) != factor:
         reason = (
-            f"{where} a partition with {len(brokers)} replica(s), but this is not consistent with "
+            f"{prefix} a partition with {len(brokers)} replica(s), but this is not consistent with "
             f"previous partitions, which have {factor} replica(s)."
         )
     else:
@@ -186,7 +186,7 @@ def _assigned(cluster: Cluster, new_topic: NewTopic) -> list[Sequence[int]]:
     if sorted(placed) != list(range(len(new_topic.assignments))):
         raise KafkaError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-            "the assigned partitions must be 0, 1, 2 and so on, each once",
+            "the assigned partitions must be unique and consecutive, starting at 0",
         )
     return [placed[index] for index in range(len(placed))]
 
@@ -208,7 +208,7 @@ def _check_numbers(new_topic: NewTopic) -> None:
 def _partition(
     cluster: Cluster, topic_id: bytes, index: int, replicas: Sequence[int]
 ) -> PartitionRecord:
-    """A new partition, in sync on every broker that is alive."""
+    """A new partition, whose ISR consists of its replicas on active brokers."""
     isr = tuple(each for each in replicas if is_active(cluster.brokers[each]))
     if not isr:
         raise KafkaError(
@@ -222,15 +222,15 @@ def _partition(
 
 
 def check_topic_name(name: str) -> None:
-    """Raises KafkaError INVALID_TOPIC_EXCEPTION, saying what is wrong (Kafka's Topic.validate)."""
+    """Raises KafkaError INVALID_TOPIC_EXCEPTION for an invalid name (Kafka's Topic.validate)."""
     if not name:
         reason = "a topic name must not be empty"
     elif name in (".", ".."):
         reason = f"{name!r} cannot be a topic name"
     elif len(name) > MAX_NAME_LENGTH:
-        reason = f"a topic name of {len(name)} characters: at most {MAX_NAME_LENGTH} are allowed"
+        reason = f"the topic name has {len(name)} characters; the limit is {MAX_NAME_LENGTH}"
     elif not LEGAL_CHARACTERS.issuperset(name):
-        reason = f"{name!r}: a topic name consists of ASCII letters, digits, '.', '_' and '-'"
+        reason = f"{name!r}: topic names may contain only ASCII letters, digits, '.', '_' and '-'"
     else:
         return
     raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
@@ -262,5 +262,5 @@ def _check_size(count: int) -> None:
     if count > MAX_RECORDS:
         raise KafkaError(
             ErrorCode.POLICY_VIOLATION,
-            f"{count} metadata records at once: at most {MAX_RECORDS} are allowed",
+            f"{count} metadata records in one request: at most {MAX_RECORDS} are allowed",
         )

@@ -1,9 +1,9 @@
-"""The voters of the metadata quorum, and the history of their changes.
+"""The metadata quorum's voters and their change history.
 
       offset   record in the log            voters from here on
       -1       (the node's config)          1 2 3
-      4        KRaftVoters                  1 2 3 4       ← counts as soon as it is appended
-      9        KRaftVoters                  1 2 4         ← truncated: the line above counts again
+      4        KRaftVoters                  1 2 3 4       ← applies as soon as it is appended
+      9        KRaftVoters                  1 2 4         ← truncated: the line above applies again
 
 One voter is added or removed at a time (Raft's thesis, §4.1). A majority of the old set and a
 majority of the new one then have a voter in common, so they cannot elect two leaders. That is why a
@@ -36,7 +36,7 @@ class Listener(NamedTuple):
 
 
 class Voter(NamedTuple):
-    """A voter. The directory id is zero where it is not known (`controller.quorum.voters`)."""
+    """A voter. The directory id is zero if unknown (`controller.quorum.voters`)."""
 
     node_id: int
     directory_id: bytes = ZERO_UUID
@@ -123,7 +123,7 @@ class VoterSet:
 
 
 def listeners_of(endpoints: Iterable[Any]) -> tuple[Listener, ...]:
-    """Convert the listeners of a message."""
+    """Convert a message's listeners."""
     return tuple(Listener(each.name, each.host, each.port) for each in endpoints)
 
 
@@ -139,7 +139,7 @@ class Quorum(NamedTuple):
 
 
 class VoterHistory:
-    """All sets of voters that a truncation or a snapshot may still need, the latest last."""
+    """All voter sets that a truncation or a snapshot may still need, oldest first."""
 
     __slots__ = ("_entries",)
 

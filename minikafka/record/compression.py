@@ -6,17 +6,17 @@
     snappy  2   82 S N A P P Y 00, version 1, version 1, then        cramjam
                 blocks: |length int32| raw snappy of up to 32 KB
     lz4     3   lz4 frame with *independent* blocks of 64 KB:        cramjam
-                Java's reader refuses others
+                Java's reader rejects dependent blocks
     zstd    4   zstd frame                                           cramjam
 
-Snappy has a frame format of its own, but Kafka uses that of Java's snappy library (xerial). Some
-clients send a single snappy block without a frame, which is accepted, too.
+Snappy has its own frame format, but Kafka uses the one from Java's snappy library (xerial). Some
+clients send a single snappy block without a frame, which is also accepted.
 
-**Limits.** A kilobyte can decompress to a gigabyte. So `decompress` takes a limit, and never
+**Limits.** A kilobyte can decompress to a gigabyte, so `decompress` takes a limit, and never
 produces more. It does not trust sizes in the data: zlib stops at a given length; lz4 and zstd write
 into a buffer that grows up to the limit; and snappy's sizes are compared with the limit first.
 
-Libraries are imported when their codec is first used. So the package starts faster, and works
+Libraries are imported when their codec is first used, so the package starts faster, and works
 without them.
 
 Not done: several gzip members in a row, which Java reads. No known client writes them.
@@ -37,7 +37,7 @@ from minikafka.record.errors import CodecNotAvailable, CorruptRecords, Decompres
 Buffer = bytes | bytearray | memoryview
 
 DECOMPRESSED_LIMIT_BYTES = 100 * 1024 * 1024
-"""The default limit of a decompressed batch: the largest request that a broker accepts."""
+"""The default size limit for a decompressed batch: the largest request that a broker accepts."""
 
 SNAPPY_BLOCK_BYTES = 32 * 1024
 _SNAPPY_MAGIC = b"\x82SNAPPY\0"
@@ -54,7 +54,7 @@ _GROWTH = 8
 
 
 class Compression(IntEnum):
-    """Codecs with the ids of batch attributes and the names of Kafka's configs."""
+    """Codecs numbered as in batch attributes and named as in Kafka's configs."""
 
     NONE = 0
     GZIP = 1
@@ -92,7 +92,7 @@ def compress(codec: Compression, data: Buffer, level: int | None = None) -> byte
 
 
 def level_of(codec: Compression, config: object) -> int | None:
-    """The config compression.<codec>.level of a component; None if the codec has no levels."""
+    """A component's compression.<codec>.level; None if the codec has no levels."""
     level: int | None = getattr(config, f"compression_{codec.name.lower()}_level", None)
     return level
 
@@ -100,7 +100,7 @@ def level_of(codec: Compression, config: object) -> int | None:
 def decompress(codec: Compression, data: Buffer, limit_bytes: int) -> bytes:
     """Decompress the records section of a batch into encoded records.
 
-    Raises DecompressionTooLarge if they have more than `limit_bytes`, CorruptRecords if the data is
+    Raises DecompressionTooLarge if they exceed `limit_bytes`, CorruptRecords if the data is
     truncated or invalid, and CodecNotAvailable.
     """
     match codec:
@@ -132,9 +132,9 @@ def _decompress_gzip(data: Buffer, limit_bytes: int) -> bytes:
     if len(records) > limit_bytes:
         raise _too_large(Compression.GZIP, limit_bytes)
     if not member.eof:
-        raise _corrupt(Compression.GZIP, "the data ends too early")
+        raise _corrupt(Compression.GZIP, "unexpected end of data")
     if member.unused_data:
-        raise _corrupt(Compression.GZIP, f"{len(member.unused_data)} bytes follow its end")
+        raise _corrupt(Compression.GZIP, f"{len(member.unused_data)} trailing bytes")
     return records
 
 
@@ -176,7 +176,7 @@ def _snappy_blocks(data: Buffer) -> list[Buffer]:
         position = start + int.from_bytes(data[position:start], "big")
         blocks.append(data[start:position])
     if position > len(data):
-        raise _corrupt(Compression.SNAPPY, "the data ends too early")
+        raise _corrupt(Compression.SNAPPY, "unexpected end of data")
     return blocks
 
 
@@ -196,7 +196,7 @@ def check_frame(codec: Compression, data: Buffer) -> None:
         return
     flags = data[_LZ4_FLAGS_AT] if len(data) > _LZ4_FLAGS_AT else 0
     if data[:_LZ4_FLAGS_AT] != _LZ4_MAGIC or flags & _LZ4_FLAG_MASK != _LZ4_JAVA_FLAGS:
-        raise _corrupt(codec, f"a frame with flags {flags:#04x}, which Java's clients cannot read")
+        raise _corrupt(codec, f"Java clients cannot read a frame with flags {flags:#04x}")
 
 
 def _decompress_frame(codec: Compression, data: Buffer, limit_bytes: int) -> bytes:
@@ -220,8 +220,8 @@ def _decompress_frame(codec: Compression, data: Buffer, limit_bytes: int) -> byt
 def _output_is_full(library: ModuleType) -> str:
     """The library's error message for an output buffer that is too small.
 
-    The library has one error class for everything, and does not document its messages. So this
-    provokes the error with a valid frame and an empty buffer.
+    The library has one error class for everything, and does not document its messages, so this
+    function triggers the error with a valid frame and an empty buffer.
     """
     try:
         library.decompress_into(library.compress(b"x"), bytearray())

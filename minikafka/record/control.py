@@ -1,6 +1,6 @@
 """Control batches, which brokers write between the records for other brokers and for clients.
 
-A control batch holds one record (KRaft's may hold more) whose key says what it means:
+A control batch holds one record (KRaft's may hold more) whose key gives its type:
 
     key    00 00  00 01                version 0, type 1: COMMIT
     value  00 00  00 00 00 05          version 0, coordinator epoch 5
@@ -8,8 +8,8 @@ A control batch holds one record (KRaft's may hold more) whose key says what it 
 Consumers do not pass them to applications. Each still takes an offset, so the offsets of a
 transactional topic have gaps.
 
-Sources: `ControlRecordType`, `EndTransactionMarker`, KIP-98; KIP-595 and KIP-853 for
-the types of the metadata quorum, whose values are messages of their own (wire/).
+Sources: `ControlRecordType`, `EndTransactionMarker`, KIP-98; KIP-595 and KIP-853 for the metadata
+quorum's types, whose values are protocol messages (wire/).
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def encode_end_txn_marker(
     producer_epoch: int,
     coordinator_epoch: int,
 ) -> bytes:
-    """The batch that ends a transaction: ABORT or COMMIT (KIP-98). `timestamp` in ms."""
+    """The batch that ends a transaction: ABORT or COMMIT (KIP-98). `timestamp` is in ms."""
     builder = BatchBuilder(
         producer_id=producer_id, producer_epoch=producer_epoch, transactional=True, control=True
     )

@@ -9,20 +9,20 @@ change the remainder, and one multiple has few terms:
 
     x^290 + x^136 + x^113 + x^107 + x^32 + 1   is 0,   so   x^290 = x^136 + x^113 + …
 
-So the bits above position 290 can be removed if they are XORed in at five lower positions, which
+The bits above position 290 can thus be removed if they are XORed in at five lower positions, which
 takes five shifts of one Python integer. For long data the positions are further apart: squaring
-doubles all exponents (the mixed terms cancel), so the equation also holds with every exponent
-times 2, 4, 8, …:
+doubles all exponents (the mixed terms cancel), so the equation also holds with every exponent times
+2, 4, 8, …:
 
     |<- top ->|            290·s            |
     |=========|·····························|
               |····=========··=========·····|   top, XORed in at 136·s, 113·s, …
 
 The scale s is halved as the data shrinks, until about 40 bytes are left for the table. Bits are in
-the order of CRC-32C, the lowest bit of the first byte first. So "top" is the low end of a
-little-endian integer, and moving down is a shift to the left.
+CRC-32C order, starting with the first byte's lowest bit, so "top" is the low end of a little-endian
+integer, and moving down is a left shift.
 
-zlib's CRC-32 uses another polynomial.
+zlib's CRC-32 uses a different polynomial.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from typing import cast
 
 Buffer = bytes | bytearray | memoryview
 
-POLYNOMIAL = 0x1EDC6F41  # without its x^32
+POLYNOMIAL = 0x1EDC6F41  # without the x^32 term
 SPARSE_MULTIPLE = (290, 136, 113, 107, 32, 0)
 
 _ONES = 0xFFFFFFFF
@@ -78,7 +78,7 @@ def _fold(number: int, bits: int) -> bytes:
 
 
 def _fastest() -> Callable[..., int]:
-    """The function of the C library, if it is installed. It releases the GIL and copies nothing.
+    """The C library's function, if it is installed. It releases the GIL and copies nothing.
 
     Only the extension module is loaded: the package around it looks up its own version, which takes
     longer than all other imports together.
@@ -87,7 +87,7 @@ def _fastest() -> Callable[..., int]:
     if package is None:
         return pure_crc32c
     spec = PathFinder.find_spec("crc32c._crc32c", package.submodule_search_locations)
-    if spec is None or spec.loader is None:  # another version may have another structure
+    if spec is None or spec.loader is None:  # other versions may have a different layout
         return cast(Callable[..., int], import_module("crc32c").crc32c)
     extension = module_from_spec(spec)
     spec.loader.exec_module(extension)

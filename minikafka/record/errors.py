@@ -1,16 +1,16 @@
 """Exceptions for invalid record batches.
 
     RecordError
-    ├── CorruptBatch             the bytes contradict each other
+    ├── CorruptBatch             the batch is malformed
     │   ├── BadLength            a length is wrong, or data is missing
     │   ├── BadMagic             not format v2
-    │   ├── BadCrc               checksum over the bytes after it does not match
-    │   ├── BadCount             number of records is not the number in the header
-    │   ├── BadDelta             offset deltas that do not fit the header
-    │   ├── BadCodec             compression bits that name no codec
+    │   ├── BadCrc               the checksum does not match
+    │   ├── BadCount             the record count does not match the header
+    │   ├── BadDelta             offset deltas do not match the header
+    │   ├── BadCodec             the codec id is unknown
     │   └── CorruptRecords       the compressed section does not decompress
-    ├── DecompressionTooLarge    it would grow beyond the limit that the caller set
-    └── CodecNotAvailable        the codec is fine, its package is not installed
+    ├── DecompressionTooLarge    the output would exceed the caller's limit
+    └── CodecNotAvailable        the codec's package is not installed
 
 Each message names the values that disagree. For produced batches, the log turns BadCount and
 BadDelta into INVALID_RECORD and the others into CORRUPT_MESSAGE, as in Kafka (LogValidator).
@@ -24,11 +24,11 @@ class RecordError(ValueError):
 
 
 class CorruptBatch(RecordError):
-    """The bytes of a batch contradict themselves."""
+    """The batch is malformed."""
 
 
 class BadLength(CorruptBatch):
-    """A batch or a record is shorter or longer than it says."""
+    """A batch or a record is shorter or longer than its declared length."""
 
 
 class BadMagic(CorruptBatch):
@@ -48,7 +48,7 @@ class BadDelta(CorruptBatch):
 
 
 class BadCodec(CorruptBatch):
-    """The compression bits name no codec."""
+    """The compression bits specify an unknown codec."""
 
 
 class CorruptRecords(CorruptBatch):
@@ -56,7 +56,7 @@ class CorruptRecords(CorruptBatch):
 
 
 class DecompressionTooLarge(RecordError):
-    """Decompressed, the section would be larger than the caller allows."""
+    """The decompressed section would exceed the caller's limit."""
 
 
 class CodecNotAvailable(RecordError):

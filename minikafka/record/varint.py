@@ -4,9 +4,10 @@
     zigzag     0     1     2     3    126   128     16382      16384
     bytes     00    01    02    03     7e  80 01    fe 7f   80 80 01
 
-Each byte holds seven bits, the lowest first, and its high bit says whether another byte follows.
-Zigzag alternates positive and negative numbers, so -1 (a null key) takes one byte and not ten.
-Most numbers in a batch are small and not negative. These come from a table, the others from a loop.
+Each byte holds seven bits, the lowest first, and its high bit indicates whether another byte
+follows. Zigzag alternates positive and negative numbers, so -1 (a null key) takes one byte instead
+of ten. Most numbers in a batch are small and non-negative. These come from a table, the others from
+a loop.
 
 Source: Protocol Buffers' zigzag encoding, as in Kafka's `ByteUtils`.
 """
@@ -15,7 +16,7 @@ from __future__ import annotations
 
 from minikafka.record.errors import BadLength
 
-_MAX_BYTES = 10  # of a 64-bit number
+_MAX_BYTES = 10  # for a 64-bit number
 
 
 def encode_varint(value: int) -> bytes:
@@ -48,7 +49,7 @@ def varint_size(value: int) -> int:
 def read_uvarint(data: bytes | bytearray | memoryview, position: int) -> tuple[int, int]:
     """The number at `position`, still in zigzag encoding, and the position after it.
 
-    Raises BadLength if it has more than ten bytes, and IndexError if the data ends in it.
+    Raises BadLength if it has more than ten bytes, and IndexError if the data is truncated.
     """
     value = shift = 0
     for at in range(position, position + _MAX_BYTES):

@@ -148,7 +148,7 @@ def test_protection_that_is_off_is_without_effect() -> None:
 @pytest.mark.parametrize("protocols", ["PLAINTEXT:SSL", "plaintext:ssl"])
 def test_a_listener_that_would_be_encrypted_is_refused(protocols: str) -> None:
     given, _ = read_file(f"listeners=PLAINTEXT://:1\nlistener.security.protocol.map={protocols}")
-    with pytest.raises(ConfigError, match="PLAINTEXT asks for SSL; only PLAINTEXT"):
+    with pytest.raises(ConfigError, match="PLAINTEXT uses SSL; only PLAINTEXT"):
         BrokerConfig.of(given)
 
 

@@ -140,10 +140,10 @@ def test_another_nodes_directory_is_refused(start: Callable[..., Conversation]) 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("version=0\nbroker.id=1\n", "version 0, not 1"),
+        ("version=0\nbroker.id=1\n", "expected version 1, found 0"),
         ("version=1\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAQ\n", "cluster.id is missing"),
-        ("", "version None, not 1"),
-        ("\udcff\0", "version None, not 1"),
+        ("", "expected version 1, found None"),
+        ("\udcff\0", "expected version 1, found None"),
         ("version=1\nnode.id=1\ncluster.id=\n", "cluster.id is missing"),
         ("version=1\nnode.id=1\ncluster.id=x\ndirectory.id=!!\n", "directory.id !! is not a UUID"),
         ("version=1\nnode.id=1\ncluster.id=x\ndirectory.id=AAAA\n", "directory.id AAAA is no"),

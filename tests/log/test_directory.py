@@ -431,12 +431,12 @@ def test_meta_properties_are_read_as_java_writes_them() -> None:
 def lines_of(*damages: tuple[bytes, str]) -> list[tuple[bytes, str]]:
     """What every checkpoint of lines refuses, and these."""
     return [
-        (b"", "version none, not 0"),
+        (b"", "expected version 0, found none"),
         (b"\xff\xfe", "can't decode"),
-        (b"1\n0\n", "version 1, not 0"),
-        (b"0", "0 entries, not the stated number"),
-        (b"0\n2\nt 0 5\n", "1 entries, not 2"),
-        (b"0\n1\nt\n", "1 words in an entry"),
+        (b"1\n0\n", "expected version 0, found 1"),
+        (b"0", "found 0 entries, but the header has no count"),
+        (b"0\n2\nt 0 5\n", "found 1 entries, but the header has 2"),
+        (b"0\n1\nt\n", "fields per entry, found 1"),
         *damages,
     ]
 
@@ -445,16 +445,17 @@ OFFSETS = lines_of(
     (b"0\n1\nt 0 -5\n", "'-5' is not a number"),
     (b"0\n1\nt 0 1_0\n", "'1_0' is not a number"),
     (b"0\n1\nt x 5\n", "'x' is not a number"),
-    (b"0\n1\nt 0 5\nhello\n", "2 entries, not 1"),
+    (b"0\n1\nt 0 5\nhello\n", "found 2 entries, but the header has 1"),
 )
 EPOCHS = lines_of(
-    (b"0\n1\nx 0\n", "'x' is not a number"), (b"0\n2\n0 0\n0 5\n", r"\(0, 5\) after \(0, 0\)")
+    (b"0\n1\nx 0\n", "'x' is not a number"),
+    (b"0\n2\n0 0\n0 5\n", r"\(0, 5\) cannot follow \(0, 0\)"),
 )
 TOPIC_IDS = [
-    (b"", "version none, not 0"),
-    (b"\xff\xfe", "version none"),
-    (b"topic_id: " + ID.encode(), "version none"),
-    (b"version: 1\ntopic_id: " + ID.encode(), "version 1, not 0"),
+    (b"", "expected version 0, found none"),
+    (b"\xff\xfe", "found none"),
+    (b"topic_id: " + ID.encode(), "found none"),
+    (b"version: 1\ntopic_id: " + ID.encode(), "expected version 0, found 1"),
     (b"version: 0", "topic_id none"),
     (b"version: 0\ntopic_id: " + ID.encode() + b"!", f"topic_id {ID}! is not a valid id"),
     (b"version: 0\ntopic_id: " + ID[1:].encode(), "is not a valid id"),
@@ -463,8 +464,8 @@ TOPIC_IDS = [
 MARKS = [
     (b"", "Expecting value"),
     (b"\xff\xfe", "can't decode"),
-    (b"[0]", "no clean shutdown mark"),
-    (b'{"version":1,"brokerEpoch":5}', "no clean shutdown mark of version 0"),
+    (b"[0]", "not a version 0 clean shutdown marker"),
+    (b'{"version":1,"brokerEpoch":5}', "not a version 0 clean shutdown marker"),
 ]
 
 

@@ -161,7 +161,7 @@ def test_cut_anywhere(end: int) -> None:
         assert found == LINES[: len(found)]
         return
     last_start = max(position for position in POSITIONS if position < end)
-    assert found[-1].startswith(f"! at byte {last_start}: no batch, the rest is skipped: ")
+    assert found[-1].startswith(f"! at byte {last_start}: invalid batch, skipping the rest: ")
     assert found[:-1] == LINES[: len(found) - 1]
 
 
@@ -218,10 +218,10 @@ def test_time_index() -> None:
 def test_time_index_that_does_not_fit_its_log() -> None:
     data = time_index((999, 1), (998, 2), (2000, 9)) + b"abc"
     assert problems(TIME_INDEX, data, log=EXAMPLE) == [
-        "! at byte 0: in the log Batch(5..6, epoch 3, pid 7) goes up to 1000",
+        "! at byte 0: Batch(5..6, epoch 3, pid 7) has max timestamp 1000",
         "! at byte 12: timestamp 998 comes after 999",
-        "! at byte 12: in the log Batch(7..7, epoch 3, pid 7, transactional, control) "
-        "goes up to 1005",
+        "! at byte 12: Batch(7..7, epoch 3, pid 7, transactional, control) "
+        "has max timestamp 1005",
         "! at byte 24: no batch in the log ends with offset 14",
         "! at byte 36: 3 bytes remain, but an entry needs 12",
     ]
@@ -258,7 +258,7 @@ def test_checkpoints() -> None:
     assert problems("leader-epoch-checkpoint", b"1\n3\n0 0\nx y\n") == [
         "! at byte 0: the version is '1', not 0",
         "! at byte 0: the number of lines is '3', not 2",
-        "! at byte 8: 'x y' is neither an epoch nor an offset of a partition",
+        "! at byte 8: 'x y' is neither an epoch nor a partition offset",
     ]
     assert problems("leader-epoch-checkpoint", b"0") == [
         "! at byte 0: the version and the line count are missing"

@@ -852,7 +852,7 @@ def test_an_lz4_frame_that_java_cannot_read_is_refused() -> None:
         data = rewritten(batch(1, codec=Compression.LZ4), section)
         place = Place(LogConfig())
         if linked:
-            with pytest.raises(KafkaError, match="which Java's clients cannot read"):
+            with pytest.raises(KafkaError, match="Java clients cannot read"):
                 place.log.append(data, NOW, 0)
         else:
             assert place.log.append(data, NOW, 0).last_offset == 0

@@ -50,7 +50,7 @@ def test_a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch() -> None:
         assert told["truncated_bytes"] == size - ends[whole]
         assert told["offset"] == log.log_end_offset
         if size == ends[whole]:
-            assert "nothing is damaged" in told["reason"]
+            assert "no damage found" in told["reason"]
         assert place.append([b"next"]).base_offset == sum(range(whole + 1))
 
 
@@ -115,7 +115,7 @@ def test_a_batch_that_reaches_into_the_next_segment_is_damage() -> None:
     log = place.open(clean=False)
     assert log.log_end_offset == header.base_offset
     (recovered,) = place.of("recovered")
-    assert "reaches into the next segment" in recovered["reason"]
+    assert "overlaps the next segment" in recovered["reason"]
 
 
 def test_checking_begins_at_the_recovery_point() -> None:
@@ -521,7 +521,7 @@ def test_a_log_start_beyond_the_end_is_not_believed_after_a_clean_stop() -> None
     assert values(log) == [b"%d" % i for i in range(30)]
     (told,) = place.of("file_damaged")
     assert told["file"] == "log-start-offset-checkpoint"
-    assert told["reason"] == "the log begins at 1000, beyond its end 30"
+    assert told["reason"] == "start offset 1000 is beyond end offset 30"
     assert place.append([b"30"]).base_offset == 30
 
 
@@ -537,7 +537,7 @@ def test_a_log_start_beyond_the_end_after_a_crash_starts_anew_and_loses_nothing(
     assert (log.log_start_offset, log.log_end_offset) == (1_000, 1_000)
     (told,) = place.of("stray")
     assert told["directory"] == "t-0"
-    assert told["reason"] == "the log begins at 1000, beyond its end 50"
+    assert told["reason"] == "start offset 1000 is beyond end offset 50"
     stray = told["renamed"]
     assert [name for name in place.files.list(stray) if name.endswith(".log")] == logs
     assert [place.files.read(f"{stray}/{name}") for name in logs] == content

@@ -54,7 +54,7 @@ def test_an_id_that_a_topic_has_is_drawn_again() -> None:
 
 
 def test_the_metadata_log_is_nobodys_topic() -> None:
-    with pytest.raises(KafkaError, match="belongs to the cluster itself") as caught:
+    with pytest.raises(KafkaError, match="is reserved for the metadata log") as caught:
         controller(MetadataImage()).plan_topic(NewTopic("__cluster_metadata"), 1, 1)
     assert caught.value.code == ErrorCode.INVALID_REQUEST
 

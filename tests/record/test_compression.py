@@ -92,7 +92,7 @@ def test_lz4_blocks_that_refer_back_are_read() -> None:
 
 
 def test_nothing_may_follow_a_gzip_member() -> None:
-    with pytest.raises(CorruptRecords, match="23 bytes follow its end"):
+    with pytest.raises(CorruptRecords, match="23 trailing bytes"):
         decompress(Compression.GZIP, gzip.compress(b"one") + gzip.compress(b"two"), LIMIT)
 
 

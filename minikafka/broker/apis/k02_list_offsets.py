@@ -1,23 +1,22 @@
 """ListOffsets: find an offset by time, or a special offset such as the log's start or end.
 
-Versions: 1 to 11. KIPs: KIP-79, KIP-207 and KIP-320 (epochs), KIP-734 (-3), KIP-405 (-4),
-KIP-1005 (-5), KIP-1023 (-6).
+Versions: 1 to 11. KIPs: KIP-79, KIP-207 and KIP-320 (epochs), KIP-734 (-3), KIP-405 (-4), KIP-1005
+(-5), KIP-1023 (-6).
 
       timestamp ≥ 0   the first record with that timestamp or a later one
       -1  latest      where the next committed record will be (the high watermark)
-      -2  earliest    the log's start
-      -3  newest      the record with the largest timestamp; it may lie below the log's start,
+      -2  earliest    the log start offset
+      -3  newest      the record with the largest timestamp; it may be below the log start
                       as long as its segment exists
-      -4  earliest on this broker's own disk: the log's start too, without tiered storage
-      -5, -6          about tiered storage: there is none, so offset -1
+      -4  earliest on this broker's own disk: same as -2 without tiered storage
+      -5, -6          tiered storage offsets: always -1
 
 An offset beyond the high watermark is reported as not found, because it could still be truncated. A
 new leader may not yet know what its predecessor committed. It then returns OFFSET_NOT_AVAILABLE for
 such offsets, so that no consumer moves backwards (KIP-207).
 
-Kafka looks for a real timestamp in one segment only, the first that reaches it. While that
-segment lies below the log's start, after DeleteRecords, Kafka finds nothing; here the next
-segments are searched too.
+Kafka searches only the first segment that reaches the timestamp. If DeleteRecords has moved the log
+start offset past that segment, Kafka finds nothing; minikafka also searches later segments.
 
 Not done: tiered storage, transactions (read_committed sees the same as read_uncommitted).
 """
@@ -55,11 +54,11 @@ SINCE_VERSION = {
     LATEST_TIERED: 9,
     EARLIEST_PENDING_UPLOAD: 11,
 }
-"""The version of the API that introduced each special timestamp."""
+"""The API version that introduced each special timestamp."""
 
 EPOCH_VERSION = 4
 NOT_AVAILABLE_VERSION = 5
-"""From this version on, clients know OFFSET_NOT_AVAILABLE."""
+"""The first version that supports OFFSET_NOT_AVAILABLE."""
 
 NOT_FOUND = (-1, -1, NO_EPOCH)
 CONSUMER = -1
@@ -80,7 +79,7 @@ def handle(broker: Broker, now: int, request: Request) -> ListOffsetsResponse:
             index = requested.partition_index
             try:
                 if counts[topic.name, index] > 1:
-                    raise KafkaError(ErrorCode.INVALID_REQUEST, f"{topic.name}-{index} twice")
+                    raise KafkaError(ErrorCode.INVALID_REQUEST, f"duplicate {topic.name}-{index}")
                 check_timestamp(requested.timestamp, request.version)
                 partition = broker.replicas.partition(topic.name, index)
                 partition.check_leader_epoch(requested.current_leader_epoch)
@@ -118,7 +117,7 @@ def check_timestamp(timestamp: int, version: int) -> None:
 def find(partition: Partition, timestamp: int, *, committed: bool) -> tuple[int, int, int]:
     """Look up `timestamp`. Returns (timestamp, offset, leader epoch), with -1 for missing values.
 
-    `committed` hides what lies beyond the high watermark. Raises KafkaError OFFSET_NOT_AVAILABLE.
+    `committed` hides records beyond the high watermark. Raises KafkaError OFFSET_NOT_AVAILABLE.
     """
     log = partition.log
     end = partition.readable_end(is_follower=not committed)

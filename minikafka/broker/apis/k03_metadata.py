@@ -9,7 +9,7 @@ KIP-516 (topic ids, from 10; in requests from 12).
       [names]                 these topics; created first if client and broker allow it
 
 When Kafka auto-creates a topic, it returns an error, creates the topic in the background, and the
-client asks again. Here, a broker that is also the active controller creates the topic before it
+client retries. Here, a broker that is also the active controller creates the topic before it
 responds. If the creation fails, both report an unknown topic, and only the log says why.
 
 Not done: access control. Every operation is reported as allowed.
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 TOPIC_ID_VERSION = 12
 NULL_NAME_VERSION = 12
 LISTENER_VERSION = 6
-"""From this version on, clients know the error code LISTENER_NOT_FOUND."""
+"""The first version that supports LISTENER_NOT_FOUND."""
 
-# Bit n stands for the operation n of Kafka's AclOperation.
+# Bit n stands for operation n of Kafka's AclOperation.
 TOPIC_OPERATIONS = sum(1 << operation for operation in (3, 4, 5, 6, 7, 8, 10, 11))
 """Read, write, create, delete, alter, describe, describe and alter configs."""
 CLUSTER_OPERATIONS = sum(1 << operation for operation in (5, 7, 8, 9, 10, 11, 12))
@@ -54,7 +54,7 @@ def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | Non
     topics = body.topics
     if topics is None or (request.version == 0 and not topics):
         return response(broker, request, None)
-    # A topic that is named many times is looked up and returned once. If the request has any topic
+    # A topic that is listed repeatedly is looked up and returned once. If the request has any topic
     # id, Kafka ignores all names.
     by_id = {each.topic_id: each for each in topics if each.topic_id != ZERO_UUID}
     requested = list(by_id.values() or {each.name: each for each in topics}.values())
@@ -97,7 +97,7 @@ def response(
 
 
 def hide_leaders(results: list[MetadataResponseTopic], hidden: Set[int], version: int) -> None:
-    """Hide the leaders that lack the listener through which this client has connected."""
+    """Hide leaders that lack the listener this client connected to."""
     is_known = version >= LISTENER_VERSION
     code = ErrorCode.LISTENER_NOT_FOUND if is_known else ErrorCode.LEADER_NOT_AVAILABLE
     for topic in results:

@@ -7,8 +7,7 @@ Versions: 1 to 10. KIPs: KIP-320 (leader epochs, from 5), KIP-447 (stable offset
       a group that does not exist               the same for each partition
       topics: null                              all committed offsets of the group
 
-The coordinator answers in the form of the newest version. For older versions the response is
-converted.
+The coordinator responds in the newest version's format, which is converted for older clients.
 """
 
 from __future__ import annotations
@@ -74,7 +73,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
 def groups_of(
     broker: Broker, body: OffsetFetchRequest, version: int
 ) -> list[OffsetFetchRequestGroup]:
-    """The groups of a request, in the form of the newest version and with topic names."""
+    """A request's groups, in the newest version's format and with topic names."""
     if version < MANY_GROUPS_VERSION:
         topics = None
         if body.topics is not None:

@@ -2,12 +2,11 @@
 
 Versions: 0 to 6. KIPs: KIP-98 (transactions), KIP-699 (many keys at once, from 4).
 
-Groups are stored in the topic `__consumer_offsets`, which is created on the first request.
-Apache Kafka answers that request with an error, and the client tries again; here the response waits
-until the topic exists.
+Groups are stored in the topic `__consumer_offsets`, which is created on the first request. Apache
+Kafka fails that request, and the client retries; here the response waits until the topic exists.
 
 Not done: transactions and share groups. For transactions the response is COORDINATOR_NOT_AVAILABLE,
-as in Kafka before there is a coordinator, and clients try again. Share groups are refused.
+as in Kafka before there is a coordinator, and clients retry. Share groups are rejected.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorRespons
 
 
 def coordinator_of(broker: Broker, channel: Channel, group: str) -> Coordinator:
-    """The leader of the partition of `__consumer_offsets` that holds this group."""
+    """The leader of the `__consumer_offsets` partition that holds this group."""
     topic = broker.image.topics.get(TOPIC)
     if topic is not None:
         partition = topic.partitions[broker.groups.partition_of(group)]
@@ -67,7 +66,7 @@ def refusal(error: ErrorCode, key: str) -> Coordinator:
 
 
 def response(request: Request, find: Callable[[str], Coordinator]) -> FindCoordinatorResponse:
-    """Build the response by calling `find` for each key of the request."""
+    """Build the response by calling `find` for each key in the request."""
     body: FindCoordinatorRequest = request.body
     if request.version >= MANY_KEYS_VERSION:
         return FindCoordinatorResponse(coordinators=list(map(find, body.coordinator_keys)))

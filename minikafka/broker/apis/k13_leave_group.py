@@ -1,4 +1,4 @@
-"""LeaveGroup: remove members at once, instead of at the end of their sessions.
+"""LeaveGroup: remove members without waiting for their sessions to expire.
 
 Versions: 0 to 5. KIPs: KIP-345 (several members, from 3), KIP-800 (a reason, from 5).
 """

@@ -1,4 +1,4 @@
-"""DescribeGroups: return the state and the members of groups, with their assignments.
+"""DescribeGroups: return each group's state, members and assignments.
 
 Versions: 0 to 6. KIPs: KIP-430 (authorized operations, from 3), KIP-345 (static members, from 4),
 KIP-1043 (GROUP_ID_NOT_FOUND, from 6).

@@ -2,8 +2,8 @@
 
 Versions: 0 to 5. KIPs: KIP-518 (by state, from 4), KIP-848 (by type, from 5).
 
-While a partition of `__consumer_offsets` is being loaded, the list would be incomplete, so there is
-an error instead.
+While a `__consumer_offsets` partition is loading, the list would be incomplete, so the request
+fails.
 """
 
 from __future__ import annotations

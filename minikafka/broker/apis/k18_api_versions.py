@@ -1,10 +1,9 @@
-"""ApiVersions: which APIs this broker serves, in which versions. Every client's first request.
+"""ApiVersions: list the supported APIs and versions. Every client sends this request first.
 
-Versions: 0 to 4. KIPs: KIP-35, KIP-511 (who the client is), KIP-584 (features).
+Versions: 0 to 4. KIPs: KIP-35, KIP-511 (client name and version), KIP-584 (features).
 
-A client cannot know the broker's versions before this request. So a version that is too new gets a
-response in version 0, with UNSUPPORTED_VERSION and the versions of ApiVersions itself. Then the
-client tries again.
+A client cannot know the broker's versions before this request. If its version is too new, it gets a
+version 0 response with UNSUPPORTED_VERSION and the supported ApiVersions range, and retries.
 
 Not done: supported ranges of features other than metadata.version, kraft.version and group.version.
 """
@@ -35,8 +34,8 @@ CLIENT_NAME_VERSION = 3
 LEVEL_0_VERSION = 4
 """Older clients cannot read a feature whose lowest level is 0 (KIP-1022)."""
 UNADVERTISED = frozenset([71, 72, *NODE_API_KEYS])
-"""The broker collects no telemetry, like Kafka without a plug-in. Only the nodes of a cluster send
-the other requests."""
+"""The broker collects no telemetry, like Kafka without a plug-in. Only cluster nodes send the other
+requests."""
 INNER_CHARACTERS = frozenset("-.")
 """The punctuation allowed inside a client's name and version (KIP-511)."""
 

@@ -4,7 +4,7 @@ Versions: 2 to 7. KIPs: KIP-4, KIP-464 (the broker's defaults), KIP-525 (the res
 topic, from 5), KIP-516 (its id, from 7), KIP-599 (quotas).
 
 Each topic succeeds or fails independently. Those that succeed are committed together, and the
-response waits for the disk, so a topic that was reported as created survives any crash.
+response waits for the flush, so a topic that was reported as created survives any crash.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 STRICT_VERSION = 6
-"""From this version on, clients know the error code THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
+"""The first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
@@ -54,7 +54,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         results[topic.name] = created(broker, new_topic, planned)
         records += planned
     if len(records) > MAX_RECORDS:
-        why = f"{len(records)} metadata records at once: at most {MAX_RECORDS} are allowed"
+        why = f"{len(records)} metadata records in one request: at most {MAX_RECORDS} are allowed"
         refuse_all(results, KafkaError(ErrorCode.POLICY_VIOLATION, why))
         records = []
 
@@ -88,7 +88,7 @@ def new_topic_of(topic: CreatableTopic) -> NewTopic:
 
 
 def created(broker: Broker, new_topic: NewTopic, planned: list[Any]) -> CreatableTopicResult:
-    """Describe a new topic from its planned records, also for `validate_only`."""
+    """Describe a new topic from its planned records, even with `validate_only`."""
     own = {name: value for name, value in new_topic.configs.items() if value is not None}
     return CreatableTopicResult(
         name=new_topic.name,

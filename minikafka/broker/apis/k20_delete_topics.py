@@ -2,9 +2,9 @@
 
 Versions: 1 to 6. KIPs: KIP-4, KIP-322 (deletion may be disabled), KIP-516 (ids).
 
-The response means that the deletion is committed and on disk; the directories are renamed at once
-and removed after `log.segment.delete.delay.ms`. Fetches that wait for such a topic are answered
-with an error.
+The response means that the deletion is committed and on disk; the directories are renamed
+immediately and removed after `log.segment.delete.delay.ms`. Pending fetches for a deleted topic
+fail.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ if TYPE_CHECKING:
 
 BY_ID_VERSION = 6
 DISABLED_VERSION = 3
-"""From this version on, clients know the error code TOPIC_DELETION_DISABLED."""
+"""The first version that supports TOPIC_DELETION_DISABLED."""
 
 STRICT_VERSION = 5
-"""From this version on, clients know THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
+"""The first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
@@ -47,7 +47,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     requested = [DeleteTopicState(name=name, topic_id=topic_id) for name, topic_id in counts]
     mentions: Counter[str | None] = Counter()  # a topic may appear both by name and by id
     for each in requested:
-        mentions[named(image, each)] += counts[each.name, each.topic_id]
+        mentions[topic_name(image, each)] += counts[each.name, each.topic_id]
     to_delete: list[bytes] = []
     results: dict[tuple[str | None, bytes], DeletableTopicResult] = {}
     for each in requested:
@@ -55,7 +55,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             check_is_allowed(broker.config.delete_topic_enable, request.version)
             topic = find(image, each)
             if mentions[topic.name] > 1:
-                raise KafkaError(ErrorCode.INVALID_REQUEST, f"{topic.name} is named twice")
+                raise KafkaError(ErrorCode.INVALID_REQUEST, f"{topic.name} is listed twice")
             quota.charge(len(topic.partitions))
         except KafkaError as error:
             result = DeletableTopicResult(
@@ -86,7 +86,7 @@ def check_is_allowed(enabled: bool, version: int) -> None:
         raise KafkaError(code, "delete.topic.enable is false")
 
 
-def named(image: MetadataImage, requested: DeleteTopicState) -> str | None:
+def topic_name(image: MetadataImage, requested: DeleteTopicState) -> str | None:
     """The name of a topic that was requested by name or by id."""
     topic = image.topics_by_id.get(requested.topic_id)
     return requested.name if topic is None else topic.name
@@ -95,7 +95,7 @@ def named(image: MetadataImage, requested: DeleteTopicState) -> str | None:
 def find(image: MetadataImage, requested: DeleteTopicState) -> TopicImage:
     """The topic to delete. Raises KafkaError."""
     if (requested.name is None) == (requested.topic_id == ZERO_UUID):
-        raise KafkaError(ErrorCode.INVALID_REQUEST, "give either a topic name or a topic id")
+        raise KafkaError(ErrorCode.INVALID_REQUEST, "specify either a topic name or a topic id")
     if requested.name is None:
         topic = image.topics_by_id.get(requested.topic_id)
         if topic is None:

@@ -2,10 +2,10 @@
 
 Versions: 0 to 2. KIPs: KIP-107.
 
-Only the log start offset moves at once. The next retention check deletes the segments below it.
+Only the log start offset moves immediately. The next retention check deletes the segments below it.
 
-The response waits until the replicas on all live brokers have the new start. Otherwise, a new
-leader would bring the records back. See Kafka's DelayedDeleteRecords.
+The response waits until the replicas on all live brokers have the new start offset. Otherwise, a
+new leader would bring the records back. See Kafka's DelayedDeleteRecords.
 """
 
 from __future__ import annotations
@@ -32,14 +32,15 @@ UNKNOWN = -1
 
 def handle(broker: Broker, now: int, request: Request) -> DeleteRecordsResponse | None:
     body: DeleteRecordsRequest = request.body
-    wanted: dict[str, dict[int, int]] = {}  # if a partition appears twice, the last entry counts
+    wanted: dict[str, dict[int, int]] = {}  # if a partition appears twice, the last entry wins
     for topic in body.topics:
         for requested in topic.partitions:
             wanted.setdefault(topic.name, {})[requested.partition_index] = requested.offset
     response = DeleteRecordsResponse(
         topics=[
             DeleteRecordsTopicResult(
-                name, [deleted(broker, name, index, offset) for index, offset in offsets.items()]
+                name,
+                [delete_result(broker, name, index, offset) for index, offset in offsets.items()],
             )
             for name, offsets in wanted.items()
         ]
@@ -52,7 +53,7 @@ def handle(broker: Broker, now: int, request: Request) -> DeleteRecordsResponse 
 
 
 class DelayedDeleteRecords:
-    """A response that waits in the purgatory for the followers."""
+    """A response that waits in purgatory for the followers."""
 
     def __init__(
         self, broker: Broker, request: Request, response: DeleteRecordsResponse, now: int
@@ -94,16 +95,18 @@ class DelayedDeleteRecords:
         self.broker.respond(now, self.request, self.response)
 
     def leave(self, now: int) -> None:
-        """Nothing has to be undone."""
+        """There is nothing to undo."""
 
 
-def deleted(broker: Broker, topic: str, index: int, offset: int) -> DeleteRecordsPartitionResult:
+def delete_result(
+    broker: Broker, topic: str, index: int, offset: int
+) -> DeleteRecordsPartitionResult:
     try:
         partition = broker.replicas.partition(topic, index)
         delete(partition, offset)
     except KafkaError as error:
         return DeleteRecordsPartitionResult(index, UNKNOWN, error.code)
-    broker.changed(partition)  # a fetch that waits may be below the start now
+    broker.changed(partition)  # a waiting fetch may now be below the log start offset
     return DeleteRecordsPartitionResult(index, partition.log.log_start_offset)
 
 

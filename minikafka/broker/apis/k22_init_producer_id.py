@@ -1,10 +1,10 @@
-"""InitProducerId: give an idempotent producer the id under which its retries are recognised.
+"""InitProducerId: assign an idempotent producer the id that is used to detect its retries.
 
 Versions: 0 to 5. KIPs: KIP-98, KIP-360 (from 3).
 
-An id must never be given out twice, even across a crash, and an fsync per producer would be slow.
-So ids are reserved by the thousand in the metadata log and given out from memory; a restart wastes
-the rest of a block, and there are 2^63 ids.
+An id must never be assigned twice, even across a crash, but an fsync per producer would be slow.
+Ids are therefore reserved in the metadata log in blocks of 1000 and assigned from memory. A restart
+wastes the rest of a block, which is harmless with 2^63 ids.
 
 Not done: transactions. A producer with a transactional id gets COORDINATOR_NOT_AVAILABLE, as it
 does from FindCoordinator.

@@ -1,4 +1,4 @@
-"""OffsetForLeaderEpoch: find where the records of a leader epoch end in this broker's log.
+"""OffsetForLeaderEpoch: find where a leader epoch ends in this broker's log.
 
 Versions: 2 to 4. KIPs: KIP-101, KIP-279, KIP-320.
 
@@ -31,14 +31,14 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetForLeaderEpochRe
         topics=[
             OffsetForLeaderTopicResult(
                 topic.topic,
-                [found(broker, topic.topic, requested) for requested in topic.partitions],
+                [epoch_end(broker, topic.topic, requested) for requested in topic.partitions],
             )
             for topic in body.topics
         ]
     )
 
 
-def found(broker: Broker, topic: str, requested: OffsetForLeaderPartition) -> EpochEndOffset:
+def epoch_end(broker: Broker, topic: str, requested: OffsetForLeaderPartition) -> EpochEndOffset:
     index = requested.partition
     try:
         partition = broker.replicas.partition(topic, index)

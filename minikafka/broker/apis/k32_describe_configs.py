@@ -1,7 +1,7 @@
 """DescribeConfigs: the configs of a topic, a group or this broker, and where they were set.
 
-Versions: 1 to 4. KIPs: KIP-133, KIP-226 (sources and synonyms), KIP-569 (types, texts),
-KIP-412 (loggers).
+Versions: 1 to 4. KIPs: KIP-133, KIP-226 (sources and synonyms), KIP-569 (types, docs), KIP-412
+(loggers).
 
 Not done: client metrics as a resource.
 """
@@ -62,7 +62,7 @@ def described(
         if resource.resource_type == LOGGER_RESOURCE:
             configs = levels(broker, resource.resource_name)
         else:
-            configs = [written(entry, body) for entry in find(broker, resource)]
+            configs = [config_result(entry, body) for entry in find(broker, resource)]
     except KafkaError as error:
         result.error_code, result.error_message = error.code, error.message
         return result
@@ -103,7 +103,9 @@ def find(broker: Broker, resource: DescribeConfigsResource) -> list[ConfigEntry]
     raise KafkaError(ErrorCode.INVALID_REQUEST, f"resource type {resource.resource_type}")
 
 
-def written(entry: ConfigEntry, body: DescribeConfigsRequest) -> DescribeConfigsResourceResult:
+def config_result(
+    entry: ConfigEntry, body: DescribeConfigsRequest
+) -> DescribeConfigsResourceResult:
     synonyms = entry.synonyms if body.include_synonyms else []
     hidden = entry.is_sensitive
     return DescribeConfigsResourceResult(

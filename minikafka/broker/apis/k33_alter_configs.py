@@ -1,7 +1,7 @@
 """AlterConfigs: set these configs of a resource, and reset all its other configs.
 
 Versions: 0 to 2. KIPs: KIP-133; deprecated by KIP-339, whose IncrementalAlterConfigs does not
-undo what somebody else has set meanwhile.
+overwrite concurrent changes.
 
 Not done: client metrics as a resource. Loggers are not supported either, as in Kafka.
 """

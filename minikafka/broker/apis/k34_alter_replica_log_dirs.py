@@ -1,4 +1,4 @@
-"""AlterReplicaLogDirs: move replicas to another directory of this broker. There is only one.
+"""AlterReplicaLogDirs: move replicas to another directory on this broker. There is only one.
 
 Versions: 1 to 2. KIPs: KIP-113.
 
@@ -30,7 +30,7 @@ def handle(broker: Broker, now: int, request: Request) -> AlterReplicaLogDirsRes
     for each in body.dirs:
         for topic in each.topics:
             for index in topic.partitions:
-                code = moved(broker, topic.name, index, each.path)
+                code = move_error(broker, topic.name, index, each.path)
                 results.setdefault(topic.name, []).append(
                     AlterReplicaLogDirPartitionResult(index, code)
                 )
@@ -39,7 +39,7 @@ def handle(broker: Broker, now: int, request: Request) -> AlterReplicaLogDirsRes
     )
 
 
-def moved(broker: Broker, topic: str, index: int, path: str) -> int:
+def move_error(broker: Broker, topic: str, index: int, path: str) -> int:
     """The error code for moving one replica to `path`."""
     if path != broker.files.root:
         return ErrorCode.LOG_DIR_NOT_FOUND

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 def handle(broker: Broker, now: int, request: Request) -> DescribeLogDirsResponse:
     body: DescribeLogDirsRequest = request.body
     topics: dict[str, DescribeLogDirsTopic] = {}
-    for partition in chosen(broker, body):
+    for partition in requested_partitions(broker, body):
         topic = topics.setdefault(partition.topic, DescribeLogDirsTopic(partition.topic))
         topic.partitions.append(DescribeLogDirsPartition(partition.index, partition.log.size_bytes))
     try:
@@ -45,7 +45,7 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeLogDirsRespons
     )
 
 
-def chosen(broker: Broker, body: DescribeLogDirsRequest) -> list[Partition]:
+def requested_partitions(broker: Broker, body: DescribeLogDirsRequest) -> list[Partition]:
     """The requested partitions that this broker has. A null topic list means all."""
     if body.topics is None:
         return list(broker.replicas)

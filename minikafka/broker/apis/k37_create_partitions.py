@@ -3,7 +3,7 @@
 Versions: 0 to 3. KIPs: KIP-195, KIP-599 (quotas).
 
 Each topic succeeds or fails independently; those that succeed are committed together. Afterwards,
-keys map to other partitions, because the divisor in `hash(key) % partitions` has changed.
+keys map to different partitions, because the divisor in `hash(key) % partitions` has changed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 STRICT_VERSION = 3
-"""From this version on, clients know the error code THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
+"""The first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599)."""
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
@@ -43,7 +43,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 raise KafkaError(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")
             planned = broker.controller.plan_partitions(topic.name, topic.count, brokers)
             if len(records) + len(planned) > MAX_RECORDS:
-                raise KafkaError(ErrorCode.POLICY_VIOLATION, f"more than {MAX_RECORDS} at once")
+                raise KafkaError(ErrorCode.POLICY_VIOLATION, f"more than {MAX_RECORDS} partitions")
             quota.charge(len(planned))
         except KafkaError as error:
             results[topic.name] = CreatePartitionsTopicResult(topic.name, error.code, error.message)

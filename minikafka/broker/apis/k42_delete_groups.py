@@ -1,4 +1,4 @@
-"""DeleteGroups: delete groups without members, and their offsets.
+"""DeleteGroups: delete empty groups and their offsets.
 
 Versions: 0 to 2. KIPs: KIP-229.
 """

@@ -39,7 +39,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
 def alter_levels(
     broker: Broker, body: IncrementalAlterConfigsRequest
 ) -> IncrementalAlterConfigsResponse:
-    """Change the levels of loggers. The controller is not involved."""
+    """Change log levels. The controller is not involved."""
     outcomes: list[Outcome] = []
     for each in body.resources:
         resource = each.resource_type, each.resource_name

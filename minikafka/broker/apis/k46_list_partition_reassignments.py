@@ -1,4 +1,4 @@
-"""ListPartitionReassignments: return which partitions are being moved.
+"""ListPartitionReassignments: list the partitions that are being moved.
 
 Version: 0. KIPs: KIP-455.
 """

@@ -1,4 +1,4 @@
-"""OffsetDelete: delete committed offsets of a group.
+"""OffsetDelete: delete a group's committed offsets.
 
 Version: 0. KIPs: KIP-496.
 """

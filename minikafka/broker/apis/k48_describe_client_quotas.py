@@ -68,7 +68,7 @@ def check(components: list[ComponentData]) -> None:
         if (match_type == EXACT) != (component.match is not None):
             raise KafkaError(
                 ErrorCode.INVALID_REQUEST,
-                "an exact match needs a name, and other matches take none",
+                "an exact match requires a name; other match types must not have one",
             )
         kinds.append(kind)
     if IP in kinds and len(kinds) > 1:

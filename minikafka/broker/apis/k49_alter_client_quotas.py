@@ -1,4 +1,4 @@
-"""AlterClientQuotas: set and remove quotas. Changes apply from the next request on.
+"""AlterClientQuotas: set and remove quotas. Changes take effect with the next request.
 
 Versions: 0 to 1. KIPs: KIP-546.
 """
@@ -28,7 +28,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     body: AlterClientQuotasRequest = request.body
     entities = [entity_of(entry) for entry in body.entries]
     counts = Counter(entities)
-    results = {}  # an entity named twice is answered once
+    results = {}  # a duplicate entity gets one result
     records: list[Any] = []
     for entity, entry in zip(entities, body.entries, strict=True):
         keys = Counter(op.key for op in entry.ops)

@@ -1,4 +1,4 @@
-"""DescribeQuorum: return the leader of the metadata quorum, and the offsets of the other nodes.
+"""DescribeQuorum: return the metadata quorum's leader and the other nodes' offsets.
 
 Versions: 0 to 2. KIPs: KIP-595, KIP-836 (when a node last fetched), KIP-853 (addresses).
 """

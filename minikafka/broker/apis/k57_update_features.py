@@ -1,6 +1,6 @@
-"""UpdateFeatures: raise or lower the levels of features.
+"""UpdateFeatures: raise or lower feature levels.
 
-Versions: 0 to 2. KIPs: KIP-584, KIP-778 (downgrades), KIP-1022 (one error for all).
+Versions: 0 to 2. KIPs: KIP-584, KIP-778 (downgrades), KIP-1022 (a single error code).
 """
 
 from __future__ import annotations

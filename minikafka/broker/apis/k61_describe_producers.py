@@ -1,6 +1,6 @@
-"""DescribeProducers: list the producers of these partitions, and the last write of each.
+"""DescribeProducers: list each partition's producers and their last writes.
 
-Versions: 0. KIPs: KIP-664 (to find transactions that hang).
+Versions: 0. KIPs: KIP-664 (to find hanging transactions).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""UnregisterBroker: forget a broker that will not come back.
+"""UnregisterBroker: remove a decommissioned broker's registration.
 
 Version: 0. KIPs: KIP-631.
 """

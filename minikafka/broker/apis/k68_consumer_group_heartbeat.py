@@ -1,4 +1,4 @@
-"""ConsumerGroupHeartbeat: join, stay in or leave a group of the consumer protocol.
+"""ConsumerGroupHeartbeat: join, stay in or leave a group that uses the consumer protocol.
 
 Versions: 0 to 1. KIPs: KIP-848 (regular expressions, from 1), KIP-1082 (the client chooses its
 member id, from 1).

@@ -3,7 +3,7 @@
 Versions: 0. KIPs: KIP-714.
 
 Kafka asks clients for metrics if there is a subscription and a plug-in that receives them. Without
-a plug-in, it advertises neither this API nor PushTelemetry, but still answers both.
+a plug-in, it advertises neither this API nor PushTelemetry, but still serves both.
 
 Not done: rejecting a client that asks or pushes again before its interval has passed.
 """

@@ -1,4 +1,4 @@
-"""ListConfigResources: which resources have configs.
+"""ListConfigResources: list the resources that have configs.
 
 Versions: 0 to 1. KIPs: KIP-714 (version 0, client metrics only), KIP-1142.
 

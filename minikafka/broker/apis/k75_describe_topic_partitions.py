@@ -1,4 +1,4 @@
-"""DescribeTopicPartitions: the partitions of topics, sorted by name, a page at a time.
+"""DescribeTopicPartitions: list partitions, sorted by topic name, one page at a time.
 
 Versions: 0. KIPs: KIP-966.
 
@@ -42,10 +42,10 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartition
         ]
         return DescribeTopicPartitionsResponse(topics=refused)
     names = names or set(broker.image.topics)
-    left = max(1, min(body.response_partition_limit, LARGEST_PAGE))
+    remaining = max(1, min(body.response_partition_limit, LARGEST_PAGE))
     response = DescribeTopicPartitionsResponse()
     for name in sorted(name for name in names if name >= cursor.topic_name):
-        if left == 0:
+        if remaining == 0:
             response.next_cursor = Cursor(name, 0)
             break
         topic = broker.image.topics.get(name)
@@ -53,9 +53,9 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartition
             response.topics.append(missing(name, why_missing(name)))
             continue
         first = cursor.partition_index if name == cursor.topic_name else 0
-        page = sorted(index for index in topic.partitions if index >= first)[:left]
+        page = sorted(index for index in topic.partitions if index >= first)[:remaining]
         response.topics.append(described(broker.image, topic, page))
-        left -= len(page)
+        remaining -= len(page)
         if page and page[-1] < max(topic.partitions):
             response.next_cursor = Cursor(name, page[-1] + 1)
             break

@@ -1,4 +1,4 @@
-"""AddRaftVoter: add a controller to the voters of the metadata quorum.
+"""AddRaftVoter: add a controller to the metadata quorum's voters.
 
 Versions: 0 to 1. KIPs: KIP-853, KIP-1186 (the response need not wait for the commit).
 """

@@ -1,4 +1,4 @@
-"""RemoveRaftVoter: remove a controller from the voters of the metadata quorum.
+"""RemoveRaftVoter: remove a controller from the metadata quorum's voters.
 
 Version: 0. KIPs: KIP-853.
 """
