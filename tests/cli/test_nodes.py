@@ -317,7 +317,7 @@ def test_a_stand_alone_broker_becomes_the_first_node_of_a_cluster(tmp_path: Path
     done = storage("convert", "--config", combined)
     assert done.stdout.startswith(f"{tmp_path}/server-data belongs to a cluster now; start it ")
     assert done.stdout.endswith(f"and others with {SERVERS}=localhost:{port + 1}\n")
-    assert "no stand-alone broker has written" in storage("convert", "-c", combined).stderr
+    assert "not belong to a stand-alone broker" in storage("convert", "-c", combined).stderr
     nodes = [Started("--config", file) for file in (combined, broker)]
     with Admin(f"localhost:{port}") as admin:
         while len(admin.describe_cluster().brokers) < 2:

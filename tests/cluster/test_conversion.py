@@ -124,5 +124,5 @@ def test_only_the_directory_of_a_stand_alone_broker_is_converted() -> None:
         convert(disk, ME._replace(node_id=2), NOW)
     convert(disk, ME, NOW)
     for other in (disk, MemoryFiles()):
-        with pytest.raises(WrongDirectory, match="no stand-alone broker has written"):
+        with pytest.raises(WrongDirectory, match="not belong to a stand-alone broker"):
             convert(other, ME, NOW)
