@@ -1,7 +1,7 @@
 """minikafka: Apache Kafka, small enough to read.
 
 The public names are imported on first use, so that `import minikafka` costs nothing and a
-simulation never loads a socket.
+simulation never loads socket code.
 
       import minikafka as mk
 
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 __version__ = "0.1.0"
 
-_HOMES = {
+_MODULES = {
     "Admin": "admin",
     "Broker": "broker.broker",
     "Capture": "runtime.capture",
@@ -87,9 +87,9 @@ __all__ = [
 
 
 def __getattr__(name: str) -> Any:
-    home = _HOMES.get(name)
+    home = _MODULES.get(name)
     if home is None:
-        ours = [known for known in _HOMES if known in name]  # KafkaProducer, AdminClient, …
+        ours = [known for known in _MODULES if known in name]  # KafkaProducer, AdminClient, …
         hint = f"; it is called {ours[0]} here" if ours else ""
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}{hint}")
     from importlib import import_module
@@ -100,4 +100,4 @@ def __getattr__(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    return sorted([*globals(), *_HOMES])
+    return sorted([*globals(), *_MODULES])

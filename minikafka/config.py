@@ -1,7 +1,7 @@
-"""Configs: their names in Kafka, their types and limits, and errors for invalid values.
+"""Configs: their Kafka names, their types and limits, and errors for invalid values.
 
     class ConsumerConfig(Config, kind="consumer"):
-        fetch_min_bytes: int = int_(1, "The broker waits until it has this many.", at_least(0))
+        fetch_min_bytes: int = int_(1, "The broker waits for this many bytes.", at_least(0))
 
     >>> ConsumerConfig.of({"fetch.min.bytes": "100"}).fetch_min_bytes
     100
@@ -18,8 +18,8 @@ defines a config completely. Parsing, DescribeConfigs, help and documentation us
 Values are text (from requests, files, the command line) or Python values. A parsed value is a bool,
 int, float, str, None, or a tuple of str for a LIST. See Kafka's ConfigDef.
 
-Not done: config providers (`${file:…}`), and reading passwords from files.
-Not done: NaN. Kafka accepts it as a number within any limits; here it is refused.
+Not done: config providers (`${file:…}`), and reading passwords from files. Not done: NaN. Kafka
+accepts it as a number within any limits; here it is rejected.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class ConfigError(ValueError):
 
 
 class ConfigType(IntEnum):
-    """The types of configs; the numbers are those of DescribeConfigs (KIP-569)."""
+    """Config types, numbered as in DescribeConfigs (KIP-569)."""
 
     BOOLEAN = 1
     STRING = 2
@@ -66,7 +66,7 @@ LARGEST = {
     ConfigType.INT: (1 << 31) - 1,
     ConfigType.LONG: (1 << 63) - 1,
 }
-"""Java's integer types, in which Kafka holds and sends these values."""
+"""Java's integer types, which Kafka uses to store and send these values."""
 
 
 class Allowed(Protocol):
@@ -79,7 +79,7 @@ class Allowed(Protocol):
 
 
 class Range(NamedTuple):
-    """Numbers from `low` to `high`, both included, and those in `also`. None means no limit."""
+    """Numbers from `low` to `high` inclusive, plus those in `also`. None means no limit."""
 
     low: float | None
     high: float | None = None
@@ -154,11 +154,11 @@ class ConfigKey(NamedTuple):
         return self.name.replace(".", "_")
 
     def parse(self, given: object) -> Value:
-        """The value of `given` (text or a Python value). Raises ConfigError if it is not valid."""
+        """Parse `given` (text or a Python value). Raises ConfigError if it is not valid."""
         if given is None:
             if self.default is None:
                 return None
-            raise ConfigError(f"{self.name} must have a value; it is {KINDS[self.type]}")
+            raise ConfigError(f"{self.name} must have a value ({KINDS[self.type]})")
         value = convert(self, given)
         if self.allowed is not None and not self.allowed.allows(value):
             raise ConfigError(f"{self.name} = {text_of(value)}: must be {self.allowed}")
@@ -172,23 +172,23 @@ JAVA_DOUBLE = re.compile(r"[+-]?(NaN|Infinity|([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-
 """A decimal number that Java's Double.parseDouble accepts: 0.5, .5, 5e-1, but also 0.5d."""
 
 JAVA_COMMA = re.compile(r"\s*,\s*", re.ASCII)
-"""The separator of list elements."""
+"""The list separator."""
 
 KINDS = {
     ConfigType.BOOLEAN: "true or false",
     ConfigType.STRING: "a string",
-    ConfigType.INT: "a whole number of 32 bits",
-    ConfigType.SHORT: "a whole number of 16 bits",
-    ConfigType.LONG: "a whole number of 64 bits",
+    ConfigType.INT: "a 32-bit integer",
+    ConfigType.SHORT: "a 16-bit integer",
+    ConfigType.LONG: "a 64-bit integer",
     ConfigType.DOUBLE: "a number",
-    ConfigType.LIST: "a list, separated by commas",
+    ConfigType.LIST: "a comma-separated list",
     ConfigType.CLASS: "a class name",
     ConfigType.PASSWORD: "a password",
 }
 
 
 def convert(key: ConfigKey, given: object) -> Value:
-    """`given` as a value of the key's type, before its limits are checked."""
+    """Convert `given` to the key's type without checking its limits."""
     if isinstance(given, str):
         given = given.strip(BLANKS)
     match key.type, given:
@@ -206,7 +206,7 @@ def convert(key: ConfigKey, given: object) -> Value:
         case ConfigType.DOUBLE, str() if JAVA_DOUBLE.fullmatch(given):
             return float(given.rstrip("dDfF"))
         case ConfigType.LIST, str():
-            # Repeated elements count once (KIP-1161).
+            # Duplicates are removed (KIP-1161).
             return tuple(dict.fromkeys(JAVA_COMMA.split(given))) if given else ()
         case ConfigType.LIST, (list() | tuple()) if all(isinstance(item, str) for item in given):
             return tuple(given)
@@ -224,10 +224,10 @@ def shown_as(given: object) -> str:
 
 
 def whole(given: int | str) -> int | None:
-    """A whole number from an int or decimal text; None if it is not one (True is not a number).
+    """Parse an int or decimal text. Returns None for anything else, including booleans.
 
-    As in Java, digits of every script are accepted (`１２` is 12), but only in the Basic
-    Multilingual Plane. Python alone would also accept 1_000, and other whitespace around a number.
+    As in Java, digits from any script are accepted (`１２` is 12), but only in the Basic
+    Multilingual Plane. Python's `int` would also accept 1_000 and other surrounding whitespace.
     """
     if isinstance(given, bool) or (
         isinstance(given, str)
@@ -241,7 +241,7 @@ def whole(given: int | str) -> int | None:
 
 
 def text_of(value: Value) -> str:
-    """A parsed value as Kafka writes it in files and sends it in DescribeConfigs."""
+    """Format a parsed value as Kafka writes it in files and sends it in DescribeConfigs."""
     match value:
         case None:
             return "null"
@@ -255,7 +255,7 @@ def text_of(value: Value) -> str:
 
 
 def _java_text(number: float) -> str:
-    """A number as Java writes a double: 0.5, but 1.0E-4 and 1.0E7."""
+    """Format a number like a Java double: 0.5, but 1.0E-4 and 1.0E7."""
     if number == 0 or 1e-3 <= abs(number) < 1e7 or not isfinite(number):
         return {"inf": "Infinity", "-inf": "-Infinity", "nan": "NaN"}.get(str(number), str(number))
     for places in range(1, 18):  # the shortest text that identifies this number
@@ -267,7 +267,7 @@ def _java_text(number: float) -> str:
 
 
 class ConfigTable:
-    """All configs of one kind of component, in the order in which they are documented."""
+    """All configs for one kind of component, in documentation order."""
 
     def __init__(self, kind: str, keys: Iterable[ConfigKey]) -> None:
         self.kind = kind
@@ -291,7 +291,7 @@ class ConfigTable:
         return key
 
     def parse(self, given: Mapping[str, object]) -> dict[str, Value]:
-        """The values of all keys, by their names with underscores: from `given`, or the defaults.
+        """Return all values by snake_case name, using defaults for keys missing from `given`.
 
         Raises ConfigError for the first unknown name or invalid value.
         """
@@ -321,17 +321,18 @@ class ConfigTable:
 def most_similar(name: str, names: Iterable[str], cutoff: float = 0.6) -> str | None:
     """The most similar name, if one is similar enough.
 
-    Container images take `KAFKA_NODE_ID` from their environment, so that means `node.id` too.
+    Container images take `KAFKA_NODE_ID` from their environment, so that name also matches
+    `node.id`.
     """
-    from difflib import get_close_matches  # only errors need it
+    from difflib import get_close_matches  # needed only for errors
 
     name = name.lower().replace("_", ".").removeprefix("kafka.")
     return next(iter(get_close_matches(name, names, 1, cutoff)), None)
 
 
-# --- one field, one key --------------------------------------------------------------------- They
-# return Any, because the attribute of the class is a ConfigKey, and that of an instance its value.
-# `__init_subclass__` sets the name of the key.
+# --- one field, one key ---------------------------------------------------------------------
+# These functions return Any, because the class attribute is a ConfigKey while the instance
+# attribute is its value. `__init_subclass__` sets the key's name.
 
 
 def _field(kind: ConfigType) -> Any:
@@ -358,7 +359,7 @@ list_ = _field(ConfigType.LIST)
 # Without field specifiers, type checkers assume that every field has a default, which is true.
 @dataclass_transform(kw_only_default=True, frozen_default=True)
 class Config:
-    """The configs of one component. `of` makes an object, and `replace` a changed copy.
+    """One component's configs. `of` creates an instance; `replace` returns a modified copy.
 
     Subclasses set `kind`, which appears in error messages, and `more`, the keys that are not
     fields. A field with a plain default is not a config, and cannot be set from outside.
@@ -366,7 +367,7 @@ class Config:
 
     TABLE: ClassVar[ConfigTable] = ConfigTable("", ())
     DEFAULTS: ClassVar[Mapping[str, Any]] = {}
-    """All keys, by their names with underscores."""
+    """All keys, by snake_case name."""
 
     def __init_subclass__(cls, *, kind: str, more: Iterable[ConfigKey] = ()) -> None:
         fields = {name: vars(cls)[name] for name in cls.__annotations__ if name in vars(cls)}
@@ -380,7 +381,7 @@ class Config:
 
     @classmethod
     def of(cls, given: Mapping[str, object] | None = None, /, **more: object) -> Self:
-        """Make an object from names with dots or underscores, and values as text or Python values.
+        """Create an instance. Names use dots or underscores; values are text or Python values.
 
         Raises ConfigError, which names the config, its value and the allowed values.
         """
@@ -391,10 +392,9 @@ class Config:
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
-        """Set values that depend on others. Raises ConfigError for values that contradict each
-        other.
+        """Set derived values. Raises ConfigError if values conflict.
 
-        `values` has names with underscores; `explicit` are those that were set.
+        `values` uses snake_case names. `explicit` lists the names that the user set.
         """
 
     def __init__(self, **values: Any) -> None:
@@ -407,7 +407,7 @@ class Config:
         raise AttributeError(f"{type(self).__name__} is immutable; replace({name}=…) makes a copy")
 
     def replace(self, **changes: Any) -> Self:
-        """A copy with these values, which are not checked."""
+        """Return a copy with these values, without validating them."""
         return type(self)(**{**vars(self), **changes})
 
     def __eq__(self, other: object) -> bool:

@@ -1,4 +1,4 @@
-"""Assigns a logger and a log level to each event of a node.
+"""Assigns a logger and a log level to each node event.
 
       event            logger      level
       topic_created    broker      INFO
@@ -6,9 +6,9 @@
       malformed_frame  network     WARN
       request          request     DEBUG
 
-Each line of the log is an event of the trace (`Node.emit`). The level of a logger can be changed
-while the node runs, as in Kafka (config resource BROKER_LOGGER, KIP-412), until the node stops.
-Frequent events, such as appends to topics, are only in the trace.
+Each log line is a trace event (`Node.emit`). As in Kafka, log levels can be changed at runtime
+(config resource BROKER_LOGGER, KIP-412); a change lasts until the node stops. Frequent events, such
+as appends to topics, appear only in the trace.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Level(IntEnum):
 
 
 ROOT = "root"
-"""Its level applies to every logger without a level of its own."""
+"""The root level applies to every logger without a level of its own."""
 
 BROKER, GROUP, LOG, NETWORK, QUOTA, REQUEST = LOGGERS = (
     "broker", "group", "log", "network", "quota", "request",
@@ -99,7 +99,7 @@ EVENTS = {
     "request": (REQUEST, Level.DEBUG),
 }
 OTHERS = (BROKER, Level.WARN)
-"""Logger and level of all other events, so that none is lost."""
+"""The logger and level for all other events, so that none is lost."""
 
 
 class Loggers:

@@ -8,15 +8,15 @@ the simulator or a driver with real sockets. The world calls four methods:
       poll(now) -> wake     time has passed; returns the time of the next poll
       stop(now)             once, at a clean shutdown: flush, close
 
-The node puts its messages into `outbox`. They leave after `poll` has returned and after everything
-that the node wrote in this turn has reached the operating system. So a response never reports a
-write that has not happened. (etcd/raft has the same contract and calls it `Ready`.)
+The node puts its messages into `outbox`. They are sent after `poll` has returned and after
+everything that the node wrote in this turn has reached the operating system. A response therefore
+never reports a write that has not happened. (etcd/raft has the same contract and calls it `Ready`.)
 
-A node never sleeps, opens a socket, reads the clock or uses a global random generator. So the same
-node runs in the simulator, where the seed determines everything, and on real sockets.
+A node never sleeps, opens a socket, reads the clock or uses a global random generator. As a result,
+the same node runs in the simulator, where the seed determines everything, and on real sockets.
 
 **Time** is `now`: whole microseconds since the Unix epoch. It never decreases. Kafka's configs are
-in milliseconds and have to be multiplied by `MS`. Timestamps of records are `now // MS`.
+in milliseconds and have to be multiplied by `MS`. Record timestamps are `now // MS`.
 """
 
 from __future__ import annotations
@@ -43,10 +43,10 @@ NEVER = 1 << 62
 class Channel:
     """One connection between a client node and a server node.
 
-    Requests go from client to server, and responses return in the order of the requests. For a
-    node, a channel is only a key, which is compared by identity. A client creates one
-    (`Channel("producer-1", "127.0.0.1:9092")`) and sends requests on it; the world connects on the
-    first one. A server gets the channel with each request, and puts it into the response.
+    Requests go from client to server, and responses return in request order. For a node, a channel
+    is only a key, which is compared by identity. A client creates one (`Channel("producer-1",
+    "127.0.0.1:9092")`) and sends requests on it; the world connects on the first one. A server gets
+    the channel with each request, and puts it into the response.
     """
 
     __slots__ = ("client", "in_service", "link", "muted", "server", "waiting")
@@ -57,7 +57,7 @@ class Channel:
         # The other attributes belong to the driver. Nodes must not use them.
         self.link: Any = None
         self.in_service = False  # the server is handling a request from this channel
-        self.muted = False  # the server accepts no further request for a while
+        self.muted = False  # the server is temporarily not reading requests
         self.waiting: list[tuple[Request, int]] = []  # later requests, each with its cause
 
     def __repr__(self) -> str:
@@ -66,7 +66,7 @@ class Channel:
 
 @final
 class Request:
-    """A request. `body` is a message of the protocol (`ProduceRequest`, …), sent in `version`."""
+    """A request. `body` is a protocol message (`ProduceRequest`, …), sent in `version`."""
 
     __slots__ = ("body", "channel", "client_id", "correlation_id", "version")
 
@@ -88,8 +88,8 @@ class Response:
     """A response.
 
     `body` is None if nothing is sent (produce with acks=0). A server puts such a response into its
-    outbox when the next request of the channel may be handled. A client receives one when its
-    request has been sent.
+    outbox when the channel's next request may be handled. A client receives one when its request
+    has been sent.
 
     With `muted`, a server postpones the channel's next request until it sends `Unmuted`. The
     response to a request that had to wait has a `cause`: the event that ended the wait.
@@ -119,7 +119,7 @@ class Response:
 
 @final
 class Closed:
-    """When received: the channel has been closed. In the outbox: close the channel."""
+    """Reports a closed channel when received, and closes the channel when put in the outbox."""
 
     __slots__ = ("channel", "reason")
 
@@ -133,7 +133,7 @@ class Closed:
 
 @final
 class Unmuted:
-    """In the outbox of a server: the next request of a muted channel may be handled."""
+    """Sent by a server to resume handling requests on a muted channel."""
 
     __slots__ = ("channel",)
     muted = False
@@ -149,7 +149,7 @@ Message = Request | Response | Closed
 
 
 class Node:
-    """Base class of all nodes. See the module's docstring."""
+    """Base class of all nodes. See the module docstring."""
 
     # Slots, because CPython finds methods much more slowly if an object's `__dict__` has more than
     # 29 names.
@@ -188,9 +188,9 @@ class Node:
         raise NotImplementedError
 
     def poll(self, now: int) -> int:
-        """Do what is due at `now`; return the time of the next poll, or `NEVER`.
+        """Run the work that is due at `now`; return the time of the next poll, or `NEVER`.
 
-        Called after each round of `receive`, and when the returned time has come.
+        Called after each round of `receive`, and at the returned time.
         """
         return NEVER
 
@@ -214,19 +214,18 @@ class Node:
 class Host(Protocol):
     """How blocking methods such as `Producer.flush` reach their node.
 
-    In the simulator, `wait` advances virtual time. On sockets, it waits for the thread of the
-    driver.
+    In the simulator, `wait` advances virtual time. On sockets, it waits for the driver thread.
     """
 
     def entered(self) -> AbstractContextManager[int]:
-        """Exclusive access to the node for a `with` block; yields `now`.
+        """Take exclusive access to the node for a `with` block; yields `now`.
 
         After the block, the node gets a turn, and its messages are sent.
         """
         ...
 
     def lock(self) -> int:
-        """Exclusive access to the node until `unlock`, without a turn; returns `now`.
+        """Take exclusive access to the node until `unlock`, without a turn; returns `now`.
 
         The caller has to call `turn` if the node has something to do. `Producer.send` uses these
         methods for each record, because a `with` block would take a sixth of its time.
@@ -234,16 +233,15 @@ class Host(Protocol):
         ...
 
     def turn(self) -> None:
-        """Give the node a turn. Only between `lock` and `unlock`."""
+        """Give the node a turn. Valid only between `lock` and `unlock`."""
         ...
 
     def unlock(self) -> None: ...
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
-        """Wait until `done()` is true (it is called with exclusive access) or the timeout has
-        passed.
+        """Wait until `done()` is true or the timeout expires. `done` runs with exclusive access.
 
-        Returns whether it is true. Raises WorldStopped if the node's world has ended.
+        Returns False on a timeout. Raises WorldStopped if the node's world has ended.
         """
         ...
 
@@ -260,9 +258,9 @@ class World(Protocol):
     """Runs nodes: `Simulator` or `Sockets`."""
 
     def host(self, node: Node, *, listen: str | None = None, files: Files | None = None) -> Host:
-        """Start a node and carry its messages. Servers need `listen`, as "host:port"."""
+        """Start a node and deliver its messages. Servers need `listen`, as "host:port"."""
         ...
 
 
 class WorldStopped(Exception):
-    """The world of this node has been closed."""
+    """The node's world has been closed."""

@@ -1,11 +1,11 @@
-"""How a node sends requests to other nodes of its cluster.
+"""How a node sends requests to other nodes in its cluster.
 
       raft      ── Vote, Fetch ──────────────►┐
-      follower  ── Fetch ────────────────────►├─ Peers ─► the connection to that node ─► its answer
+      follower  ── Fetch ────────────────────►├─ Peers ─► the connection to that node ─► response
       broker    ── BrokerHeartbeat ──────────►┘                                          └► then
 
-State machines get an object like this. They know no addresses, versions or connections, so a test
-can respond in place of the network: at once, late, or never.
+State machines use this interface and never see addresses, versions or connections. A test can
+therefore stand in for the network and respond immediately, late, or never.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.schema import Message
 
 Answered = Callable[[int, Any], None]
-"""Called with `now` and the body of the response, or with a KafkaError."""
+"""Called with `now` and the response body, or with a KafkaError."""
 
 
 class Peers(Protocol):
@@ -27,10 +27,10 @@ class Peers(Protocol):
         """Send a request to a node, in the newest version that both support.
 
         `then` is called once, in a later turn: with the response, or with a KafkaError if the node
-        cannot be reached, its connection ends, or `timeout_ms` have passed. After an error, the
+        cannot be reached, its connection is lost, or `timeout_ms` expires. After an error, the
         request may still have taken effect.
 
-        Each `lane` is a separate connection, and its requests are answered in order. So a request
+        Each `lane` is a separate connection, and its requests are answered in order, so a request
         that may have to wait must not share a lane with urgent ones.
         """
         ...

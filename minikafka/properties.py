@@ -3,14 +3,14 @@ r"""Reads Java `.properties` files, the format of Kafka's config files.
       # Comments are never continued, even if they end in a backslash: D:\kafka\
       num.partitions=3                          num.partitions: 3      num.partitions 3
       listeners=PLAINTEXT\://localhost\:9092    as Java itself writes a colon
-      log.dirs=/data/gr\u00fcn                  /data/grün, whatever encoding the file has
+      log.dirs=/data/gr\u00fcn                  /data/grün, in any file encoding
       listeners=PLAINTEXT://:9092,\
                 EXTERNAL://:9094                one setting on two lines
 
 See `java.util.Properties.load`. tests/test_properties.py compares the two.
 
 **Encodings.** Most editors save UTF-8, so files are read as UTF-8 unless a byte-order mark
-indicates UTF-16. In a file in an older encoding, characters outside ASCII are accepted in comments
+indicates UTF-16. If a file uses a legacy encoding, non-ASCII characters are accepted in comments
 only, because the encoding cannot be determined.
 
 Differs: Kafka reads Latin-1, so a `grün` that was saved as UTF-8 becomes `grÃ¼n` there. Both read
@@ -27,7 +27,7 @@ from contextlib import suppress
 from minikafka.config import ConfigError
 
 BLANKS = " \t\f"
-END_OF_LINE = re.compile(r"\r\n|\r|\n")  # str.splitlines() also splits at form feeds and others
+END_OF_LINE = re.compile(r"\r\n|\r|\n")  # str.splitlines() also splits at form feeds, etc.
 SETTING = re.compile(r"((?:[^\\=: \t\f]|\\.)*)[ \t\f]*[=:]?[ \t\f]*(.*)", re.DOTALL)
 ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|(.))", re.DOTALL)
 CONTROL = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
@@ -39,17 +39,17 @@ MARKS = {
 
 
 def read_properties(source: str | bytes) -> dict[str, str]:
-    """The settings of a `.properties` file. If a key is repeated, the last value wins.
+    """Parse a `.properties` file. If a key is repeated, the last value wins.
 
     Pass bytes if possible, so that the encoding is detected. Raises ConfigError with the line
     number.
     """
-    is_sure = True
+    knows_encoding = True
     if isinstance(source, bytes):
-        source, is_sure = _decode(source)
+        source, knows_encoding = _decode(source)
     found: dict[str, str] = {}
     for number, line in _logical_lines(source.removeprefix("\ufeff")):
-        if not (is_sure or line.isascii()):
+        if not (knows_encoding or line.isascii()):
             raise ConfigError(
                 f"line {number} is not UTF-8: save the file as UTF-8, or write characters outside "
                 "ASCII as \\uXXXX"
@@ -82,7 +82,7 @@ def _decode(data: bytes) -> tuple[str, bool]:
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Each setting on one line, with the number of the line on which it begins."""
+    """Yield each setting as a single line, with its starting line number."""
     line, first = "", 0
     for number, part in enumerate(END_OF_LINE.split(text), 1):
         part = part.lstrip(BLANKS)

@@ -1,4 +1,4 @@
-"""The pytest plug-in: a Kafka broker as a fixture. docs/testing.md is the page for users.
+"""The pytest plug-in: a Kafka broker as a fixture. docs/testing.md is the user guide.
 
 pytest imports this file in every run, so it imports nothing that only a broker needs.
 """
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
 
 @pytest.fixture(scope="session")
 def minikafka() -> Iterator[RunningBroker]:
-    """A Kafka broker for all tests of a run.
+    """A Kafka broker shared by all tests in a run.
 
-    minikafka.bootstrap_servers is its address, minikafka.topic() creates a topic with a new name,
-    minikafka.group() returns a new name for a consumer group. Faults such as
+    minikafka.bootstrap_servers is its address, minikafka.topic() creates a topic with a unique
+    name, and minikafka.group() returns a unique consumer group name. Faults such as
     minikafka.fail_produce("NOT_ENOUGH_REPLICAS") end with the test.
     """
     from minikafka.testing import run_broker
@@ -31,7 +31,7 @@ def minikafka() -> Iterator[RunningBroker]:
 
 @pytest.fixture(scope="session")
 def minikafka_cluster() -> Iterator[RunningBroker]:
-    """Like the fixture minikafka, but with three brokers, so that move_leader() works."""
+    """Like the minikafka fixture, but with three brokers, so that move_leader() works."""
     from minikafka.testing import run_cluster
 
     with run_cluster() as cluster:
@@ -40,8 +40,8 @@ def minikafka_cluster() -> Iterator[RunningBroker]:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_teardown() -> Iterator[None]:
-    """End a test's faults, so that its fixtures can close their clients, and then those of the
-    fixtures. This is a hook, because the brokers' fixtures last longer than a test."""
+    """Clear faults before fixture teardown, so that clients can close, and again afterwards. This
+    is a hook because the broker fixtures outlive a test."""
     _heal()
     yield
     _heal()

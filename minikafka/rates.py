@@ -1,10 +1,10 @@
 """Measures a rate, such as bytes per second, and how long it stays above a limit.
 
-      16,000 B in the last 10 s are 1,600 B/s. If the limit is 1,000 B/s, the client has to wait
+      16,000 B in the last 10 s is 1,600 B/s. If the limit is 1,000 B/s, the client has to wait
       for 6 s: the rate is then 16,000 B in 16 s.
 
-The quotas of clients (broker/quotas.py) and of replication (replica/throttle.py) use this. Times
-are in µs.
+Client quotas (broker/quotas.py) and replication throttles (replica/throttle.py) use this. Times are
+in µs.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from collections import deque
 from minikafka.node import MS
 
 MOST_US = ((1 << 31) - 1) * MS
-"""24 days, the maximum of `throttle_time_ms`."""
+"""24 days, the maximum `throttle_time_ms`."""
 
 
 class Rate:
     """Counts in time windows, like Kafka's Rate.
 
-    All windows but one count as full from the start, or the first request would look like a high
-    rate.
+    All windows but one count as full from the start; otherwise the first request would look like a
+    high rate.
     """
 
     __slots__ = ("_windows", "count", "window_us")

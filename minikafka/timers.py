@@ -1,18 +1,18 @@
-"""Timers: everything that a node has to do at a later time.
+"""Timers for work that a node has to do later.
 
       at(12 ms, expire fetch A)      ┐
-      at(500 ms, expire fetch B)     ├─►  fire(now): calls what is due, in order of time
+      at(500 ms, expire fetch B)     ├─►  fire(now): runs the due timers in time order
       at(45 s, end a session)        ┘    and returns the time of the next call
 
 minikafka uses a heap, whereas Kafka uses hierarchical timing wheels. A cancelled timer stays in the
-heap until its time comes, or until such timers are the majority. Timers with the same time are
+heap until it is due, or until cancelled timers are the majority. Timers with the same time are
 called in the order in which they were set, so the same seed gives the same trace.
 
-A timeout that is often extended, such as the session of a group's member, does not need a new timer
-each time. Let the old timer fire, check whether the timeout has really passed, and if not, set the
-next timer.
+A timeout that is often extended, such as a group member's session, does not need a new timer each
+time. Let the old timer fire, check whether the timeout has really passed, and if not, set the next
+timer.
 
-A timer that is set for `now` fires in the same turn. So a callback that always sets one causes an
+A timer that is set for `now` fires in the same turn, so a callback that always sets one causes an
 infinite loop.
 """
 
@@ -34,14 +34,14 @@ class Timer:
 
     def __init__(self, time: int, call: Call) -> None:
         self.time = time
-        self.call: Call | None = call  # None after it has fired or was cancelled
+        self.call: Call | None = call  # None once fired or cancelled
 
     def __repr__(self) -> str:
         return f"Timer(at {self.time}{'' if self.call else ', over'})"
 
 
 class Timers:
-    """All timers of a node. Invariant: `len` counts those that are still to fire."""
+    """A node's timers. Invariant: `len` counts the pending timers."""
 
     __slots__ = ("_heap", "_waiting", "created_count")
 

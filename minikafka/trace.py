@@ -6,14 +6,14 @@
       2   12140     broker-1    delivered   1      (the same message)
       3   12140     broker-1    append      2      {topic: "t", partition: 0, base_offset: 0, …}
 
-The id of an event is its index in the list. Its cause is the id of the event that a node was
-handling at that moment. For example, a message is delivered because it was sent, and a response is
-sent because the request was delivered. The arrows of a space-time diagram, and the reasons for a
-state change, follow from this one field.
+An event's id is its index in the list. Its cause is the id of the event that a node was handling at
+that moment. For example, a message is delivered because it was sent, and a response is sent because
+the request was delivered. The arrows of a space-time diagram, and the reasons for a state change,
+follow from this one field.
 
-Recording has to be fast. So an event is a tuple with the message or the fields themselves, and
-becomes text only when somebody reads it (`to_json`, `__str__`). The message and the fields must not
-be modified afterwards.
+Recording has to be fast, so an event is a tuple with the message or the fields themselves, and
+becomes text only when it is read (`to_json`, `__str__`). The message and the fields must not be
+modified afterwards.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Event(NamedTuple):
     what: Any
 
 
-# tuple's constructor saves the call of Event(...).
+# Calling tuple's constructor directly avoids the cost of Event(...).
 _new_event: Callable[[type[Event], tuple[Any, ...]], Event] = tuple.__new__
 
 

@@ -223,7 +223,7 @@ MISTAKES: dict[str, Callable[[Any], object]] = {
     "ms must be a number": lambda broker: broker.delay_response("Fetch", "1s"),
     "no idempotent producer": lambda broker: broker.fence_producer(broker.topic()),
     "has no member": lambda broker: broker.end_session("a\ngroup"),
-    "use the fixture minikafka_cluster": lambda broker: broker.move_leader(broker.topic()),
+    "use the minikafka_cluster fixture": lambda broker: broker.move_leader(broker.topic()),
     "has no partition 1": lambda broker: broker.move_leader(broker.topic(), 1),
     "UNKNOWN_TOPIC": lambda broker: broker.move_leader("missing"),
 }

@@ -1,7 +1,7 @@
 """The admin client.
 
 admin.py       the methods that a program calls
-arguments.py   the checks of their arguments
+arguments.py   argument checks
 machine.py     the state machine, which sends requests and retries them
 answers.py     the results, and how they are read from responses
 groups.py      the same for groups

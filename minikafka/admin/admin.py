@@ -10,25 +10,25 @@
         admin.list_consumer_group_offsets("readers")["greetings", 0].offset
 
 Each call sends a request, and retries it after temporary errors until `default.api.timeout.ms` has
-elapsed. The receiver depends on the request:
+elapsed. The destination depends on the request:
 
-    create, grow, delete       the controller that Metadata names; with KRaft that is any
+    create, grow, delete       the controller that Metadata names; with KRaft this is any
     topics                     broker, which forwards to the controller
     list, describe topics      any broker: each has all metadata
     delete records             the leader of each partition
-    configs of a topic         any broker; also for a group, and for the defaults of all brokers
-    configs of a broker        that broker: only it knows its own file
-    log directories, loggers   each broker for itself
+    topic configs              any broker; likewise group configs and cluster-wide defaults
+    broker configs             that broker: only it knows its own file
+    log directories, loggers   each broker separately
     quotas                     any broker
     one group                  its coordinator
-    list groups                each broker for itself
+    list groups                each broker separately
 
-A call that names several resources tries them all; if some fail, it raises the error of the first
-one. A retry can be visible: if the response to CreateTopics is lost, the call raises
-TOPIC_ALREADY_EXISTS, as in Kafka's own client.
+A call that names several resources tries them all; if some fail, it raises the first error. A retry
+can be visible: if the response to CreateTopics is lost, the call raises TOPIC_ALREADY_EXISTS, as in
+Kafka's own client.
 
-Not done: operations on ACLs and replicas; groups of Kafka Connect, share and streams groups;
-appending to and subtracting from list configs.
+Not done: operations on ACLs and replicas; Connect, share and streams groups; appending to and
+subtracting from list configs.
 """
 
 from __future__ import annotations
@@ -153,15 +153,15 @@ T = TypeVar("T")
 
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
 LAST_DELETE_WITH_NAMES = 5  # DeleteTopics 6 has a different format, for topic ids
-LAST_COMMIT_WITH_NAMES = 9  # so does OffsetCommit 10,
-LAST_FETCH_OF_ONE_GROUP = 7  # and OffsetFetch 8, for several groups
+LAST_COMMIT_WITH_NAMES = 9  # OffsetCommit 10 also uses topic ids
+LAST_FETCH_OF_ONE_GROUP = 7  # OffsetFetch 8 takes several groups
 
 _CHANGES = "{('topic', 'my-topic'): {'retention.ms': 60000}}"
 _ENTITY = "{'client-id': 'reports'}"
 
 
 class Admin(Facade):
-    """Creates, deletes and describes topics. `configs` are Kafka's in snake case.
+    """Creates, deletes and describes topics. `configs` use Kafka's names in snake case.
 
     Every method raises KafkaError with the broker's reason, or with REQUEST_TIMED_OUT after
     default.api.timeout.ms.
@@ -182,7 +182,7 @@ class Admin(Facade):
     def create_topics(
         self, topics: Iterable[NewTopic] | NewTopic, *, validate_only: bool = False
     ) -> dict[str, CreatedTopic]:
-        """Create topics; with `validate_only` only check the request."""
+        """Create topics. With `validate_only`, only validate the request."""
 
         def request(chosen: list[CreatableTopic]) -> CreateTopicsRequest:
             return CreateTopicsRequest(chosen, self.config.request_timeout_ms, validate_only)
@@ -216,7 +216,7 @@ class Admin(Facade):
         }
 
     def describe_topics(self, names: Iterable[str]) -> dict[str, TopicDescription]:
-        """Partitions, leaders and replicas of these topics."""
+        """Return the partitions, leaders and replicas of these topics."""
         wanted = topic_names(names)
         body = MetadataRequest(
             topics=[MetadataRequestTopic(name=name) for name in wanted],
@@ -227,7 +227,7 @@ class Admin(Facade):
     def create_partitions(self, counts: Mapping[str, int], *, validate_only: bool = False) -> None:
         """Increase the partition counts of topics. A count can never decrease.
 
-        Afterwards a key can map to another partition, because that depends on the count.
+        A key may then map to a different partition, because the mapping depends on the count.
         """
 
         def request(chosen: list[CreatePartitionsTopic]) -> CreatePartitionsRequest:
@@ -272,7 +272,7 @@ class Admin(Facade):
     def describe_consumer_groups(
         self, group_ids: Iterable[str]
     ) -> dict[str, ConsumerGroupDescription]:
-        """The members of groups, and which partitions each of them reads."""
+        """Return each group's members and their assigned partitions."""
         wanted = checked_group_ids(group_ids)
         classic = self._call_all(
             (Group(id), DescribeGroupsRequest([id]), groups.described_classic, ()) for id in wanted
@@ -285,14 +285,14 @@ class Admin(Facade):
                 for id in others
             )
         except KafkaError as error:
-            if error.code is ErrorCode.UNSUPPORTED_VERSION:  # it knows no other kind of group
+            if error.code is ErrorCode.UNSUPPORTED_VERSION:  # the broker has only classic groups
                 groups.check(others[0], ErrorCode.GROUP_ID_NOT_FOUND)
             raise
         found |= {group.group_id: group for group in newer}
         return {id: found[id] for id in wanted}
 
     def list_consumer_group_offsets(self, group_id: str) -> dict[TopicPartition, OffsetAndMetadata]:
-        """The committed offsets of a group. The result is empty if there is no such group."""
+        """Return a group's committed offsets. The result is empty if there is no such group."""
         group = checked_group_id(group_id)
         body = OffsetFetchRequest(group_id=group, topics=None)
         read = partial(groups.committed, group)
@@ -301,9 +301,9 @@ class Admin(Facade):
     def alter_consumer_group_offsets(
         self, group_id: str, offsets: Mapping[Partition, int | OffsetAndMetadata]
     ) -> None:
-        """Set the committed offsets of a group. It must have no members; it need not exist yet.
+        """Set a group's committed offsets. The group must be empty, and need not exist yet.
 
-        If some partitions fail, the others are changed.
+        If some partitions fail, the others are still updated.
         """
         group = checked_group_id(group_id)
         wanted = checked_offsets(offsets)
@@ -346,11 +346,11 @@ class Admin(Facade):
 
     # --- the cluster -----------------------------------------------------------------------
     def describe_cluster(self) -> ClusterDescription:
-        """The id, the controller and the brokers of the cluster."""
+        """Return the cluster's id, controller and brokers."""
         return self._call(ANY_BROKER, DescribeClusterRequest(), answers.cluster)
 
     def describe_quorum(self) -> QuorumDescription:
-        """Which controller is active, and how far each node has read the metadata log."""
+        """Return the active controller and each node's position in the metadata log."""
         topics = [TopicData(METADATA_TOPIC, [PartitionData(0)])]
         return self._call(ANY_BROKER, DescribeQuorumRequest(topics), quorum.described)
 
@@ -359,8 +359,8 @@ class Admin(Facade):
     ) -> list[TopicPartition]:
         """Elect each partition's first replica as leader. Returns the partitions that changed.
 
-        `unclean` elects a leader for partitions that have none, even one that lacks records, which
-        are then lost. Without `partitions`, the call applies to all partitions.
+        With `unclean`, a leaderless partition may elect an out-of-sync replica, which can lose
+        records. Without `partitions`, the call applies to all partitions.
         """
         chosen = None
         if partitions is not None:
@@ -386,12 +386,12 @@ class Admin(Facade):
         self._call(CONTROLLER, body, quorum.reassigned)
 
     def list_reassignments(self) -> dict[TopicPartition, Reassignment]:
-        """The partitions that are being moved."""
+        """List the partitions that are being moved."""
         body = ListPartitionReassignmentsRequest(topics=None)
         return self._call(CONTROLLER, body, quorum.reassignments)
 
     def describe_log_dirs(self, brokers: Iterable[int] | None = None) -> list[LogDirDescription]:
-        """The log directories of these brokers (default: all), with their partitions."""
+        """Return the log directories of these brokers (default: all), with their partitions."""
         if brokers is None:
             brokers = self.describe_cluster().brokers
         chosen = [
@@ -412,11 +412,11 @@ class Admin(Facade):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Set configs of resources. None resets a config to its default.
+        """Change the configs of these resources. None resets a config to its default.
 
         A resource is ("topic", name), ("group", id), ("broker", id), or ("broker", "") for all
-        brokers. The configs of ("logger", id of a broker) are loggers, and their values are levels
-        such as "DEBUG". Each resource gets all of its changes or none.
+        brokers. The configs of ("logger", broker id) are loggers, and their values are levels such
+        as "DEBUG". The changes to each resource are atomic.
         """
         calls = []
         for given, configs in mapping("changes", changes, _CHANGES).items():
@@ -438,7 +438,7 @@ class Admin(Facade):
     def describe_configs(
         self, resources: Iterable[tuple[str, str]]
     ) -> dict[ConfigResource, dict[str, ConfigEntry]]:
-        """The configs of resources such as ("topic", "t") or ("broker", "1"), by name.
+        """Return the configs of resources such as ("topic", "t") or ("broker", "1"), by name.
 
         The configs of ("logger", "1") are the log levels of broker 1.
         """
@@ -457,12 +457,12 @@ class Admin(Facade):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Set all of these quotas, or none if one is refused. The value None removes a quota.
+        """Set these quotas atomically. A value of None removes a quota.
 
         `entity` can be {"client-id": "reports"}, {"user": "alice"}, both, or {"ip": "10.0.0.1"}.
-        The name None sets the default for all entities of that type. Quotas are Kafka's:
-        producer_byte_rate, consumer_byte_rate (bytes a second, on each broker),
-        controller_mutation_rate (partitions created and deleted a second), …
+        The name None sets the default for all entities of that type. Quotas have their Kafka names:
+        producer_byte_rate, consumer_byte_rate (bytes per second, on each broker),
+        controller_mutation_rate (partitions created and deleted per second), …
         """
         mapping("entity", entity, _ENTITY)
         entities = [EntityData(*quota_entity(kind, name)) for kind, name in entity.items()]
@@ -474,7 +474,7 @@ class Admin(Facade):
         self._call(CONTROLLER, body, answers.quotas_altered)
 
     def describe_quotas(self, entity: Mapping[str, str | None] = {}) -> list[Quotas]:
-        """The quotas of all entities that have these names. By default, all quotas."""
+        """Return the quotas of all matching entities (default: all quotas)."""
         components = [
             ComponentData(kind, DEFAULT_NAME if name is None else THIS_NAME, name)
             for kind, name in starmap(quota_entity, mapping("entity", entity, _ENTITY).items())
@@ -518,7 +518,7 @@ class Admin(Facade):
     ) -> list[Any]:
         """Ask the controller to change topics. Returns the result for each topic.
 
-        Only the topics that a quota has throttled are retried (KIP-599).
+        Only throttled topics are retried (KIP-599).
         """
         done: list[Any] = []
         names = {_name_of(topic) for topic in topics}
@@ -566,6 +566,6 @@ def _topics_of(resource: ConfigResource) -> list[str]:
 
 
 def _broker_for(resource: ConfigResource) -> int:
-    """The broker to ask. Only a broker itself knows its configs and its loggers."""
+    """The broker to ask. Only the broker itself knows its configs and loggers."""
     is_local = resource.kind in ("broker", "logger") and resource.name
     return int(resource.name) if is_local else ANY_BROKER

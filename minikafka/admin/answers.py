@@ -15,7 +15,7 @@ from minikafka.wire.types import uuid_text
 
 @dataclass(frozen=True, slots=True)
 class CreatedTopic:
-    """A topic as it was created; `configs` are all of its configs, defaults included."""
+    """A newly created topic. `configs` includes the defaults."""
 
     name: str
     topic_id: str
@@ -33,7 +33,7 @@ class TopicListing:
 
 @dataclass(frozen=True, slots=True)
 class PartitionDescription:
-    """`leader` is -1 while there is none."""
+    """`leader` is -1 if the partition has no leader."""
 
     partition: int
     leader: int
@@ -87,7 +87,7 @@ class ConfigEntry:
 
 @dataclass(frozen=True, slots=True)
 class ClusterDescription:
-    """`brokers` are "host:port" by id."""
+    """`brokers` maps each broker id to "host:port"."""
 
     cluster_id: str
     controller: int
@@ -97,7 +97,7 @@ class ClusterDescription:
 class Quotas(NamedTuple):
     """The quotas of one entity: {"client-id": "reports"}, {"producer_byte_rate": 1000.0}.
 
-    The name None stands for the default of that entity type.
+    The name None stands for the default for that entity type.
     """
 
     entity: Mapping[str, str | None]
@@ -106,7 +106,7 @@ class Quotas(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LogDirDescription:
-    """A broker's directory. The sizes of the volume are -1 when the broker omits them."""
+    """A broker's log directory. Volume sizes are -1 if the broker omits them."""
 
     broker: int
     path: str

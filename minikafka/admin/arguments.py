@@ -30,7 +30,7 @@ RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
 
 @dataclass(frozen=True, slots=True, init=False)
 class NewTopic:
-    """A topic to be created. Partitions and replicas are left to the broker unless given.
+    """A topic to create. The partition and replica counts default to the broker's settings.
 
     `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
     """
@@ -69,7 +69,7 @@ def _only_one(**given: Any) -> Any:
     """The value of an argument that has several names."""
     values = {name: value for name, value in given.items() if value is not None}
     if len(values) > 1:
-        raise TypeError(f"{' and '.join(values)} are aliases: give one of them")
+        raise TypeError(f"{' and '.join(values)} are aliases: pass only one of them")
     return next(iter(values.values()), None)
 
 
@@ -97,33 +97,33 @@ def creatable(topic: NewTopic | str) -> CreatableTopic:
 
 
 def config_text(name: str, value: object) -> str:
-    """A config's value as text for a request. Booleans are in lower case."""
+    """Format a config value for a request. Booleans are lowercase."""
     if not isinstance(name, str):
-        raise TypeError(f"a config's name must be a str, not {name!r}")
+        raise TypeError(f"a config name must be a str, not {name!r}")
     if isinstance(value, bool):
         return str(value).lower()
     if not isinstance(value, (str, int, float)):
         raise TypeError(f"{name} must be a str or a number, not {type(value).__name__}")
     size = len(utf8(name, name + str(value)))
     if size > MAX_STRING_BYTES:
-        raise ValueError(f"{name} takes {size} bytes with its value, {MAX_STRING_BYTES} at most")
+        raise ValueError(f"{name} and its value take {size} bytes; the limit is {MAX_STRING_BYTES}")
     return str(value)
 
 
 def checked_group_ids(given: object) -> list[str]:
-    """One id or several. The broker checks whether they are valid."""
+    """One or more group ids. The broker checks whether they are valid."""
     ids = several("group_ids", given, str)
     for id in ids:
         if not isinstance(id, str):
-            raise TypeError(f"a group's id must be a str, not {id!r}")
-        if len(utf8("a group's id", id)) > MAX_STRING_BYTES:
-            raise ValueError(f"a group's id has at most {MAX_STRING_BYTES} bytes")
+            raise TypeError(f"a group id must be a str, not {id!r}")
+        if len(utf8("a group id", id)) > MAX_STRING_BYTES:
+            raise ValueError(f"a group id must be at most {MAX_STRING_BYTES} bytes")
     return list(dict.fromkeys(ids))
 
 
 def checked_group_id(given: object) -> str:
     if not isinstance(given, str):
-        raise TypeError(f"group_id must be one group's id, not {given!r}")
+        raise TypeError(f"group_id must be a single group id, not {given!r}")
     return checked_group_ids(given)[0]
 
 
@@ -137,7 +137,7 @@ def quota_value(key: str, value: object) -> float:
 def quota_entity(kind: object, name: object) -> tuple[str, str | None]:
     """One part of a quota entity. The broker checks whether its type exists."""
     if not isinstance(kind, str) or not isinstance(name, str | None):
-        raise TypeError(f"quotas are for types and names, such as 'user', not {kind!r}, {name!r}")
+        raise TypeError(f"a quota entity's type and name must be strings, not {kind!r}, {name!r}")
     utf8(f"{kind} {name}", kind + (name or ""))
     return kind, name
 
@@ -153,7 +153,7 @@ def config_resource(given: object) -> ConfigResource:
     elif kind == "group":
         checked_group_id(given[1])
     elif kind == "logger" and not name:
-        raise ValueError("loggers belong to one broker: give its id")
+        raise ValueError("loggers are per broker: specify a broker id")
     elif name and (not name.isdecimal() or int(name) > INT32_MAX):
-        raise ValueError(f"the name of a broker is its id, a number, not {name!r}")
+        raise ValueError(f"a broker id must be a number, not {name!r}")
     return ConfigResource(kind, name)

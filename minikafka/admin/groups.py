@@ -9,7 +9,7 @@
             MemberDescription(member_id="till-2-77c1…", …, assignment=(orders-2,)),
         ))
 
-There are two types of groups. In a classic group, the members divide the partitions. The
+There are two types of groups. In a classic group, the members assign the partitions themselves. The
 coordinator stores the result as bytes, which this file decodes. In a consumer group (KIP-848), the
 coordinator assigns the partitions, and also reports epochs and targets.
 
@@ -29,7 +29,7 @@ from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment
 V = TypeVar("V")
 
 CONSUMER = "consumer"
-"""The protocol type of groups whose members are consumers. Kafka Connect uses another."""
+"""The protocol type that consumers use. Kafka Connect uses a different one."""
 
 MEMBER_TYPES = {0: "classic", 1: "consumer"}
 
@@ -48,7 +48,8 @@ class MemberDescription:
     """A member and the partitions that it reads.
 
     Only members of a consumer group have a `target_assignment` and a `member_epoch`. During an
-    upgrade, the `protocol` of some of them is still "classic". It is "" if the broker is too old.
+    upgrade, some members still have the `protocol` "classic". That field is "" if the broker is too
+    old.
     """
 
     member_id: str
@@ -76,7 +77,7 @@ class ConsumerGroupDescription:
 
 # --- reading responses -----------------------------------------------------------------------
 def check(group: str, error_code: int, why: str | None = None) -> None:
-    """Raise the coordinator's error for a group, with a remedy if there is one."""
+    """Raise the coordinator's error for a group, with a suggested fix if there is one."""
     if error_code == ErrorCode.NONE:
         return
     code = ErrorCode.of(error_code)
@@ -88,7 +89,7 @@ def check(group: str, error_code: int, why: str | None = None) -> None:
 
 
 def listed(response: Any) -> list[GroupListing]:
-    """The groups of consumers that a broker coordinates.
+    """The consumer groups that a broker coordinates.
 
     A group without a protocol type has never had members, and only stores committed offsets.
     """
@@ -102,7 +103,7 @@ def listed(response: Any) -> list[GroupListing]:
 
 
 def described_classic(response: Any) -> ConsumerGroupDescription | None:
-    """None if there is no classic group of this name; before version 6 it is then "Dead"."""
+    """None if there is no such classic group. Versions before 6 report that as "Dead"."""
     (group,) = response.groups
     if group.error_code == ErrorCode.GROUP_ID_NOT_FOUND or group.group_state == "Dead":
         return None
@@ -126,7 +127,7 @@ def described_classic(response: Any) -> ConsumerGroupDescription | None:
 
 
 def described(response: Any) -> ConsumerGroupDescription:
-    """A group of the consumer protocol."""
+    """A group that uses the consumer protocol."""
     (group,) = response.groups
     check(group.group_id, group.error_code, group.error_message)
     members = tuple(
@@ -161,7 +162,7 @@ def _partitions(assignment: Any) -> tuple[TopicPartition, ...]:
 
 
 def committed(group: str, response: Any) -> dict[TopicPartition, OffsetAndMetadata]:
-    """The offsets of a group. -1 stands for none."""
+    """A group's committed offsets. In the response, -1 means no offset."""
     check(group, response.error_code)
     offsets = {}
     for topic in response.topics:
@@ -202,7 +203,7 @@ def by_topic(partitions: Mapping[TopicPartition, V]) -> dict[str, dict[int, V]]:
 
 
 def _assigned(member: Any) -> tuple[TopicPartition, ...]:
-    """The partitions of a member; none while the group is rebalancing."""
+    """A member's partitions. Empty while the group is rebalancing."""
     data = bytes(member.member_assignment)
     if not data:
         return ()

@@ -1,19 +1,19 @@
 """The state machine of `Admin`. It retries each task until the task has a result.
 
       response          effect
-      retriable error   a retry after a backoff, until default.api.timeout.ms is over
-      no such topic     an error at once. For a topic that this client has just created, a retry:
+      retriable error   retry after a backoff, until default.api.timeout.ms expires
+      no such topic     fail immediately, unless this client has just created the topic, because
                         brokers learn of a topic a moment after the controller has created it
-      no such broker    an error as soon as fresh metadata confirms it
+      no such broker    fail as soon as fresh metadata confirms it
 
-A request about a group goes to its coordinator. Any broker can name the coordinator:
+A request about a group goes to its coordinator. Any broker can identify the coordinator:
 
       task for group g ──► FindCoordinator(g) to any broker ──► the request to broker 2
             ▲                                                        │
             └────────────── NOT_COORDINATOR, after a backoff ────────┘
 
 Sources: `KafkaAdminClient`, `PartitionLeaderStrategy`, `CoordinatorStrategy`,
-`DeleteRecordsHandler`. (Java's client waits for a broker that does not exist until its time is up.)
+`DeleteRecordsHandler`. (The Java client waits for a nonexistent broker until the call times out.)
 """
 
 from __future__ import annotations
@@ -44,15 +44,15 @@ FINAL_ERRORS = (
     ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
     ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
 )
-"""Errors that other clients retry, but that are final for an admin client."""
+"""Errors that other clients retry, but that are fatal for an admin client."""
 
 NEW_TOPIC_US = 10_000 * MS
-"""How long a topic counts as just created."""
+"""How long a topic is considered new."""
 
 ANY_BROKER = -1
 CONTROLLER = -2
 
-FIRST_WITH_DEFAULTS = 4  # from CreateTopics 4 on, -1 stands for the broker's default (KIP-464)
+FIRST_WITH_DEFAULTS = 4  # since CreateTopics 4, -1 means the broker's default (KIP-464)
 LAST_WITH_ONE_KEY = 3  # FindCoordinator 4 has a different format, for many groups
 
 
@@ -63,7 +63,7 @@ class Group(NamedTuple):
 
 
 Place = int | TopicPartition | Group
-"""Where a request goes: a broker's id, ANY_BROKER, CONTROLLER, a leader or a coordinator."""
+"""Where a request goes: a broker id, ANY_BROKER, CONTROLLER, a leader or a coordinator."""
 
 
 class AdminConfig(ClientConfig, kind="admin"):
@@ -102,7 +102,7 @@ class _Task:
         at_most: int | None,
     ) -> None:
         self.broker = broker
-        self.coordinator: int | None = None  # of a group, once it is found
+        self.coordinator: int | None = None  # the group's coordinator, once found
         self.body = body
         self.read = read  # converts the response, or raises KafkaError
         self.deadline = deadline
@@ -112,8 +112,8 @@ class _Task:
         self.attempts = 0
         self.retry_at = 0
         self.last_error = ""  # the reason for the last retry
-        self.topics: frozenset[str] = frozenset()  # the topics of the request
-        self.known_updates = 0  # of the metadata, at the last attempt
+        self.topics: frozenset[str] = frozenset()  # the topics in the request
+        self.known_updates = 0  # the metadata update count at the last attempt
 
 
 class AdminNode(ClientNode):
@@ -136,7 +136,7 @@ class AdminNode(ClientNode):
     ) -> Pending[T]:
         """Send a request. `read` converts the response to a value, or raises KafkaError.
 
-        `topics` are those that the request is about.
+        `topics` lists the topics in the request.
         """
         task = _Task(broker, body, read, deadline, at_most)
         task.topics = frozenset(topics)
@@ -173,7 +173,7 @@ class AdminNode(ClientNode):
             self.send(now, connection, body, partial(self._on_task_response, task), task.at_most)
 
     def _connection_for(self, now: int, task: _Task) -> Connection | None:
-        """The connection for a task; None while there is none, or when the task has failed."""
+        """The connection for a task, or None if it is not ready or the task has failed."""
         if task.broker == ANY_BROKER:
             return self.any_ready(now)
         metadata = self.metadata

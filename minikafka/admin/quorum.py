@@ -1,4 +1,4 @@
-"""The results of `Admin` for the quorum, leader elections and reassignments."""
+"""`Admin` results for the quorum, leader elections and reassignments."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class QuorumDescription:
 
 @dataclass(frozen=True, slots=True)
 class Reassignment:
-    """A partition that is moving to other brokers. `replicas` are the old and the new ones."""
+    """A partition that is moving to other brokers. `replicas` includes both old and new."""
 
     replicas: tuple[int, ...]
     adding: tuple[int, ...]

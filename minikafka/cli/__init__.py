@@ -3,17 +3,17 @@
 main.py          finds the command, and prints errors
 common.py        shared options and output
 hints.py         suggestions for commands and options that do not exist
-reach.py         checks that a broker listens at an address
+reach.py         checks that a broker is listening at an address
 broker.py        run a broker
 nodes.py         run a cluster on this machine
-storage.py       prepare the directory of a node
+storage.py       prepare a node's data directory
 cluster.py       show and change topics, configs and quotas
 steer.py         show the quorum, elect leaders, move partitions
-groups.py        show and reset the offsets of consumer groups
+groups.py        show and reset consumer group offsets
 position.py      where to start reading: the beginning, an offset, a time
 produce.py       send the lines of a file as records
 lines.py         reads lines in the encoding that a file declares
-records.py       print the records of a topic or a file
+records.py       print the records in a topic or a file
 chaos.py         test a simulated cluster with random faults
 lab.py           open the course
 experiments.py   simulate, fuzz and benchmark

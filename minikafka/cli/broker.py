@@ -17,10 +17,10 @@ OPTIONS = {
     "log.dirs": "--data",
     "log.dir": "--data",
 }
-"""The settings that have an option of their own."""
+"""The settings that have their own option."""
 
 CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
-"""The file of a cluster node has at least one of these settings."""
+"""A cluster node's config file has at least one of these settings."""
 
 
 @click.command()
@@ -28,19 +28,19 @@ CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
     "--config",
     "file",
     type=click.File("rb"),
-    help="A server.properties file, as for Apache Kafka. The options here override it.",
+    help="A server.properties file, as in Apache Kafka. Other options override it.",
 )
 @click.option("--node-id", type=click.IntRange(min=0), help="The broker's id.  [default: 1]")
 @click.option(
     "--listen",
     type=Address(),
-    help="The address to listen on. Port 0 picks a free port; host 0.0.0.0 means all addresses "
-    "of this machine.  [default: 127.0.0.1:9092]",
+    help="The address to listen on. Port 0 picks a free port; host 0.0.0.0 means all interfaces "
+    "on this machine.  [default: 127.0.0.1:9092]",
 )
 @click.option(
     "--data",
     type=click.Path(file_okay=False),
-    help="The directory for the broker's files, created if it does not exist. Needed without "
+    help="The directory for the broker's files, created if it does not exist. Required without "
     "--config.",
 )
 @click.option(
@@ -49,24 +49,24 @@ CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
     type=click.Choice(["text", "json"]),
     default="text",
     show_default=True,
-    help="The format of the log, which goes to standard error.",
+    help="The log format. The log goes to standard error.",
 )
 @click.option(
     "--log-level",
     type=click.Choice(["DEBUG", "INFO", "WARN", "ERROR"]),
     default="INFO",
     show_default=True,
-    help="What to log. `minikafka configs alter logger ID` changes it while the broker runs.",
+    help="The log level. `minikafka configs alter logger ID` changes it while the broker runs.",
 )
 @click.option(
     "--metrics",
     type=Address(),
-    help="Serve metrics for Prometheus at this address, under /metrics.",
+    help="Serve Prometheus metrics at this address, under /metrics.",
 )
 @click.option(
     "--attached",
     is_flag=True,
-    help="Stop when standard input is closed, for example because the parent process has ended.",
+    help="Stop when standard input is closed, for example because the parent process has exited.",
 )
 @settings
 def broker(
@@ -84,7 +84,7 @@ def broker(
 
     If the --config file describes a controller, run a controller.
     """
-    gc.disable()  # modules are not garbage, and scanning them takes a tenth of the start
+    gc.disable()  # scanning modules frees nothing and takes a tenth of the startup time
     from minikafka.broker.config import BrokerConfig
     from minikafka.broker.file import likely_mistakes, read_file
     from minikafka.loggers import Level, Loggers
@@ -158,12 +158,12 @@ def broker(
         raise click.ClickException(f"--metrics needs {error.name}: {hint}") from error
     except BlockingIOError as error:
         raise click.ClickException(
-            f"another broker uses {data}; stop it or choose another directory with --data"
+            f"another broker is using {data}; stop it or choose another directory with --data"
         ) from error
     except CannotListen as error:
         options = "--listen or --metrics" if metrics else "--listen"
         if file is not None and listen is None:
             options = f"listeners in {file.name}" + (" or --metrics" if metrics else "")
         raise click.ClickException(
-            f"{error}; choose another address with {options} (port 0 takes a free one)"
+            f"{error}; choose another address with {options} (port 0 picks a free one)"
         ) from error

@@ -30,7 +30,7 @@ class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 
             self.fail(f"{value!r} is neither a number nor a range such as 0:100")
         seeds = range(int(first), int(end) if colon else int(first) + 1)
         if not seeds:
-            self.fail(f"{value!r} has no seeds")
+            self.fail(f"{value!r} is an empty range")
         return seeds
 
 
@@ -53,7 +53,7 @@ def play(seed: int) -> tuple[int, str | None]:
     help="How many seeds to run in parallel.",
 )
 @click.option(
-    "--faults", type=click.File(), help="Read the faults from this file. Needs a single seed."
+    "--faults", type=click.File(), help="Read the faults from this file. Requires a single seed."
 )
 @click.option("--shrink", is_flag=True, help="Keep only the faults needed to reproduce a failure.")
 @as_json

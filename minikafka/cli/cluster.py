@@ -106,7 +106,7 @@ def describe_topics(
 def grow_topic(topic: str, partitions: int, server: str) -> None:
     """Add partitions to a topic.
 
-    Records with a key may go to another partition from then on. Partitions cannot be removed.
+    Existing keys may then map to different partitions. Partitions cannot be removed.
     """
     with administer(server, [topic]) as admin:
         admin.create_partitions({topic: partitions})
@@ -161,7 +161,7 @@ def offsets(names: tuple[str, ...], server: str, json_: bool) -> None:
 @bootstrap
 @as_json
 def log_dirs(server: str, json_: bool) -> None:
-    """Show how much disk space each partition takes, and where."""
+    """Show the location and disk usage of each partition."""
     with administer(server) as admin:
         directories = admin.describe_log_dirs()
     rows = [
@@ -178,7 +178,7 @@ KIND = click.Choice(["topic", "group", "broker", "logger"])
 
 @click.group(cls=Group)
 def configs() -> None:
-    """Show and change configs of topics, groups and brokers."""
+    """Show and change topic, group and broker configs."""
 
 
 def check_name(kind: str, name: str) -> None:
@@ -187,9 +187,9 @@ def check_name(kind: str, name: str) -> None:
         and name
         and not (name.isdecimal() and len(name) < 11 and int(name) < 1 << 31)
     ):
-        raise click.UsageError(f"the name of a broker is its id, a number, not {name!r}")
+        raise click.UsageError(f"a broker id must be a number, not {name!r}")
     if kind == "logger" and not name:
-        raise click.UsageError("loggers belong to one broker: give its id, a number")
+        raise click.UsageError("loggers are per broker: specify a broker id")
 
 
 def named_topics(kind: str, name: str) -> list[str]:
@@ -206,8 +206,8 @@ def named_topics(kind: str, name: str) -> list[str]:
 def describe_configs(kind: str, name: str, all_: bool, server: str, json_: bool) -> None:
     """Show configs, and where each was set.
 
-    NAME is a topic, a group or the id of a broker. `broker ""` shows what is set for all
-    brokers, and `logger ID` the levels at which a broker logs.
+    NAME is a topic, a group or a broker id. `broker ""` shows the cluster-wide defaults, and
+    `logger ID` shows a broker's log levels.
     """
     check_name(kind, name)
     with administer(server, named_topics(kind, name)) as admin:
@@ -228,11 +228,10 @@ def describe_configs(kind: str, name: str, all_: bool, server: str, json_: bool)
 def alter_configs(
     kind: str, name: str, configs: tuple[tuple[str, str], ...], unset: tuple[str, ...], server: str
 ) -> None:
-    """Change configs of a topic, a group or a broker.
+    """Change the configs of a topic, group or broker.
 
-    NAME is a topic, a group or the id of a broker. `broker ""` changes all brokers, and
-    `logger ID` the levels at which a broker logs until it restarts. If one change is refused, none
-    is made.
+    NAME is a topic, a group or a broker id. `broker ""` changes all brokers, and `logger ID`
+    changes a broker's log levels until it restarts. If any change is rejected, none is applied.
     """
     check_changes(dict(configs), unset)
     check_name(kind, name)
@@ -245,19 +244,19 @@ def check_changes(wanted: dict[str, str], unset: tuple[str, ...]) -> None:
     if both:
         raise click.UsageError(f"{both[0]} has both --set and --unset: choose one")
     if not wanted and not unset:
-        raise click.UsageError("nothing to change: give --set key=value or --unset key")
+        raise click.UsageError("nothing to change: use --set key=value or --unset key")
 
 
 # --- quotas ------------------------------------------------------------------------
 @click.group(cls=Group)
 def quotas() -> None:
-    """Show and change the quotas of clients."""
+    """Show and change client quotas."""
 
 
 def entity(command: Any) -> Any:
     """Add the options that select a quota entity."""
     for kind, what in (("ip", "IP address"), ("user", "user"), ("client-id", "client id")):
-        text = f'Quotas of this {what}; "" is the default for each {what} without quotas.'
+        text = f'Quotas for this {what}; "" is the default for each {what} without quotas.'
         command = click.option(f"--{kind}", metavar="NAME", help=text)(command)
     return command
 
@@ -298,7 +297,7 @@ def alter_quotas(
     """Set or remove quotas.
 
     For example, `--client-id reports --set producer_byte_rate=1000000` lets the client "reports"
-    send 1 MB per second to each broker. If one change is refused, none is made.
+    send 1 MB per second to each broker. If any change is rejected, none is applied.
     """
     target = named_entity(client_id, user, ip)
     if not target:

@@ -1,4 +1,4 @@
-"""Shared by several commands: options, and the output of rows, progress bars and notices."""
+"""Options and output helpers (rows, progress bars, notices) that several commands share."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Group(click.Group):
-    """A command with subcommands. Without one it prints its help."""
+    """A command with subcommands. It prints its help if none is given."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click's own no_args_is_help is unsuitable: since click 8.2, it reports an error.
@@ -67,7 +67,7 @@ class Addresses(Address):
 
 
 def separator(text: str) -> bytes:
-    """Parse the separator of key and value. \\t stands for a tab, which is hard to type."""
+    """Parse the key separator. \\t stands for a tab, which is hard to type."""
     return text.replace("\\t", "\t").encode()
 
 
@@ -86,7 +86,7 @@ settings = click.option(
     "configs",
     type=Setting(),
     multiple=True,
-    help="Set a config by its Kafka name; can be given several times.",
+    help="Set a config by its Kafka name; can be repeated.",
 )
 
 
@@ -120,12 +120,12 @@ def show(rows: Sequence[dict[str, Any]], json_: bool) -> None:
 
 
 def client_configs(server: str, configs: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    """The configs of a client: the address from -b, and the values from --set."""
+    """Build a client's configs: the address from -b, and the values from --set."""
     return {"bootstrap.servers": server, **dict(configs)}
 
 
 def require_partitions(topic: str, known: Collection[int], wanted: Collection[int]) -> None:
-    """Fail if the topic lacks one of the wanted partitions."""
+    """Fail if the topic lacks one of the requested partitions."""
     if missing := sorted(set(wanted) - set(known)):
         raise click.ClickException(
             f"topic {topic} has no partition {missing[0]}; its last one is {max(known)}"

@@ -19,8 +19,8 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 @click.command()
 @click.argument("scenario", required=False)
 @click.option("--list", "list_", is_flag=True, help="List the scenarios.")
-@click.option("--seed", type=int, default=7, show_default=True, help="Seed of all random choices.")
-@click.option("--at", metavar="TOKEN", help="Show this moment of a run in the theatre.")
+@click.option("--seed", type=int, default=7, show_default=True, help="Seed for all random choices.")
+@click.option("--at", metavar="TOKEN", help="Show this moment from a theatre run.")
 @click.option("--trace", type=click.File("w"), help="Write all events to this file, as JSON.")
 @as_json
 def sim(
@@ -48,7 +48,7 @@ def sim(
         return
     if scenario not in scenarios.SCENARIOS:
         names = ", ".join(scenarios.SCENARIOS)
-        wrong = f"no scenario {scenario}" if scenario else "name a scenario"
+        wrong = f"no scenario {scenario}" if scenario else "specify a scenario"
         raise click.UsageError(f"{wrong}; choose from: {names}")
     try:
         world = scenarios.run(scenario, seed)
@@ -66,7 +66,7 @@ def sim(
 
 
 def show_moment(token: str, trace: IO[str] | None) -> None:
-    """Replay a run of the theatre up to the moment of a token, and print the cluster's state."""
+    """Replay a theatre run up to the moment that a token encodes, and print the cluster state."""
     from minikafka.viz import picture
     from minikafka.viz.replay import Take, replay
 
@@ -83,7 +83,9 @@ def show_moment(token: str, trace: IO[str] | None) -> None:
 
 # --- hostile input -----------------------------------------------------------------
 @click.command()
-@click.option("--seed", type=int, default=0, show_default=True, help="Seed of the random requests.")
+@click.option(
+    "--seed", type=int, default=0, show_default=True, help="Seed for the random requests."
+)
 @click.option(
     "--frames",
     type=click.IntRange(min=1),
@@ -122,7 +124,7 @@ def fuzz(seed: int, frames: int, live: bool, corpus: str | None, json_: bool) ->
         row |= siege._asdict() | {"rss_mb_before": megabytes[0], "rss_mb_after": megabytes[1]}
         click.echo(json.dumps(row) if json_ else in_words(row))
         return
-    with progress("trying", frames) as advance:
+    with progress("fuzzing", frames) as advance:
         found = fuzz.find(seed, frames, advance)
     for case, error in found:
         name = f"{case.api}-v{case.version}-{case.how}-{case.number}.hex"
@@ -157,7 +159,7 @@ alone = click.option("--alone", is_flag=True, help="Do not measure Apache Kafka.
 results_file = click.option(
     "--json",
     "file",
-    type=click.File("w", lazy=False),  # report a wrong path before the measurement
+    type=click.File("w", lazy=False),  # report a bad path before measuring
     help="Write all results to this file, as JSON.",
 )
 
@@ -173,9 +175,9 @@ def bench() -> None:
 @alone
 @results_file
 def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) -> None:
-    """Compare the speed of the broker with Apache Kafka's.
+    """Compare the broker's speed with Apache Kafka's.
 
-    librdkafka generates the load. The speed of the disk is measured too.
+    librdkafka generates the load. Disk speed is measured too.
     """
     require_librdkafka()
     from minikafka.bench import broker
@@ -188,9 +190,9 @@ def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) -
 @alone
 @results_file
 def bench_clients(rounds: int, alone: bool, file: IO[str] | None) -> None:
-    """Compare the speed of our clients with other libraries.
+    """Benchmark minikafka's clients against other libraries.
 
-    These are kafka-python, aiokafka and confluent-kafka. A round takes 3 minutes.
+    The others are kafka-python, aiokafka and confluent-kafka. A round takes 3 minutes.
     """
     from importlib.util import find_spec
 
@@ -210,7 +212,7 @@ def bench_clients(rounds: int, alone: bool, file: IO[str] | None) -> None:
 @alone
 @results_file
 def bench_groups(rounds: int, alone: bool, file: IO[str] | None) -> None:
-    """Compare the speed of consumer groups with Apache Kafka's."""
+    """Compare consumer group speed with Apache Kafka's."""
     from minikafka.bench import groups
 
     run_benchmark(groups, groups.Plan(rounds, not alone), file)
@@ -238,15 +240,15 @@ def bench_cluster(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) 
     metavar="NAME",
     help="The fault to inject. leader, controller, coordinator, two and cluster kill those "
     "brokers; paused-leader and paused-controller pause one; disk fills a disk; clock and "
-    "controller-clock set a clock forward. Can be given several times; the faults then take "
-    "turns.  [default: the first three]",
+    "controller-clock set a clock forward. Can be repeated; the faults are then injected in "
+    "turn.  [default: the first three]",
 )
 @click.option("--apache", is_flag=True, help="Repeat the test with an Apache Kafka cluster.")
 @results_file
 def bench_failover(
     rounds: int, faults: tuple[str, ...], apache: bool, file: IO[str] | None
 ) -> None:
-    """Kill brokers of a cluster while clients write and read.
+    """Kill brokers in a cluster while clients write and read.
 
     Fails if an acknowledged record is lost, duplicated or out of order, or if a committed offset is
     lost. Reports how long the clients had to wait.
@@ -257,12 +259,12 @@ def bench_failover(
     if unknown := sorted({*faults} - {*failover.FAULTS}):
         raise click.UsageError(f"no fault {unknown[0]}; choose from: {', '.join(failover.FAULTS)}")
     if apache and {*faults} & {*failover.CLOCKS}:
-        raise click.UsageError("the clock of Apache Kafka cannot be set forward")
+        raise click.UsageError("Apache Kafka's clock cannot be set forward")
     run_benchmark(failover, failover.Plan(rounds, faults or failover.KILLS, apache), file)
 
 
 def require_librdkafka() -> None:
-    """Fail if librdkafka, which generates the load of some benchmarks, is not installed."""
+    """Fail if librdkafka, which generates the load for some benchmarks, is not installed."""
     from importlib.util import find_spec
 
     if find_spec("confluent_kafka") is None:
@@ -296,7 +298,7 @@ def bench_flat(rounds: int, size_mb: int, largest_gb: int, file: IO[str] | None)
 @bench.command("start")
 @as_json
 def bench_start(json_: bool) -> None:
-    """Measure how long the import and the start of a broker take."""
+    """Measure import time and broker startup time."""
     from minikafka.bench.start import measure
 
     for row in measure():
@@ -372,7 +374,7 @@ def bench_calibrate(address: str | None, apache: bool, rounds: int, file: IO[str
 def bench_trade(rounds: int, alone: bool, file: IO[str] | None) -> None:
     """Measure the effect of batch.size and linger.ms.
 
-    The simulator predicts the same results, and both are shown.
+    The simulator's predictions are shown next to the measurements.
     """
     from minikafka.bench import trade
 
@@ -399,7 +401,7 @@ def run_benchmark(benchmark: Any, plan: Any, file: IO[str] | None) -> None:
             results = benchmark.run(plan, advance)
     except Unavailable as error:
         raise click.ClickException(f"{error}; --alone measures without it") from error
-    except RuntimeError as error:  # the error of a server or a load generator
+    except RuntimeError as error:  # a server or load generator failed
         raise click.ClickException(str(error)) from error
     click.echo(benchmark.report(results))
     if file is not None:
@@ -412,7 +414,7 @@ def bench_widgets(json_: bool) -> None:
     """Measure how fast the notebook widgets draw.
 
     Reports frame times, the time to the first drawing and the delay after a slider is released, in
-    ms, in a headless Chromium.
+    ms, in headless Chromium.
     """
     from importlib.util import find_spec
 

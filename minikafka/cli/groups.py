@@ -1,4 +1,4 @@
-"""`minikafka groups list | describe | reset | delete`: how far groups of consumers have read.
+"""`minikafka groups list | describe | reset | delete`: manage consumer groups and offsets.
 
     $ minikafka groups describe billing
     group billing  state Stable  assignor range  members 2  lag 14
@@ -8,8 +8,8 @@
       member till-2-bb92c475  client till-2  host /127.0.0.1
         topic orders  partition 2  committed 0     end 10  lag 10
 
-Partitions that no member reads at the moment are listed above the members. A group that uses the
-consumer protocol (KIP-848) also shows its epoch, and during a rebalance the target of each member.
+Unassigned partitions are listed above the members. A group that uses the consumer protocol
+(KIP-848) also shows its epoch and, during a rebalance, each member's target.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def list_groups(server: str, json_: bool) -> None:
 @bootstrap
 @as_json
 def describe_groups(names: tuple[str, ...], server: str, json_: bool) -> None:
-    """Show the members of groups, what they read, and how far.
+    """Show each group's members, assignments and lag.
 
     The lag is the number of records between the committed offset and the end of a partition.
     Without a GROUP, all groups are shown.
@@ -83,7 +83,7 @@ def describe_groups(names: tuple[str, ...], server: str, json_: bool) -> None:
 def progress_of(
     group: ConsumerGroupDescription, admin: Admin, consumer: Consumer
 ) -> list[dict[str, Any]]:
-    """A row for each partition that the group has committed an offset for, or reads."""
+    """A row for each partition that is assigned or has a committed offset."""
     committed = admin.list_consumer_group_offsets(group.group_id)
     readers = {tp: member.member_id for member in group.members for tp in member.assignment}
     every = sorted({*committed, *readers})
@@ -131,7 +131,7 @@ def as_row(group: ConsumerGroupDescription, partitions: list[dict[str, Any]]) ->
 
 
 def reconciliation_of(member: MemberDescription) -> dict[str, Any]:
-    """The extra fields of a member of a consumer group."""
+    """The extra fields for a consumer group member."""
     if member.target_assignment is None:
         return {}
     target = [str(tp) for tp in member.target_assignment]
@@ -139,7 +139,7 @@ def reconciliation_of(member: MemberDescription) -> dict[str, Any]:
 
 
 def show_group(row: dict[str, Any]) -> None:
-    """A group as a tree: the group, its members, and what each of them reads."""
+    """Print a group as a tree of members and their partitions."""
     members, partitions = row["members"], row["partitions"]
     head = {
         key: row[key] for key in ("group", "state", "assignor", "epoch") if row.get(key) is not None
@@ -179,9 +179,9 @@ def show_group(row: dict[str, Any]) -> None:
     "numbers",
     type=click.IntRange(min=0),
     multiple=True,
-    help="Reset this partition only; can be given several times.  [default: all]",
+    help="Reset this partition only; can be repeated.  [default: all]",
 )
-@click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
+@click.option("--dry-run", is_flag=True, help="Show what would change without applying it.")
 @bootstrap
 @as_json
 def reset_group(
@@ -193,7 +193,7 @@ def reset_group(
     server: str,
     json_: bool,
 ) -> None:
-    """Change the committed offsets of a group.
+    """Change a group's committed offsets.
 
     The group must have no members. It resumes from the new offsets when members join. Without a
     TOPIC, this resets all topics for which the group has committed offsets. Prints the old and new
@@ -210,7 +210,7 @@ def reset_group(
             hint = suggestion(group, admin.list_consumer_groups())
             raise click.ClickException(
                 f"group {word(group)} has no committed offsets{which}; "
-                f"{hint or 'name the topics to set some for'}"
+                f"{hint or 'specify the topics to reset'}"
             )
         after = new_offsets(consumer, chosen, position, before)
         check_is_empty(admin, group)

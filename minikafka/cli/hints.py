@@ -4,7 +4,7 @@ $ minikafka topic list             did you mean `minikafka topics`?
 $ minikafka list topics            did you mean `minikafka topics list`?
 $ minikafka kafka-consumer-groups  did you mean `minikafka groups`?     (a Kafka tool)
 $ minikafka help                   did you mean `minikafka --help`?
-$ minikafka consume t --offset 5   did you mean --from?       (an option of Kafka's own tools)
+$ minikafka consume t --offset 5   did you mean --from?       (an option in Kafka's tools)
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ KAFKA_OPTIONS = {
 
 
 def unknown_command(ctx: click.Context, word: str) -> click.UsageError:
-    """The error for a word that is not a command of the current group."""
+    """The error for a word that is not a command in the current group."""
     root = ctx.find_root()
     group = ctx.command
     assert isinstance(group, click.Group)
@@ -88,7 +88,7 @@ def unknown_option(error: click.NoSuchOption) -> str:
             return f"{text}; did you mean `{ctx.command_path} {word}`?"
         return f"{text} here; options follow the command: {usage(ctx)}"
     if word.upper() in re.findall(r"\w+", usage(ctx)):
-        return f"{text}: give the {word} without it; {usage(ctx)}"
+        return f"{text}: pass the {word} as an argument; {usage(ctx)}"
     return f"{text}; {usage(ctx)}"
 
 

@@ -1,4 +1,4 @@
-"""`minikafka lab`: the course in JupyterLab, opened at its contents page."""
+"""`minikafka lab`: open the course in JupyterLab at its contents page."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import click
 from minikafka.lab.copies import CONTENTS, copy_chapters
 
 PACKAGE = Path(__file__).parent.parent
-NEEDED = ("jupyterlab", "anywidget", "confluent_kafka", "plotly", "quickjs")
+REQUIRED_MODULES = ("jupyterlab", "anywidget", "confluent_kafka", "plotly", "quickjs")
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -19,18 +19,18 @@ NEEDED = ("jupyterlab", "anywidget", "confluent_kafka", "plotly", "quickjs")
     type=click.Path(path_type=Path, file_okay=False),
     default="~/minikafka-course",
     show_default=True,
-    help="Your folder for the chapters. Missing chapters are copied there.",
+    help="Your working folder for the chapters. Missing chapters are copied there.",
 )
 @click.option(
     "--reset",
     is_flag=True,
-    help="Restore the original chapters. Those that you edited are kept as NAME-mine.ipynb.",
+    help="Restore the original chapters. Edited chapters are kept as NAME-mine.ipynb.",
 )
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED, metavar="[JUPYTERLAB'S OPTIONS]...")
 def lab(notebooks: Path, reset: bool, arguments: tuple[str, ...]) -> None:
     """Open the course in JupyterLab.
 
-    Other options are passed on to JupyterLab, such as --no-browser or --port=8899.
+    Other options, such as --no-browser or --port=8899, are passed to JupyterLab.
     """
     if missing := find_missing():
         raise click.ClickException(
@@ -41,7 +41,7 @@ def lab(notebooks: Path, reset: bool, arguments: tuple[str, ...]) -> None:
         messages = copy_chapters(folder, reset=reset)
     except (OSError, RuntimeError) as error:  # RuntimeError: the user has no home directory
         raise click.ClickException(
-            f"the chapters cannot be copied: {error}. Name another folder with --notebooks"
+            f"cannot copy the chapters: {error}. Choose another folder with --notebooks"
         ) from error
     for message in [*messages, f"The chapters are in {folder}."]:
         click.echo(message)
@@ -52,7 +52,7 @@ def find_missing() -> list[str]:
     """The modules of the lab extra that are not installed."""
     from importlib.util import find_spec
 
-    return [name for name in NEEDED if find_spec(name) is None]
+    return [name for name in REQUIRED_MODULES if find_spec(name) is None]
 
 
 def _open(folder: Path, arguments: tuple[str, ...]) -> None:

@@ -1,4 +1,4 @@
-"""The lines of a text file, as editors and spreadsheets on any system save them.
+"""Reads the lines of a text file saved by an editor or spreadsheet on any platform.
 
                                     bytes                  lines
     Unix, Windows, old Mac          a\\n  a\\r\\n  a\\r        a
@@ -23,7 +23,7 @@ from typing import Any
 
 MARKS = {
     codecs.BOM_UTF8: "utf-8-sig",
-    codecs.BOM_UTF32_LE: "utf-32",  # before UTF-16: its mark begins with that of UTF-16
+    codecs.BOM_UTF32_LE: "utf-32",  # check first: this BOM starts with the UTF-16 BOM
     codecs.BOM_UTF32_BE: "utf-32",
     codecs.BOM_UTF16_LE: "utf-16",
     codecs.BOM_UTF16_BE: "utf-16",
@@ -31,10 +31,10 @@ MARKS = {
 
 
 def text_lines(file: Any, longest: int) -> Iterator[bytes]:
-    """Yield lines without their line endings. A line over `longest` characters is cut.
+    """Yield lines without their line endings. A line over `longest` characters is truncated.
 
-    `file` is a buffered binary file. Raises UnicodeDecodeError where the text is not in the
-    encoding that its byte-order mark declares.
+    `file` is a buffered binary file. Raises UnicodeDecodeError if the text is not in the encoding
+    that its byte-order mark declares.
     """
     begin = file.peek(4)
     encoding = next((MARKS[mark] for mark in MARKS if begin.startswith(mark)), "utf-8")
@@ -44,7 +44,7 @@ def text_lines(file: Any, longest: int) -> Iterator[bytes]:
 
 
 def binary_lines(file: Any, longest: int) -> Iterator[bytes]:
-    """Yield the bytes between newlines unchanged. A line over `longest` bytes is cut."""
+    """Yield the bytes between newlines unchanged. A line over `longest` bytes is truncated."""
     while line := file.readline(longest + 1):
         yield line.removesuffix(b"\n")
 

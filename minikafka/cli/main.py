@@ -5,8 +5,8 @@
 
 Each command reads its arguments, calls the library, and prints. Output for scripts (`--json`,
 records, names) goes to standard output; progress and errors go to standard error. An error is one
-line that says what to do; the exit code is 2 when the command line was wrong and 1 when the command
-failed.
+line that says what to do; the exit code is 2 when the command line was invalid and 1 when the
+command failed.
 
 A command and its dependencies are imported only when it runs. A broker should be ready in 200 ms,
 so it must not wait for the imports of other commands.
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
 SIGNALLED = 128
-"""A command that is ended by a signal exits with this plus the signal's number, as in a shell."""
+"""As in a shell, a command killed by a signal exits with this value plus the signal number."""
 
 COMPLETION = "_MINIKAFKA_COMPLETE"
 """The variable that a shell sets to request completions (click's shell completion)."""
@@ -101,7 +101,7 @@ def run(arguments: list[str]) -> None:
 
 
 def finish_output() -> None:
-    """Flush standard output. If that fails, discard it, or Python prints a traceback at exit."""
+    """Flush standard output. If that fails, discard it to avoid a traceback at exit."""
     try:
         sys.stdout.flush()
     except OSError:
@@ -121,11 +121,11 @@ def check_is_text(argument: str) -> None:
 
 
 def exit_code(error: Exception) -> int | None:
-    """2 for a wrong command line, 1 for a command that failed, None for a bug in minikafka."""
+    """2 for a usage error, 1 for a failed command, None for a bug in minikafka."""
     from minikafka.record.errors import RecordError
     from minikafka.wire.errors import KafkaError
 
-    # The library raises ValueError for an invalid config or argument, such as a partition below 0.
+    # The library raises ValueError for an invalid config or argument, such as a negative partition.
     if isinstance(error, (click.UsageError, ValueError)):
         return 2
     if isinstance(error, (click.ClickException, KafkaError, RecordError, OSError)):
@@ -172,7 +172,7 @@ _FILES = {
 
 
 class Commands(Group):
-    """The commands of `_FILES`; a file is imported when one of its commands is called."""
+    """The commands in `_FILES`; a file is imported when one of its commands is called."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return [name for names in _FILES.values() for name in names]

@@ -10,12 +10,12 @@
       broker 2  pid 4712  127.0.0.1:9093
       controller 3  pid 4713  127.0.0.1:9094
 
-Each process runs a command such as `minikafka broker --config DIR/1/server.properties`. So you can
+Each process runs a command such as `minikafka broker --config DIR/1/server.properties`. You can
 kill a node, watch the others, and restart it by hand. runtime/serve.py describes how a broker shuts
 down.
 
-The standard input of the nodes is a pipe from this process. The pipe closes when this process ends,
-even by SIGKILL, and then the nodes stop (`--attached`).
+Each node's standard input is a pipe from this process. The pipe closes when this process exits,
+even on SIGKILL, and then the nodes stop (`--attached`).
 """
 
 from __future__ import annotations
@@ -65,20 +65,20 @@ DEFAULT_REPLICAS = 3
     default=9092,
     show_default=True,
     help="The port of the first broker. The other brokers and then the controllers use the "
-    "following ports.",
+    "subsequent ports.",
 )
 @click.option(
     "--data",
     type=click.Path(file_okay=False, path_type=Path),
     required=True,
-    help="The directory for the files of all brokers, created if it does not exist.",
+    help="The data directory for all brokers, created if it does not exist.",
 )
 @click.option(
     "--log-level",
     type=click.Choice(["DEBUG", "INFO", "WARN", "ERROR"]),
     default="WARN",
     show_default=True,
-    help="What the brokers log. The log goes to standard error.",
+    help="The brokers' log level. The log goes to standard error.",
 )
 @settings
 def cluster(
@@ -90,7 +90,7 @@ def cluster(
     log_level: str,
     configs: tuple[tuple[str, str], ...],
 ) -> None:
-    """Run the nodes of a cluster until SIGTERM or Ctrl-C.
+    """Run a local cluster until SIGTERM or Ctrl-C.
 
     Each node is a process. Topics get 3 replicas by default, and acks=all needs 2 of them.
     """
@@ -130,7 +130,7 @@ def cluster(
 
 
 def format_only_controller(file: Path) -> None:
-    """Prepare the directory of node 1, which would otherwise start as a stand-alone broker."""
+    """Format node 1's directory so that the node does not start as a stand-alone broker."""
     from random import Random
 
     from minikafka.broker.cluster_file import membership_of
@@ -149,7 +149,7 @@ def format_only_controller(file: Path) -> None:
 def lay_out(
     brokers: int, controllers: int | None, dedicated: bool, base_port: int
 ) -> tuple[dict[int, int], dict[int, int]]:
-    """The ports of the brokers and of the controllers, by node."""
+    """The broker ports and the controller ports, by node id."""
     if controllers is None:
         controllers = DEFAULT_REPLICAS if dedicated else min(brokers, DEFAULT_REPLICAS)
     if not dedicated and controllers > brokers:
@@ -180,7 +180,7 @@ def start(
     log_level: str,
     stdin_fd: int,
 ) -> Node:
-    """Start the process of a node."""
+    """Start a node's process."""
     options = ["--config", str(file), "--log-level", log_level, "--attached"]
     process = subprocess.Popen(
         [sys.executable, "-m", "minikafka", "broker", *options],
@@ -201,7 +201,7 @@ def properties(
     data: Path,
     configs: Mapping[str, str],
 ) -> str:
-    """The server.properties of one node. `configs` override the defaults.
+    """The server.properties for one node. `configs` override the defaults.
 
     `ports` maps brokers to their ports, and `quorum` maps controllers to theirs.
     """
@@ -253,7 +253,7 @@ def check_ports(ports: list[int]) -> None:
 
 
 def check_directory(data: Path, wanted: Mapping[Path, str]) -> None:
-    """Reject the directory of a cluster with other nodes or ports, which define its identity."""
+    """Reject a directory whose cluster has different nodes or ports, as these identify it."""
     found = {file: voters(file.read_text()) for file in data.glob("*/server.properties")}
     if found and found != wanted:
         named = next(iter(found.values())) or "no controllers"
@@ -281,7 +281,7 @@ def wait_until_ready(running: Mapping[int, Node], address: str, signals: list[in
         except OSError:  # it is not listening yet, or is waiting for the other nodes
             pass
         if time.monotonic() > deadline:
-            raise click.ClickException(f"no response from {address} in {READY_WITHIN_S:.0f} s")
+            raise click.ClickException(f"no response from {address} within {READY_WITHIN_S:.0f} s")
         time.sleep(PAUSE_S)
     return False
 
@@ -301,7 +301,7 @@ def watch(running: dict[int, Node], signals: list[int]) -> None:
 
 def ended(process: subprocess.Popen[bytes]) -> str:
     code = process.returncode
-    return f"was ended by {signal.Signals(-code).name}" if code < 0 else f"ended with code {code}"
+    return f"was killed by {signal.Signals(-code).name}" if code < 0 else f"exited with code {code}"
 
 
 def stop(nodes: Sequence[Node]) -> None:
@@ -313,6 +313,6 @@ def stop(nodes: Sequence[Node]) -> None:
         try:
             node.process.wait(max(0.0, deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
-            warn(f"{node.name} did not stop in {STOPPED_WITHIN_S:.0f} s; killing it")
+            warn(f"{node.name} did not stop within {STOPPED_WITHIN_S:.0f} s; killing it")
             node.process.kill()
             node.process.wait()

@@ -1,13 +1,13 @@
 """A position in a partition, for `consume --from` and `groups reset --to`.
 
-    beginning               the first record that the log holds
+    beginning               the first record in the log
     end                     after the last one
     1200                    an offset
     @1766145600000          the first record at that time (milliseconds since 1970) or later
     @2025-12-19T12:00       the same time; UTC unless it names another zone, as in @…T13:00+01:00
     +10, -10                ten records after or before the committed offset (`reset` only)
 
-`earliest` and `latest`, Kafka's words for the first two, work too.
+Kafka's terms for the first two, `earliest` and `latest`, also work.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Position(NamedTuple):
     number: int = 0
 
     def of(self, consumer: Consumer, partitions: list[TopicPartition]) -> dict[TopicPartition, int]:
-        """The offset of this position in each partition. Not for distances, which need a group."""
+        """Resolve this position to an offset in each partition. Distances need a group instead."""
         match self.kind:
             case "beginning":
                 return consumer.beginning_offsets(partitions)

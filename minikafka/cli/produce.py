@@ -41,19 +41,19 @@ CLOSE_TIMEOUT_MS = 1_000
 @click.option(
     "--partition",
     type=click.IntRange(min=0),
-    help="Send every record to this partition.  [default: chosen by the key]",
+    help="Send every record to this partition.  [default: based on the key]",
 )
 @click.option(
     "--key-separator",
     type=separator,
-    help="Split each line into key and value where this first occurs; \\t is a tab.",
+    help="Split each line into key and value at the first such separator; \\t is a tab.",
 )
 @click.option(
     "--header",
     "headers",
     type=Setting(),
     multiple=True,
-    help="Add a header to every record; can be given several times.",
+    help="Add a header to every record; can be repeated.",
 )
 @click.option("--binary", is_flag=True, help="Send the bytes between newlines unchanged.")
 @settings
@@ -70,8 +70,8 @@ def produce(
 ) -> None:
     """Send each line of a file as a record.
 
-    FILE (default: standard input) is text in UTF-8, or in UTF-16 with a byte-order mark, and may
-    have the line endings of any system.
+    FILE (default: standard input) is UTF-8 text, or UTF-16 text with a byte-order mark. Any line
+    ending is accepted.
     """
     import minikafka as mk
 
@@ -109,7 +109,7 @@ def send_lines(
     source: str,
     send: Callable[[bytes], DeliveryFuture],
 ) -> None:
-    """Send lines until one fails, and wait for the outcome of all that were sent."""
+    """Send lines until one fails, then wait for all outstanding results."""
     sent, number = 0, 0
     problems: list[str] = []
 
@@ -144,7 +144,7 @@ def send_lines(
 
 
 NOT_TEXT = (
-    "not UTF-8 text, sent as it is; if it should be text, convert it first "
+    "not UTF-8 text, sent unchanged; if it should be text, convert it first "
     "(iconv -f ENCODING -t UTF-8); if not, use --binary"
 )
 QUOTED = (
@@ -155,7 +155,7 @@ NOT_DATA = "this looks like a spreadsheet's empty row or sep= line, but is sent 
 
 
 def checked(lines: Iterator[bytes], source: str, separator: bytes | None) -> Iterator[bytes]:
-    """Pass the lines on. Each kind of suspicious line causes one warning."""
+    """Yield the lines unchanged, and warn once about each kind of suspicious line."""
     checks: dict[str, Callable[[bytes], bool]] = {NOT_TEXT: lambda line: not is_text(line)}
     if separator:
         checks[QUOTED] = lambda line: has_quoted_field(line, separator)

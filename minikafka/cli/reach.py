@@ -1,17 +1,17 @@
-"""Checks for a broker before a command begins, so that a wrong address is reported at once.
+"""Checks for a broker before a command runs, so that a wrong address is reported immediately.
 
 A client silently retries for a minute, because a broker may come up at any moment. A user who has
-mistyped a port should not have to wait for that. So `reach` sends its own ApiVersions request,
-which every Kafka broker supports:
+mistyped a port should not have to wait for that. `reach` therefore sends its own ApiVersions
+request, which every Kafka broker supports:
 
-    connection refused, or unknown host name      an error at once
-    a response that is not from a Kafka broker    an error at once
+    connection refused, or unknown host name      an immediate error
+    a response that is not from a Kafka broker    an immediate error
     no response yet                               a notice after 1 s, an error after 30 s
 
-The last case waits because a broker that loads a large log at startup accepts connections long
-before it responds.
+In the last case the command waits, because a broker that loads a large log at startup accepts
+connections long before it responds.
 
-`administer` creates the admin client of a command, and suggests corrections for mistyped names:
+`administer` creates a command's admin client, and suggests corrections for mistyped names:
 
     $ minikafka topics describe ordres
     minikafka: there is no topic ordres; did you mean orders?
@@ -47,7 +47,7 @@ PROBE = struct.pack(">i", len(_HEADER)) + _HEADER
 def reach(servers: str) -> None:
     """Fail unless a Kafka broker responds at one of the addresses."""
     *others, last = servers.split(",")
-    problems, hint = [], "name another address with -b"
+    problems, hint = [], "specify another address with -b"
     for server in (*others, last):
         timeout_s = GIVE_UP_AFTER_S if server is last else NOTICE_AFTER_S
         try:
@@ -59,7 +59,7 @@ def reach(servers: str) -> None:
             problems.append(f"no broker at {server} ({error.strerror or 'no response'})")
             if isinstance(error, ConnectionRefusedError):
                 start = f"minikafka broker --listen {server} --data DIR"
-                hint = f"start one with `{start}` or name another with -b"
+                hint = f"start one with `{start}` or specify another with -b"
             continue
         if response[4:] == _CORRELATION_ID:
             return
@@ -84,7 +84,7 @@ def ask(server: str, timeout_s: float) -> bytes:
 
 @contextmanager
 def notice(text: str) -> Iterator[None]:
-    """Print a line on standard error if the `with` block takes long."""
+    """Print a line on standard error if the `with` block is slow."""
     timer = Timer(NOTICE_AFTER_S, warn, [text])
     timer.daemon = True
     timer.start()

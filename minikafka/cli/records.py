@@ -1,4 +1,4 @@
-"""`minikafka consume | dump-log`: print the records of a topic or of a broker's files."""
+"""`minikafka consume | dump-log`: print the records in a topic or in a broker's files."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     "partitions",
     type=click.IntRange(min=0),
     multiple=True,
-    help="Read this partition only; can be given several times.  [default: all]",
+    help="Read this partition only; can be repeated.  [default: all]",
 )
 @click.option(
     "--from",
@@ -55,7 +55,9 @@ if TYPE_CHECKING:
 @click.option("--count", type=click.IntRange(min=1), help="Stop after this many records.")
 @click.option("--until-end", is_flag=True, help="Stop at the current end of the topic.")
 @click.option(
-    "--key-separator", type=separator, help="Print each key too, followed by this; \\t is a tab."
+    "--key-separator",
+    type=separator,
+    help="Also print each key, followed by this separator; \\t is a tab.",
 )
 @settings
 @bootstrap
@@ -108,7 +110,7 @@ def consume(
 def check_group_options(
     group: str | None, partitions: tuple[int, ...], start: Position | None, configs: dict[str, str]
 ) -> None:
-    """Refuse options that contradict --group."""
+    """Reject options that conflict with --group."""
     if "group.id" in configs:
         raise click.UsageError(f"group.id = {configs['group.id']}: use --group instead")
     if group is None:
@@ -147,7 +149,7 @@ class Share:
 def polls(
     consumer: Consumer, share: Share, ends: dict[Any, int] | None, count: int | None
 ) -> Iterator[list[ConsumerRecord]]:
-    """Yield the records of each poll, until `count` records are read or every end is reached."""
+    """Yield the records from each poll, until `count` records are read or every end is reached."""
     while count != 0 and not (ends is not None and share.is_known and has_reached(consumer, ends)):
         wanted: list[ConsumerRecord] = []
         later: list[ConsumerRecord] = []
@@ -168,7 +170,7 @@ def has_reached(consumer: Consumer, ends: dict[Any, int]) -> bool:
 def print_records(
     consumer: Consumer, records: list[ConsumerRecord], to_line: Callable[[ConsumerRecord], bytes]
 ) -> None:
-    """Print the records of a poll, and rewind the consumer to any that were not printed."""
+    """Print the polled records, and rewind the consumer to any that were not printed."""
     printed = 0
     try:
         for record in records:
@@ -186,7 +188,7 @@ def print_records(
 def rewind(consumer: Consumer, records: list[ConsumerRecord]) -> None:
     """Seek back to these records, and pause their partitions.
 
-    A group commits positions, so its next member starts there.
+    The group commits these positions, so the next member resumes from them.
     """
     for record in reversed(records):
         tp = (record.topic, record.partition)
@@ -200,7 +202,7 @@ def require_reader() -> None:
     A write would fail too, but the next record may never come.
     """
     output = select.poll()
-    output.register(1, 0)  # the descriptor of standard output; 0: errors only
+    output.register(1, 0)  # 1 is standard output; mask 0 reports only errors
     if any(event & select.POLLERR for _, event in output.poll(0)):
         raise BrokenPipeError
 
@@ -242,13 +244,13 @@ def record_as_text(separator: bytes) -> Any:
     nargs=-1,
     required=True,
 )
-@click.option("--records/--no-records", default=True, help="Print the records of each batch.")
+@click.option("--records/--no-records", default=True, help="Print the records in each batch.")
 @as_json
 def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
     """Print the contents of a broker's files.
 
     FILE is a .log, .index, .timeindex or .snapshot file, or a checkpoint. A line that begins with
-    "!" names a problem in the file; the exit code is then 1.
+    "!" reports a problem in the file; the exit code is then 1.
     """
     from minikafka.log.dump import ProblemRow, to_json
 
@@ -264,7 +266,7 @@ def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
 
 
 def rows_of(file: str, records: bool) -> Iterator[Any]:
-    """The rows of a file; an index is compared with the .log beside it, if there is one."""
+    """The rows for a file. An index is checked against the matching .log, if there is one."""
     from minikafka.log.dump import UnknownFile, dump
 
     folder, name = os.path.split(file)
@@ -281,6 +283,6 @@ def mapped(file: str) -> memoryview:
     from mmap import ACCESS_READ, mmap
 
     with open(file, "rb") as opened:
-        if os.fstat(opened.fileno()).st_size == 0:  # cannot be mapped
+        if os.fstat(opened.fileno()).st_size == 0:  # an empty file cannot be mapped
             return memoryview(b"")
         return memoryview(mmap(opened.fileno(), 0, access=ACCESS_READ))

@@ -40,7 +40,7 @@ def quorum(server: str, json_: bool) -> None:
 @click.option(
     "--unclean",
     is_flag=True,
-    help="Elect a leader for partitions that have none, even if it is out of sync. The records "
+    help="Allow leaderless partitions to elect an out-of-sync replica. Any records "
     "that it lacks are lost.",
 )
 @bootstrap
@@ -72,7 +72,7 @@ def elect(names: tuple[str, ...], unclean: bool, server: str, json_: bool) -> No
     type=click.IntRange(min=1),
     metavar="BYTES",
     help="Limit each broker to this many bytes per second for moves. The limit must exceed the "
-    "rate at which producers write, or the move never ends.",
+    "rate at which producers write, or the move never finishes.",
 )
 @click.option("--verify", is_flag=True, help="Remove all throttles if every move has finished.")
 @bootstrap
@@ -100,7 +100,7 @@ def reassign(
             raise click.UsageError("specify --partition, and either --to ID,ID,... or --cancel")
         if brokers is not None:
             if not all(each.strip().isdecimal() for each in brokers.split(",")):
-                raise click.UsageError(f"--to {brokers}: must be the ids of brokers, as in 3,1")
+                raise click.UsageError(f"--to {brokers}: must be broker ids, such as 3,1")
             wanted = [int(each) for each in brokers.split(",")]
             if len({*wanted}) < len(wanted):
                 raise click.UsageError(f"--to {brokers}: names a broker twice")
@@ -153,7 +153,9 @@ def begin_throttling(
     alive = [each for each in live if each in {*before, *wanted}]
     involved = {("broker", str(broker)): limits for broker in alive}
     admin.alter_configs({("topic", topic): lists, **involved})
-    warn("replication is throttled until the move is over and `minikafka reassign --verify` is run")
+    warn(
+        "replication is throttled until the move finishes and `minikafka reassign --verify` is run"
+    )
 
 
 def end_throttling(admin: Admin) -> None:

@@ -1,4 +1,4 @@
-"""`minikafka storage`: prepare the directory of a node before it starts, as `kafka-storage` does.
+"""`minikafka storage`: prepare a node's directory before it starts, as `kafka-storage` does.
 
 $ id=$(minikafka storage random-uuid)
 $ minikafka storage format --cluster-id $id --config controller.properties --standalone
@@ -19,12 +19,12 @@ from minikafka.cli.common import Group
 
 @click.group(cls=Group)
 def storage() -> None:
-    """Prepare the directory of a node before its first start."""
+    """Prepare a node's directory before its first start."""
 
 
 @storage.command("random-uuid")
 def random_uuid() -> None:
-    """Print a new id, for a cluster or a directory."""
+    """Print a new cluster id or directory id."""
     from minikafka.wire.types import random_uuid, uuid_text
 
     click.echo(uuid_text(random_uuid(Random(os.urandom(16)))))
@@ -40,7 +40,7 @@ def random_uuid() -> None:
     help="The node's properties file.",
 )
 @click.option(
-    "-t", "--cluster-id", required=True, help="The cluster id. Use the same on all nodes."
+    "-t", "--cluster-id", required=True, help="The cluster id. Use the same id on all nodes."
 )
 @click.option(
     "-s", "--standalone", is_flag=True, help="Make this node the only initial controller."
@@ -61,7 +61,10 @@ def random_uuid() -> None:
     help="This controller joins an existing quorum.",
 )
 @click.option(
-    "-g", "--ignore-formatted", is_flag=True, help="Do nothing if the directory is formatted."
+    "-g",
+    "--ignore-formatted",
+    is_flag=True,
+    help="Do nothing if the directory is already formatted.",
 )
 def format_storage(
     file: IO[bytes],
@@ -71,7 +74,7 @@ def format_storage(
     later: bool,
     ignore_formatted: bool,
 ) -> None:
-    """Store the cluster id and initial controllers of a node.
+    """Store a node's cluster id and initial controllers.
 
     A broker needs only --cluster-id, and so does a node whose file has controller.quorum.voters.
     """
@@ -114,7 +117,7 @@ def format_storage(
     (data,) = config.log_dirs
     files = RealFiles(data)
     if not files.exists(META_PROPERTIES):
-        files.lock()  # keeps a node that starts now from formatting it too
+        files.lock()  # prevents a starting node from formatting it concurrently
     elif ignore_formatted:
         click.echo(f"{data} is already formatted")
         return
@@ -137,7 +140,7 @@ def format_storage(
 def convert_storage(file: IO[bytes]) -> None:
     """Make a stand-alone broker the first node of a cluster.
 
-    The broker keeps its topics and also becomes the first controller. So its settings need
+    The broker keeps its topics and also becomes the first controller. Its settings must include
     process.roles = broker,controller and a controller listener. Other nodes join by naming that
     listener in controller.quorum.bootstrap.servers.
     """

@@ -1,7 +1,7 @@
 """Checks the arguments of client calls. Each error says what is wrong, and shows a valid value.
 
 Arguments are checked before they reach the state machine. A value that does not fit its protocol
-field would fail there, and stop all other work of the client.
+field would fail there, and stall the whole client.
 
 A function that takes a list also takes a single item: `create_topics(NewTopic("t"))`.
 """
@@ -24,7 +24,7 @@ LONGEST_MS = 1_000_000_000_000
 
 
 def topic_name(given: object) -> str:
-    """A name that fits into a request. The broker checks whether it is a valid topic name."""
+    """Check that a name fits in a request. The broker checks whether it is a valid topic name."""
     if not isinstance(given, str):
         raise TypeError(f"topic must be a str, not {type(given).__name__}")
     if not given:
@@ -35,11 +35,11 @@ def topic_name(given: object) -> str:
     return given
 
 
-LONGEST_TOPIC = 249  # so that it fits into a directory's name, with the partition and a suffix
+LONGEST_TOPIC = 249  # leaves room for the partition and a suffix in a directory name
 
 
 def several(what: str, given: object, one: type | tuple[type, ...]) -> list[Any]:
-    """The items of a list, or one item that was given without a list."""
+    """Accept either a list or a single item."""
     if isinstance(given, one):
         return [given]
     if not isinstance(given, Iterable) or isinstance(given, str | bytes):
@@ -53,24 +53,24 @@ def topic_names(given: object) -> list[str]:
 
 
 def pairs(what: str, given: object) -> list[Any]:
-    """One pair such as ("t", 0) or several. The caller checks that each is a pair."""
+    """One or more pairs such as ("t", 0). The caller validates each pair."""
     if isinstance(given, str) or (isinstance(given, tuple) and given and isinstance(given[0], str)):
         return [given]
     return several(what, given, ())
 
 
 def mapping(what: str, given: Mapping[K, V], example: str) -> Mapping[K, V]:
-    """A dict. The error shows `example`."""
+    """Require a dict. The error message includes `example`."""
     if not isinstance(given, Mapping):
         raise TypeError(f"{what} must be a dict such as {example}, not {given!r}")
     return given
 
 
 def function(what: str, given: object, example: str) -> Callable[..., Any]:
-    """Check for a function. A common mistake is to pass `crash()` instead of `crash`."""
+    """Require a function. A common mistake is to pass `crash()` instead of `crash`."""
     if not callable(given):
         raise TypeError(
-            f"{what} must be a function, not {given!r}: give the function itself, such as "
+            f"{what} must be a function, not {given!r}: pass the function itself, such as "
             f"{example}, without parentheses"
         )
     return given
@@ -89,7 +89,7 @@ def regular_expression(what: str, given: object) -> re.Pattern[str]:
 
 
 def utf8(what: str, given: str) -> bytes:
-    """The text in UTF-8. Raises ValueError for half a surrogate pair, which cannot be encoded."""
+    """Encode text as UTF-8. Raises ValueError for a lone surrogate."""
     try:
         return given.encode()
     except UnicodeEncodeError as error:
@@ -97,7 +97,7 @@ def utf8(what: str, given: str) -> bytes:
 
 
 def whole_number(what: str, given: object, largest: int, least: int = 0) -> int:
-    """An int within the bounds of its field. A float is refused, even 1.0."""
+    """Require an int that fits its field. Floats are rejected, even 1.0."""
     if not isinstance(given, int) or isinstance(given, bool):
         raise TypeError(f"{what} must be an int, not {type(given).__name__}")
     if not least <= given <= largest:
@@ -106,7 +106,7 @@ def whole_number(what: str, given: object, largest: int, least: int = 0) -> int:
 
 
 def milliseconds(given: object, what: str = "a timeout") -> float:
-    """A duration. Infinity becomes `LONGEST_MS`, since the clock cannot add infinity."""
+    """Validate a duration. Infinity becomes `LONGEST_MS`, since the clock cannot add infinity."""
     if not isinstance(given, int | float):
         raise TypeError(f"{what} must be a number of milliseconds, not {given!r}")
     if given != given:
@@ -127,12 +127,12 @@ class TopicPartition(NamedTuple):
     def of(cls, given: object) -> TopicPartition:
         """Convert a pair. Raises TypeError or ValueError if it is not a partition."""
         if not isinstance(given, (tuple, list)) or len(given) != 2:
-            raise TypeError(f"a partition is a pair (topic, number), not {given!r}")
+            raise TypeError(f"a partition must be a pair (topic, number), not {given!r}")
         return cls(topic_name(given[0]), whole_number("partition", given[1], INT32_MAX))
 
     @classmethod
     def several(cls, given: object) -> list[TopicPartition]:
-        """One partition or a list of them. Raises TypeError or ValueError if one is wrong."""
+        """Convert one or more partitions. Raises TypeError or ValueError if any is invalid."""
         return [cls.of(each) for each in pairs("partitions", given)]
 
 
@@ -147,7 +147,7 @@ class OffsetAndMetadata(NamedTuple):
 def checked_offsets(
     given: Mapping[Partition, int | OffsetAndMetadata],
 ) -> dict[TopicPartition, OffsetAndMetadata]:
-    """The offsets that a program wants to commit. Raises TypeError or ValueError."""
+    """Validate the offsets to commit. Raises TypeError or ValueError."""
     checked = {}
     for partition, wanted in mapping("offsets", given, "{('my-topic', 0): 42}").items():
         tp = TopicPartition.of(partition)

@@ -17,23 +17,23 @@ class ClientConfig(Config, kind="client"):
     """The configs that every client has."""
 
     bootstrap_servers: tuple[str, ...] = list_(
-        (), "Addresses host:port of some brokers. From these, the client finds all others."
+        (), "The host:port addresses that the client uses to discover the cluster."
     )
     security_protocol: str = string(
         "PLAINTEXT",
         "The security protocol. PLAINTEXT has no encryption and no authentication.",
         one_of("PLAINTEXT"),
     )
-    client_id: str = string("", "The name of this client in the logs of brokers.")
+    client_id: str = string("", "This client's name in broker logs.")
     metadata_max_age_ms: int = long(
         300_000,
-        "Refresh the metadata of brokers and topics at least this often.",
+        "Refresh broker and topic metadata at least this often.",
         at_least(0),
     )
     metadata_recovery_strategy: str = string(
         REBOOTSTRAP,
         "What to do when none of the known brokers can be reached: rebootstrap starts over with "
-        "bootstrap.servers, none tries the known ones again.",
+        "bootstrap.servers; none keeps retrying the known brokers.",
         one_of(REBOOTSTRAP, "none"),
     )
     metadata_recovery_rebootstrap_trigger_ms: int = long(
@@ -43,13 +43,13 @@ class ClientConfig(Config, kind="client"):
     )
     reconnect_backoff_ms: int = long(
         50,
-        "Wait this long before connecting again to an address. Doubles with each failure.",
+        "Wait this long before reconnecting to an address. Doubles with each failure.",
         at_least(0),
     )
     reconnect_backoff_max_ms: int = long(1_000, "The maximum reconnect backoff.", at_least(0))
     retry_backoff_ms: int = long(
         100,
-        "Wait this long before sending a failed request again. Doubles with each failure.",
+        "Wait this long before retrying a failed request. Doubles with each failure.",
         at_least(0),
     )
     retry_backoff_max_ms: int = long(1_000, "The maximum retry backoff.", at_least(0))
@@ -58,11 +58,11 @@ class ClientConfig(Config, kind="client"):
     )
     socket_connection_setup_timeout_ms: int = long(
         10_000,
-        "The timeout for connecting, including ApiVersions. Doubles with each failure.",
+        "The connection timeout, including ApiVersions. Doubles with each failure.",
         at_least(0),
     )
     socket_connection_setup_timeout_max_ms: int = long(
-        30_000, "The maximum timeout for connecting.", at_least(0)
+        30_000, "The maximum connection timeout.", at_least(0)
     )
 
     @classmethod

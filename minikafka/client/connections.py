@@ -3,34 +3,34 @@
       connect ──► ApiVersions              which versions does the other side support?
                   Produce, Fetch, Vote, …
 
-A machine calls `ready` in each turn in which it has something to send. That returns None while the
-connection is being made, and during a backoff. Then the machine tries again in a later turn. So
-there is no queue of requests that wait for a connection.
+A machine calls `ready` in each turn in which it has something to send. The call returns None during
+connection setup or a backoff, and the machine tries again in a later turn. Requests therefore never
+queue for a connection.
 
-**One connection, one queue.** A broker answers the requests of a connection strictly in order
-(`Channel`). So a response belongs to the oldest open request, which is also the first to time out.
-A timeout closes the whole connection, because later responses cannot overtake the missing one.
+**One connection, one queue.** A broker answers the requests on a connection strictly in order
+(`Channel`), so a response belongs to the oldest in-flight request, which is also the first to time
+out. A timeout closes the whole connection, because later responses cannot overtake the missing one.
 Requests that may wait at the broker get their own connection, called a `lane`. Otherwise, a request
 behind a fetch would wait for `fetch.max.wait.ms`.
 
 **Silence.** A broker that hangs or is cut off does not close its connections, and a request times
-out only after 30 s. So a connection counts as *silent* when its oldest response is 4 s overdue.
-Requests that any broker can handle then go to other brokers, and node.py finds out which broker has
-taken over.
+out only after 30 s. A connection therefore counts as *silent* when its oldest response is 4 s
+overdue. Requests that any broker can handle then go to other brokers, and node.py finds out which
+broker has taken over.
 
-**Versions** (KIP-35, KIP-511). The first request of a connection is ApiVersions in the
-newest version known here. A broker too old for that answers in version 0 with
-UNSUPPORTED_VERSION and the versions that it knows, and the client asks again in one of
-them. After that every request uses the newest version that both sides know.
+**Versions** (KIP-35, KIP-511). The first request on a connection is ApiVersions, in the newest
+version that the client supports. An older broker responds in version 0 with UNSUPPORTED_VERSION and
+its supported versions, and the client retries with one of those. Every later request uses the
+newest version that both sides support.
 
 Connections are keyed by address. Kafka keys them by broker id, so its bootstrap
 connection is used for one Metadata request and then replaced by one to the same machine.
 
-A broker that throttles a client answers with a `throttle_time_ms`, and does not read from that
-connection for that long. The client sends nothing on it meanwhile (KIP-219), or requests would time
-out before they are read. Those that were sent before may still time out. The client then reconnects
-and resends the request, and the broker handles both copies. Without idempotence, records are
-written twice.
+A broker that throttles a client responds with a `throttle_time_ms`, and does not read from that
+connection for that long. The client sends nothing during that time (KIP-219), because requests
+would time out before they are read. Requests sent earlier may still time out. The client then
+reconnects and resends the request, and the broker handles both copies. Without idempotence, records
+are written twice.
 
 Not done: TLS and SASL; closing idle connections (`connections.max.idle.ms`).
 """
@@ -83,10 +83,10 @@ class Connection:
         self.address = address
         self.lane = lane
         self.channel: Channel | None = None
-        self.versions: dict[int, tuple[int, int]] | None = None  # by api key; None: not usable yet
-        self.chosen: dict[tuple[type, int | None], int] = {}  # the cache of `version_of`
+        self.versions: dict[int, tuple[int, int]] | None = None  # by API key; None until usable
+        self.chosen: dict[tuple[type, int | None], int] = {}  # cache for `version_of`
         self.in_flight: deque[_Call] = deque()
-        self.attempts = 0  # failures since it last worked
+        self.attempts = 0  # consecutive failures
         self.not_before = 0
         self.throttled_until = 0  # send nothing before this time (KIP-219)
 
@@ -132,8 +132,8 @@ class Connection:
 class Connections:
     """All connections that `node` opens. `wake` is the time of its next poll.
 
-    `lost` is called when a connection has ended, as the other node may have moved. `trouble` issues
-    the warnings of a client.
+    `lost` is called when a connection closes, because the other node may have moved. `trouble`
+    issues a client's warnings.
     """
 
     def __init__(
@@ -149,9 +149,9 @@ class Connections:
         self.wake = NEVER
         self.silent: list[Connection] = []
         """The connections with overdue responses, as of the last poll."""
-        self.patience_us = SILENCE_US
+        self.silence_us = SILENCE_US
         self.by_address: dict[tuple[str, str], Connection] = {}
-        """By address and lane."""
+        """Keyed by address and lane."""
         self._by_channel: dict[Channel, Connection] = {}
         self._request_timeout_us = request_timeout_ms * MS
         self._reconnect = reconnect
@@ -161,13 +161,13 @@ class Connections:
         self._correlation_id = 0
 
     def wake_at(self, time: int) -> None:
-        """Ask for a poll at `time` at the latest."""
+        """Request a poll no later than `time`."""
         if time < self.wake:
             self.wake = time
 
     # --- the node interface ----------------------------------------------------------
     def receive(self, now: int, message: Message) -> None:
-        """Handle a response, or the end of a connection."""
+        """Handle a response or a disconnect."""
         connection = self._by_channel.get(message.channel)
         if connection is None:
             return  # this node has closed the connection
@@ -206,12 +206,12 @@ class Connections:
         if trouble is not None:
             for connection in silent:
                 if connection.versions is not None:
-                    since = connection.in_flight[0].overdue_at - self.patience_us
+                    since = connection.in_flight[0].overdue_at - self.silence_us
                     trouble.waits(now, since, connection.address)
 
     # --- sending ---------------------------------------------------------------------
     def ready(self, now: int, address: str, lane: str = "") -> Connection | None:
-        """The connection to an address, if a request can be sent now.
+        """Return the connection to an address, if a request can be sent now.
 
         Otherwise start connecting.
         """
@@ -224,7 +224,7 @@ class Connections:
         return connection if connection.versions is not None else None
 
     def any_ready(self, now: int, addresses: Sequence[str]) -> Connection | None:
-        """The least busy connection to one of these addresses. Otherwise connect to one of them.
+        """Return the least busy connection to any of these addresses, or start connecting.
 
         Silent connections are skipped, including those that are silent while connecting.
         """
@@ -247,7 +247,7 @@ class Connections:
         return None
 
     def cannot_reach(self, now: int, addresses: Sequence[str]) -> bool:
-        """Whether every address is in its backoff after a failure, or silent while connecting."""
+        """Whether every address is backing off after a failure, or silent while connecting."""
         return all(
             connection.versions is None
             and (connection.is_silent(now) if connection.channel else connection.not_before > now)
@@ -261,7 +261,7 @@ class Connections:
         return connection
 
     def connecting(self) -> list[str]:
-        """The addresses to which a connection is being made."""
+        """The addresses with a connection attempt in progress."""
         return [
             connection.address
             for connection in list(self.by_address.values())
@@ -282,8 +282,8 @@ class Connections:
         Its timeout is request.timeout.ms plus `longer_ms`.
 
         `then` is called once, with the response or a KafkaError. If the broker supports no such
-        version, that happens at once. For a request that gets no response (acks=0), it is called
-        with None when the request has been sent.
+        version, it is called immediately. For a request that gets no response (acks=0), it is
+        called with None when the request has been sent.
         """
         try:
             version = connection.version_of(body, at_most)
@@ -308,7 +308,7 @@ class Connections:
         assert channel is not None, f"{connection} is closed"
         self._correlation_id = number = (self._correlation_id + 1) & 0x7FFFFFFF
         node.outbox.append(Request(channel, body, version, number, node.name))
-        overdue_at = expected_at + self.patience_us
+        overdue_at = expected_at + self.silence_us
         if overdue_at > deadline:
             overdue_at = deadline
         call = _new_call(_Call, (number, body.NAME, overdue_at, deadline, then))
@@ -316,7 +316,7 @@ class Connections:
         if overdue_at < self.wake:
             self.wake = overdue_at
 
-    # --- the life of a connection -----------------------------------------------------
+    # --- connection lifecycle ---------------------------------------------------------
     def _maybe_connect(self, now: int, connection: Connection) -> None:
         if now < connection.not_before:
             self.wake_at(connection.not_before)
@@ -378,13 +378,13 @@ class Connections:
                 return
 
     def give_up(self, now: int, connection: Connection, reason: str) -> None:
-        """Close a connection. Its open requests fail."""
+        """Close a connection and fail its in-flight requests."""
         assert connection.channel is not None
         self.node.outbox.append(Closed(connection.channel, reason))
         self._lose(now, connection, reason)
 
     def _lose(self, now: int, connection: Connection, reason: str) -> None:
-        """The connection has ended. All requests on it fail."""
+        """Handle a lost connection by failing all its requests."""
         assert connection.channel is not None
         del self._by_channel[connection.channel]
         if connection.versions is None and self._trouble is not None:

@@ -1,15 +1,16 @@
-"""The coordinator of a group: the broker that manages it, and how a client finds it.
+"""Finds a group's coordinator, the broker that manages the group.
 
       FindCoordinator ("readers") ─► any broker ─► "broker 2"     when the first request needs it
       JoinGroup, OffsetCommit, …  ─► broker 2
                                         └─ NOT_COORDINATOR, or no connection: find it again
 
 The coordinator is the leader of one partition of `__consumer_offsets`, so it moves when that
-partition gets another leader. To send it a request, call `ready` in each turn until it returns a
+partition gets a new leader. To send it a request, call `ready` in each turn until it returns a
 connection, then `send`.
 
 The broker answers JoinGroup and SyncGroup when all members have sent theirs. Requests behind them
-on the same connection would have to wait, so these two have their own connection (client/node.py).
+on the same connection would have to wait, so these two requests use their own connection
+(client/node.py).
 
 Sources: `AbstractCoordinator`, `CoordinatorRequestManager`, KIP-699.
 """
@@ -28,28 +29,28 @@ GROUP = 0
 UNKNOWN = -1
 SEVERAL_KEYS = 4  # the first version that takes several keys (KIP-699)
 
-GONE = (
+COORDINATOR_ERRORS = (
     ErrorCode.NOT_COORDINATOR,
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.NETWORK_EXCEPTION,
 )
-"""Errors after which the coordinator has to be found again."""
+"""Errors that require a new coordinator lookup."""
 
 
 class Coordinator:
-    """Finds the coordinator of `key`, and sends to it."""
+    """Finds the coordinator for `key` and sends requests to it."""
 
     def __init__(self, node: ClientNode, key: str) -> None:
         self.node = node
         self.key = key
         self.broker = UNKNOWN
-        self.error: KafkaError | None = None  # an error that is not retriable
+        self.error: KafkaError | None = None  # a non-retriable error
         self._asking = False
         self._attempts = 0
         self._not_before = 0
 
     def ready(self, now: int, lane: str = "") -> Connection | None:
-        """The connection, if a request can be sent now. Otherwise start a lookup or connect."""
+        """Return the connection if it is ready. Otherwise start a lookup or connect."""
         node = self.node
         if self.broker != UNKNOWN:
             connection = node.ready(now, self.broker, lane)
@@ -68,7 +69,7 @@ class Coordinator:
         at_most: int | None = None,
         longer_ms: int = 0,
     ) -> None:
-        """Like `ClientNode.send`. When the connection breaks, the coordinator is found again."""
+        """Like `ClientNode.send`. A broken connection triggers a new coordinator lookup."""
 
         def answered(now: int, answer: Any) -> None:
             if isinstance(answer, KafkaError):
@@ -78,13 +79,13 @@ class Coordinator:
         self.node.send(now, connection, body, answered, at_most, longer_ms)
 
     def take_error(self) -> KafkaError | None:
-        """Return and clear the error of FindCoordinator, for the caller to raise."""
+        """Return and clear the FindCoordinator error, for the caller to raise."""
         error, self.error = self.error, None
         return error
 
     def on_error(self, code: ErrorCode) -> None:
         """Forget the coordinator if this error suggests that it has moved."""
-        if code in GONE:
+        if code in COORDINATOR_ERRORS:
             self.broker = UNKNOWN
 
     def _find(self, now: int) -> None:

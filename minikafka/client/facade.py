@@ -3,7 +3,7 @@
 On real sockets, a client also issues warnings through Python's `logging`:
 
     producer: cannot reach 127.0.0.1:9092 (Connection refused); trying again
-    producer: 127.0.0.1:9092 responds again after 4.2 s
+    producer: 127.0.0.1:9092 is responding again after 4.2 s
 
 The logger is `minikafka.client`. If the program has not configured `logging`, these lines go to
 standard error. To send them elsewhere, add a handler:
@@ -34,7 +34,7 @@ T = TypeVar("T")
 
 
 class Facade:
-    """The base of `Producer`, `Consumer` and `Admin`: it calls a node in its world.
+    """The base class of `Producer`, `Consumer` and `Admin`. It wraps a node running in a world.
 
     The default world has real sockets, and a thread for each client.
     """
@@ -44,7 +44,8 @@ class Facade:
     def __new__(cls, *arguments: object, **configs: object) -> Self:
         """Explain what is wrong with `Consumer("my-topic", bootstrap_servers=…)`.
 
-        Other clients take topics there. Python's own error would only mention multiple values.
+        Other clients take topics as the first argument. Python's own error would only mention
+        multiple values.
         """
         if arguments and "bootstrap_servers" in configs:
             raise TypeError(
@@ -52,7 +53,7 @@ class Facade:
                 "to read a topic, call consumer.subscribe('my-topic') with a group_id, or "
                 "consumer.assign([('my-topic', 0)])"
             )
-        recording = getattr(configs.get("world"), "recording", None)  # of a simulator
+        recording = getattr(configs.get("world"), "recording", None)  # simulators only
         client: Self = recording.new_client(cls) if recording else super().__new__(cls)
         return client
 
@@ -93,12 +94,12 @@ class Facade:
 
     def _require_open(self) -> None:
         if self._is_a_copy:
-            raise WorldStopped(f"{self.name} belongs to the parent process: make a new one")
+            raise WorldStopped(f"{self.name} belongs to the parent process: create a new client")
         if self._closed:
             raise WorldStopped(f"{self.name} is closed")
 
     def close(self) -> None:
-        """Close the connections. Safe to repeat."""
+        """Close the connections. Safe to call more than once."""
         self._closed = True
         self._host.close()
 
@@ -143,8 +144,8 @@ class Facade:
         try:
             return self._host.wait(done, None if timeout_ms is None else milliseconds(timeout_ms))
         except RuntimeError as error:
-            # If Ctrl-C comes when Python's Condition has just released its lock, releasing it again
-            # fails with this error.
+            # If Ctrl-C arrives just after a Condition releases its lock, the second release fails
+            # with this error.
             if isinstance(error.__context__, KeyboardInterrupt):
                 raise error.__context__ from None
             raise
@@ -158,7 +159,7 @@ class Facade:
 
 
 class _NoHost:
-    """The host of a client that a fork has copied. The real one may be locked for ever."""
+    """Replaces a client's host after a fork, because the real host may stay locked forever."""
 
     def __init__(self, refuse: Callable[..., NoReturn]) -> None:
         self.entered = self.lock = self.turn = self.wait = refuse
@@ -182,7 +183,7 @@ def _warn(name: str, text: str) -> None:
 
 
 def given_configs(servers: object, configs: Mapping[str, object]) -> dict[str, Any]:
-    """The configs of a client, from `Client("host:9092", linger_ms=5)` or from one dict."""
+    """Collect a client's configs from `Client("host:9092", linger_ms=5)` or from one dict."""
     if isinstance(servers, Mapping):
         return {**servers, **configs}
     is_list = isinstance(servers, list | tuple) and all(isinstance(each, str) for each in servers)

@@ -1,7 +1,7 @@
-"""What a client knows about the cluster: its brokers, its topics, and who leads each partition.
+"""A client's view of the cluster: brokers, topics and partition leaders.
 
-This may be out of date. A broker refuses a request for a partition that it does not lead, with
-NOT_LEADER_OR_FOLLOWER. Then the client asks for newer metadata.
+This view may be stale. A broker returns NOT_LEADER_OR_FOLLOWER for a partition that it does not
+lead, and the client then refreshes its metadata.
 
 Sources: `Metadata`, `ExponentialBackoff`, KIP-580, KIP-320, KIP-899, KIP-951, KIP-1102.
 """
@@ -18,28 +18,27 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 NO_LEADER = -1
 
 LEAST_PAUSE_US = 10 * MS
-"""A client never repeats a request more often than this, whatever the configs say.
+"""A client never repeats a request more often than this, regardless of its configs.
 
 The Java clients have no such limit. With fetch.max.wait.ms = 0, or with retry.backoff.ms = 0 and a
-missing topic, they send the next request with every response. That keeps a processor busy and gains
-nothing.
+missing topic, they send the next request as soon as a response arrives, which wastes CPU.
 """
 
 
 class Backoff:
-    """How long to wait before try number `attempts` + 1 (Kafka's ExponentialBackoff, KIP-580).
+    """How long to wait before attempt `attempts` + 1 (Kafka's ExponentialBackoff, KIP-580).
 
           attempts   0     1     2     3     4 …           first_ms = 100, largest_ms = 1000
           delay    100   200   400   800  1000 ms, each ± 20 %
 
-    The jitter spreads the retries of a thousand clients that have lost the same broker.
-    With first_ms = 0 the second try follows at once. Then the delay grows to `LEAST_PAUSE_US`.
+    The jitter spreads out retries from clients that have lost the same broker. With first_ms = 0
+    the first retry is immediate, and the delay then grows to `LEAST_PAUSE_US`.
     """
 
     __slots__ = ("_first_us", "_largest_us")
 
     def __init__(self, first_ms: int, largest_ms: int) -> None:
-        # If the largest is below the first, Kafka always uses the largest.
+        # As in Kafka, the maximum also caps the first delay.
         self._first_us = min(first_ms, largest_ms) * MS
         self._largest_us = largest_ms * MS
 
@@ -75,11 +74,11 @@ class TopicInfo(NamedTuple):
 class Metadata:
     """The client's metadata, and when to update it.
 
-          want("t")         ──►  at once               a new topic
-          request_update()  ──►  after the backoff     something turned out to be out of date
+          want("t")         ──►  immediately           a new topic
+          request_update()  ──►  after the backoff     the metadata is stale
           otherwise         ──►  after metadata.max.age.ms
 
-    While a wanted topic does not exist, the updates continue with a growing backoff.
+    Updates continue with increasing backoff as long as a requested topic does not exist.
     """
 
     def __init__(
@@ -90,19 +89,19 @@ class Metadata:
         rebootstrap_after_ms: int | None,
     ) -> None:
         """`rebootstrap_after_ms` is None for a client that never goes back to `bootstrap`."""
-        # The ids are unknown before the first response. As in Kafka, they are negative until then.
+        # As in Kafka, brokers have negative ids until the first response provides the real ones.
         self._bootstrap = {-1 - i: address for i, address in enumerate(bootstrap)}
         self.brokers: dict[int, str] = dict(self._bootstrap)
-        self._seen_addresses: set[str] = set()  # all addresses that brokers ever had
+        self._seen_addresses: set[str] = set()  # every broker address seen so far
         self.departed: set[str] = set()
         """The addresses of brokers that are missing from the last response."""
         self.controller_id = -1
         self.cluster_id: str | None = None
         self.topics: dict[str, TopicInfo] = {}
         self.names: dict[bytes, str] = {}
-        """Topic names by topic id, to read the responses to Fetch."""
+        """Topic names by topic id, for decoding Fetch responses."""
         self.wanted: dict[str, None] = {}  # a dict, to preserve order
-        self._missing: dict[tuple[str, int], None] = {}  # wanted partitions that do not exist yet
+        self._missing: dict[tuple[str, int], None] = {}  # requested partitions that do not exist
         self.updates = 0
         """The number of responses so far."""
         self._max_age_us = max_age_ms * MS
@@ -112,23 +111,23 @@ class Metadata:
         self._due_since = NEVER
         self._backoff = backoff
         self._needed = False
-        self._doubted = False
+        self._may_be_stale = False
         self._urgent = False
-        self.asked_of: object = None
+        self.in_flight_on: object = None
         """The connection with the Metadata request in flight, or None."""
         self._attempts = 0
         self._not_before = 0
         self._expires_at = NEVER
 
     def want(self, topic: str) -> TopicInfo | None:
-        """Include a topic in every update from now on. Returns what is known about it."""
+        """Include a topic in all future updates. Returns its cached metadata."""
         if topic not in self.wanted:
             self.wanted[topic] = None
             self._needed = self._urgent = True
         return self.topics.get(topic)
 
     def want_partition(self, topic: str, partition: int) -> None:
-        """Update until the topic has this partition, or until `give_up_partition`."""
+        """Keep updating until this partition exists or `give_up_partition` is called."""
         if (topic, partition) not in self._missing:
             self._missing[topic, partition] = None
             self._needed = True
@@ -137,21 +136,21 @@ class Metadata:
         self._missing.pop((topic, partition), None)
 
     def forget(self, topic: str) -> None:
-        """Drop a topic from the updates, with what is known about it."""
+        """Stop updating a topic and discard its metadata."""
         self.wanted.pop(topic, None)
         self.topics.pop(topic, None)
 
     @property
     def knows_brokers(self) -> bool:
-        """Whether the brokers' ids are known."""
+        """Whether the broker ids are known."""
         return self.brokers != self._bootstrap
 
     def request_update(self) -> None:
         self._needed = True
 
     def doubt(self) -> None:
-        """Keep updating, with a growing backoff, while a broker is silent."""
-        self._needed = self._doubted = True
+        """Keep updating, with increasing backoff, while a broker is silent."""
+        self._needed = self._may_be_stale = True
 
     def leader_of(self, topic: str, partition: int) -> int:
         """The leader's id. If it is unknown, returns NO_LEADER and requests an update."""
@@ -163,7 +162,7 @@ class Metadata:
         return NO_LEADER
 
     def missing(self, topic: str, partition: int) -> KafkaError | None:
-        """Why there is no such partition. None if there is one, or if that is unknown."""
+        """Explain why a partition is missing. None if it exists or its status is unknown."""
         info = self.topics.get(topic)
         if info is None or partition in info.partitions:
             return None
@@ -173,11 +172,12 @@ class Metadata:
             return None if info.error.retriable else info.error
         else:
             count = len(info.partitions)
-            why = f"topic {topic} has {count} partition{'s' * (count != 1)}, no {partition}"
+            why = f"topic {topic} has no partition {partition} (partition count: {count})"
         return KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, why)
 
     def absent(self) -> Iterator[str]:
-        """Describe the wanted topics and partitions that do not exist. May contain duplicates."""
+        """Describe the requested topics and partitions that do not exist. May contain
+        duplicates."""
         for topic, partition in (*((topic, 0) for topic in self.wanted), *self._missing):
             error = self.missing(topic, partition)
             if error is not None and error.retriable:
@@ -189,7 +189,7 @@ class Metadata:
         return known.leader_epoch if known is not None else -1
 
     def learn_leader(self, topic: str, partition: int, hint: Any, endpoints: Sequence[Any]) -> None:
-        """Take the new leader from a response that refused a request (KIP-951)."""
+        """Record the new leader named in an error response (KIP-951)."""
         known = self._known(topic, partition)
         brokers = self.brokers | {node.node_id: f"{node.host}:{node.port}" for node in endpoints}
         if (
@@ -209,18 +209,18 @@ class Metadata:
 
     def due_at(self) -> int:
         """When the next Metadata request is due."""
-        if self.asked_of is not None:
+        if self.in_flight_on is not None:
             return NEVER
         if self._needed:
             return 0 if self._urgent else self._not_before
         return max(self._expires_at, self._not_before)
 
     def asked(self, connection: object) -> None:
-        self.asked_of = connection
+        self.in_flight_on = connection
         self._needed = self._urgent = False
 
     def failed(self, now: int, random: Random) -> None:
-        self.asked_of = None
+        self.in_flight_on = None
         self._needed = True
         self._back_off(now, random)
         self._attempts += 1
@@ -232,7 +232,7 @@ class Metadata:
     def maybe_give_up(self, now: int) -> None:
         """Rebootstrap if an update has been due for too long.
 
-        All known brokers may have been replaced by others (KIP-1102).
+        All known brokers may have been replaced (KIP-1102).
         """
         self._due_since = min(self._due_since, now)
         after_us = self._rebootstrap_after_us
@@ -248,7 +248,7 @@ class Metadata:
 
     def update(self, now: int, answer: Any, random: Random) -> None:
         """Apply a MetadataResponse."""
-        self.asked_of = None
+        self.in_flight_on = None
         self._due_since = NEVER
         self._expires_at = min(now + self._max_age_us, NEVER)
         self.updates += 1
@@ -259,16 +259,16 @@ class Metadata:
         self.controller_id = answer.controller_id
         self.cluster_id = answer.cluster_id
         for topic in answer.topics:
-            if topic.name in self.wanted:  # otherwise it was forgotten meanwhile
+            if topic.name in self.wanted:  # it may have been dropped since the request
                 self._update_topic(topic)
         self.names = {info.topic_id: info.name for info in self.topics.values()}
         for key in [key for key in self._missing if self._has(*key)]:
             del self._missing[key]
         lacking = bool(self._missing) or any(self._lacks(topic) for topic in self.wanted)
         self._back_off(now, random)
-        self._attempts = self._attempts + 1 if lacking or self._doubted else 0
+        self._attempts = self._attempts + 1 if lacking or self._may_be_stale else 0
         self._needed = self._urgent or lacking
-        self._doubted = False
+        self._may_be_stale = False
 
     def _has(self, topic: str, partition: int) -> bool:
         return self._known(topic, partition) is not None

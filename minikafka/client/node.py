@@ -1,26 +1,25 @@
 """The state machine of every client: it finds the cluster and sends requests to it.
 
-A client knows a few addresses (`bootstrap.servers`) and has to find out the rest:
+A client knows a few addresses (`bootstrap.servers`) and has to discover the rest:
 
       connect ──► ApiVersions                     which versions does this broker support?
                   Metadata                        who leads which partition?
                   Produce, Fetch, ListOffsets, …  to the leader
 
 `ClientNode` is the base class of all clients. A subclass does its work in `work(now)`, which runs
-in every turn. For each request it calls `ready(now, broker)` to get a connection. That returns None
-while the connection is being made, during a backoff, or if the broker is not known yet. Then `work`
-tries again in a later turn (connections.py). So no requests have to be moved when the leader
+in every turn. For each request it calls `ready(now, broker)` to get a connection. The call returns
+None during connection setup, during a backoff, or if the broker is not known yet. In that case
+`work` tries again in a later turn (connections.py), so no requests need rerouting when the leader
 changes. Kafka's `NetworkClient` works like this too.
 
-To wait for a time, `work` calls `wake_at(time)`. The earliest one becomes the time of the next
-poll.
+To schedule work, `work` calls `wake_at(time)`. The next poll runs at the earliest such time.
 
 **A leader that hangs or is cut off.** The client is not notified, and its request would time out
 only after request.timeout.ms. The cluster notices sooner:
 
       0 s    Produce ──► broker 1     it has just stopped
-      4 s    broker 1 is silent, so ask others for metadata, again and again      connections.py
-      9 s    the controller fences it, and broker 2 leads
+      4 s    broker 1 is silent, so keep asking other brokers for metadata        connections.py
+      9 s    the controller fences it, and broker 2 becomes leader
       10 s   the metadata no longer lists broker 1: retry its requests ──► broker 2
 
 The Java client waits for up to 30 s, and librdkafka for up to 60 s.
@@ -109,7 +108,7 @@ class ClientNode(Node):
         return False
 
     def topics_to_ask(self, now: int) -> list[str] | None:
-        """The topics of the next Metadata request. None: all topics."""
+        """The topics for the next Metadata request, or None for all topics."""
         return list(self.metadata.wanted)
 
     # --- the node interface --------------------------------------------------------
@@ -127,8 +126,8 @@ class ClientNode(Node):
         return connections.wake
 
     def _check_for_failover(self, now: int) -> None:
-        """Some brokers are silent. Find out whether others have taken over."""
-        if self.metadata.asked_of in self.connections.silent:
+        """Check whether other brokers have taken over from the silent ones."""
+        if self.metadata.in_flight_on in self.connections.silent:
             self.metadata.failed(now, self.random)
         self.metadata.doubt()
         self._close_departed(now)
@@ -145,7 +144,7 @@ class ClientNode(Node):
 
     # --- sending ---------------------------------------------------------------------
     def ready(self, now: int, broker: int, lane: str = "") -> Connection | None:
-        """The connection to a broker, if a request can be sent now. Otherwise begin to connect."""
+        """Return the connection to a broker if it is ready. Otherwise start connecting."""
         address = self.metadata.brokers.get(broker)
         if address is None:
             self.metadata.request_update()
@@ -153,13 +152,13 @@ class ClientNode(Node):
         return self.connections.ready(now, address, lane)
 
     def is_connecting(self, broker: int, lane: str = "") -> bool:
-        """Whether a connection to this broker is open or being made."""
+        """Whether a connection to this broker is open or being established."""
         address = self.metadata.brokers.get(broker)
         connection = self.connections.by_address.get((address or "", lane))
         return connection is not None and connection.channel is not None
 
     def any_ready(self, now: int) -> Connection | None:
-        """A connection to the least busy broker, for requests that any broker can answer."""
+        """A connection to the least busy broker, for requests that any broker can handle."""
         metadata, connections = self.metadata, self.connections
         if connections.cannot_reach(now, list(metadata.brokers.values())):
             metadata.maybe_rebootstrap()

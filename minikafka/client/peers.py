@@ -1,14 +1,14 @@
-"""Requests from one node of a cluster to others, over real connections (`minikafka.peers.Peers`).
+"""Requests between cluster nodes over real connections (`minikafka.peers.Peers`).
 
       send(now, 2, Fetch, then, lane="fetch") ─► waits ─► connected ─► sent ─► then(now, response)
                                                    │          │
-                                                   └─ refused, too late, or the connection ends:
+                                                   └─ refused, timed out or disconnected:
                                                       then(now, KafkaError)
 
 A node's address can change at any time, so it is looked up for each request.
 
 The error code gives the cause. BROKER_NOT_AVAILABLE: the connection was refused, so the process is
-gone. NETWORK_EXCEPTION: an open connection has ended. REQUEST_TIMED_OUT: no connection was made in
+gone. NETWORK_EXCEPTION: an open connection was lost. REQUEST_TIMED_OUT: no connection was made in
 time.
 """
 
@@ -27,7 +27,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 
 class _ImmediateFirstRetry(Backoff):
-    """Reconnects at once the first time. A refusal then shows quickly that the process is gone."""
+    """Makes the first reconnect immediate, so that a refusal quickly reveals a dead process."""
 
     __slots__ = ()
 
@@ -37,7 +37,7 @@ class _ImmediateFirstRetry(Backoff):
 
 RECONNECT = _ImmediateFirstRetry(first_ms=50, largest_ms=1_000)
 SETUP = Backoff(first_ms=10_000, largest_ms=30_000)
-"""The same as `socket.connection.setup.timeout.ms` of a client."""
+"""The same as a client's `socket.connection.setup.timeout.ms`."""
 
 
 class _Waiting(NamedTuple):

@@ -1,15 +1,15 @@
-"""A client's warnings about brokers and topics, and what it adds to its errors.
+"""A client's warnings about brokers and topics, and the context that it adds to errors.
 
     cannot reach 127.0.0.1:9092 (Connection refused); trying again
-    127.0.0.1:9092 responds again after 4.2 s
+    127.0.0.1:9092 is responding again after 4.2 s
     no response from 127.0.0.1:9092 yet; still waiting
     127.0.0.1:9092 has left the cluster; continuing with the others
     topic orders does not exist; waiting for it
 
-Each warning appears once, and not with every retry. It appears only if it matters to the program:
-if a call is waiting or was made since, or if records wait for delivery. So an idle client is silent
-when its broker stops. A connection that ends is not a problem as long as the next one works, since
-brokers close idle connections. In the simulator there are no warnings.
+Each warning appears once rather than on every retry, and only if it affects the program: a call is
+waiting or has been made since the problem began, or records are awaiting delivery. An idle client
+therefore logs nothing when its broker stops. A closed connection is not a problem if reconnecting
+works, since brokers close idle connections. Simulated clients issue no warnings.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from minikafka.node import MS
 if TYPE_CHECKING:
     from minikafka.client.node import ClientNode
 
-SPREADING_US = 1_000 * MS
+PROPAGATION_US = 1_000 * MS
 """How long a new topic may take to reach all brokers. There is no warning before that."""
 
 
@@ -46,14 +46,14 @@ class Trouble:
 
     def __init__(self, node: ClientNode) -> None:
         self.warn: Callable[[str], None] | None = None
-        """Called with each warning, when the node's turn is over. Set by the facade."""
+        """Called with each warning after the node's turn. Set by the facade."""
         self.calls = 0
         """The number of calls that the program has made."""
         self.waiting: set[object] = set()
-        """One object for each call that waits."""
+        """One object per blocked call."""
         self._node = node
         self.unreachable: dict[str, _Issue] = {}
-        """Brokers that do not answer, by address."""
+        """Unresponsive brokers, by address."""
         self._absent: dict[str, _Issue] = {}  # missing topics and partitions, by description
 
     def __str__(self) -> str:
@@ -84,14 +84,14 @@ class Trouble:
     def reached(self, now: int, address: str) -> None:
         issue = self.unreachable.pop(address, None)
         if issue is not None and issue.was_issued:
-            self.report(f"{address} responds again after {(now - issue.since) / 1e6:.1f} s")
+            self.report(f"{address} is responding again after {(now - issue.since) / 1e6:.1f} s")
 
     def waits_for(self, now: int, absent: Iterable[str]) -> None:
-        """Update the list of missing topics and partitions that the client waits for."""
+        """Update the list of missing topics and partitions that the client is waiting for."""
         before = self._absent
         self._absent = {what: before.get(what) or _Issue(now, self.calls) for what in absent}
         for what, issue in self._absent.items():
-            if now - issue.since >= SPREADING_US:
+            if now - issue.since >= PROPAGATION_US:
                 self._maybe_warn(issue, f"{what}; waiting for it")
 
     def _maybe_warn(self, issue: _Issue, text: str) -> None:
@@ -101,6 +101,6 @@ class Trouble:
             self.report(text)
 
     def report(self, text: str) -> None:
-        """Issue this warning, when the node's turn is over."""
+        """Issue this warning after the node's turn."""
         if self.warn is not None:
             self._node.calls.append(partial(self.warn, text))

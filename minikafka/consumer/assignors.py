@@ -1,28 +1,29 @@
-"""The four assignors: ways in which a group divides its partitions among its members.
+"""The four assignors, which divide a group's partitions among its members.
 
       members a, b subscribe to t (3 partitions) and u (3 partitions)
 
                             a            b
       range                 t0 t1 u0 u1  t2 u2      topic by topic, neighbours stay together
-      roundrobin            t0 t2 u1     t1 u0 u2   one after the other
-      sticky                t0 t2 u1     t1 u0 u2   evenly, and later with few changes
+      roundrobin            t0 t2 u1     t1 u0 u2   each member in turn
+      sticky                t0 t2 u1     t1 u0 u2   balanced, with few later moves
 
       then c joins
       sticky                t0 u1        u0 u2      c: t1 t2      two partitions move
       cooperative-sticky    t0 u1        u0 u2      c: nothing yet, as a and b still read them
 
-An assignor is a pure function. The coordinator chooses one that all members support, and the leader
-of the group calls it.
+An assignor is a pure function. The coordinator chooses one that all members support, and the group
+leader calls it.
 
-**Sticky** looks for the most even assignment that is close to the last one. Each member keeps its
-partitions, and free partitions go to the members that have the fewest. Then partitions move along
-chains: a gives one to b, and b gives another one to c. This goes on while the end of a chain has at
-least two partitions fewer than its beginning. Without such a chain, the assignment is as even as
-possible (Harvey et al., "Semi-matchings for bipartite graphs and load balancing", 2003). Kafka
-moves partitions only directly. So it can miss an even assignment if members read different topics.
+**Sticky** looks for the most balanced assignment that is close to the previous one. Each member
+keeps its partitions, and free partitions go to the members that have the fewest. Then partitions
+move along chains: a gives one to b, and b gives another one to c. This continues while the last
+member of a chain has at least two fewer partitions than the first. Without such a chain, the
+assignment is as even as possible (Harvey et al., "Semi-matchings for bipartite graphs and load
+balancing", 2003). Kafka moves partitions only directly, so it can miss a balanced assignment if
+members read different topics.
 
-**Cooperative** (KIP-429): a partition moves in two rebalances. In the first one its owner gives it
-up. In the second one the new owner gets it. Members keep reading all other partitions.
+**Cooperative** (KIP-429): moving a partition takes two rebalances. The old owner gives it up in the
+first, and the new owner receives it in the second. Members keep reading all other partitions.
 
 Members exchange subscriptions and assignments in Kafka's format, so a group can mix different
 client libraries.
@@ -66,13 +67,13 @@ class Member(NamedTuple):
 Assignment = dict[str, list[TopicPartition]]
 """Partitions by member id."""
 Assign = Callable[[Mapping[str, int], Sequence[Member]], Assignment]
-"""An assignor takes the number of partitions by topic, and the members."""
+"""An assignor takes each topic's partition count and the members."""
 
 
 def assign_range(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
     """Divide each topic separately into equal ranges. The first members may get one more.
 
-    So partitions with the same number go to the same member, if all members read these topics.
+    If all members read the same topics, partitions with the same number go to the same member.
     """
     assignment: Assignment = {member.member_id: [] for member in members}
     for topic, readers in _readers(members).items():
@@ -114,7 +115,7 @@ def assign_sticky(counts: Mapping[str, int], members: Sequence[Member]) -> Assig
 
 
 def assign_cooperative_sticky(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
-    """The same, but without the partitions that another member still owns."""
+    """Like `assign_sticky`, but withholds partitions that another member still owns."""
     owned = {member.member_id: set(member.owned) for member in members}
     every = set().union(*owned.values())
     return {
@@ -142,10 +143,10 @@ def _partitions(counts: Mapping[str, int], topic: str) -> list[TopicPartition]:
 
 
 def _kept(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
-    """The partitions that each member keeps: it owned them, and still reads their topics.
+    """Each member keeps the partitions that it owned, if it still subscribes to their topics.
 
-    A member that was away may claim a partition that has a new owner. The claim with the newer
-    generation wins. Two claims of the same generation are both ignored (KIP-792).
+    A returning member may claim a partition that has a new owner. The claim with the newer
+    generation wins. Two claims from the same generation are both ignored (KIP-792).
     """
     claims: dict[TopicPartition, tuple[int, str | None]] = {}
     for member in _in_order(members):
@@ -181,7 +182,7 @@ def _maybe_balance(assignment: Assignment, readers: Mapping[str, Sequence[str]])
 def _chain(
     giver: str, assignment: Assignment, readers: Mapping[str, Sequence[str]]
 ) -> list[tuple[str, TopicPartition, str]]:
-    """The shortest chain from `giver` to a member that has at least two partitions fewer.
+    """The shortest chain from `giver` to a member that has at least two fewer partitions.
 
     Each step is (giving member, partition, receiving member). Empty if there is no such chain.
     """
@@ -191,7 +192,7 @@ def _chain(
     while reached:
         before, reached = reached, []
         for source in before:
-            # The last one of each topic, which its owner got most recently.
+            # Take each topic's last partition, which its owner received most recently.
             for topic, tp in {tp.topic: tp for tp in assignment[source]}.items():
                 if topic not in seen:
                     seen.add(topic)
@@ -211,7 +212,7 @@ def _chain(
 
 
 class StickyUserData(Message, versions="0-1"):
-    """The user data of `sticky`, whose members have given up their partitions when they rejoin."""
+    """User data for `sticky`, whose members give up their partitions before they rejoin."""
 
     previous_assignment: list[TopicPartitions] = array(TopicPartitions)
     generation: int = int32("1+", default=NO_GENERATION)
@@ -223,7 +224,7 @@ class Assignor(NamedTuple):
     name: str
     assign: Assign
     is_cooperative: bool = False
-    """Whether members keep their partitions while they join again (KIP-429)."""
+    """Whether members keep their partitions while they rejoin (KIP-429)."""
 
 
 ASSIGNORS = {
@@ -243,7 +244,7 @@ def subscription(
     owned: Iterable[TopicPartition],
     last: tuple[int, Iterable[TopicPartition]],
 ) -> bytes:
-    """A member's subscription for JoinGroup. `last`: its last generation and assignment."""
+    """Build the JoinGroup subscription. `last` is the previous generation and assignment."""
     generation, last_partitions = last
     user_data = None
     if assignor.name == "sticky" and generation != NO_GENERATION:
@@ -277,7 +278,7 @@ def member_of(
                 previous = decode(StickyUserData, version, user_data, exact=True)
                 owned, generation = previous.previous_assignment, previous.generation
                 break
-    elif generation == NO_GENERATION and len(user_data) == 4:  # its place before KIP-792
+    elif generation == NO_GENERATION and len(user_data) == 4:  # stored here before KIP-792
         generation = int.from_bytes(user_data, "big", signed=True)
     return Member(member_id, decoded.topics, flat(owned), generation, instance_id)
 

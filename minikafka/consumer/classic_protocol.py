@@ -10,10 +10,10 @@
 
 `TRANSITIONS` is this diagram as a table.
 
-**Eager and cooperative.** An eager member gives up all its partitions before it joins again, so
-nobody reads anything during a rebalance. With `cooperative-sticky` alone, a member keeps reading.
-The new assignment tells it which partitions to give up. It does so and joins once more; after that
-they are assigned to other members (KIP-429; assignors.py).
+**Eager and cooperative.** An eager member gives up all its partitions before it rejoins, so
+consumption stops during a rebalance. With `cooperative-sticky` alone, a member keeps reading. The
+new assignment tells it which partitions to give up. It does so and rejoins, and they are then
+assigned to other members (KIP-429; assignors.py).
 
 Sources: `AbstractCoordinator`, `ConsumerCoordinator`, KIP-345, KIP-394, KIP-429.
 """
@@ -43,11 +43,11 @@ if TYPE_CHECKING:
 REBALANCE_LANE = "rebalance"
 PROTOCOL_TYPE = "consumer"
 JOIN_GRACE_MS = 5_000
-"""The coordinator answers a JoinGroup after max.poll.interval.ms at the latest. The client waits
-this much longer."""
+"""The coordinator responds to JoinGroup within max.poll.interval.ms. The client waits this much
+longer."""
 LONGEST_REASON = 255
 LONG_JOIN_MS = 5_000
-"""A longer join is logged with a reason. By default, a new group waits 3 s for more members."""
+"""Joins that take longer are logged. By default, a new group waits 3 s for more members."""
 SEVERAL_MEMBERS = 3  # the first version of LeaveGroup that lists members
 
 TRANSITIONS: Transitions = {
@@ -74,13 +74,11 @@ class ClassicMembership(Membership):
         self.assignors = [ASSIGNORS[name] for name in config.partition_assignment_strategy]
         self.is_cooperative = all(assignor.is_cooperative for assignor in self.assignors)
         self.rejoin_reason = ""
-        """Why the member has to join again. Empty if it does not have to."""
+        """Why the member must rejoin, or "" if no rejoin is needed."""
         self._leader: Leader | None = None  # if this member is the leader
-        self._assignor = self.assignors[0]  # the one that the group has chosen
+        self._assignor = self.assignors[0]  # chosen by the group
         self._last: tuple[int, list[TopicPartition]] = (NO_GENERATION, [])  # its last assignment
-        self._request_in_flight: object | None = (
-            None  # the JoinGroup or SyncGroup without a response yet
-        )
+        self._request_in_flight: object | None = None  # the in-flight JoinGroup or SyncGroup
         self._check_at = NEVER  # when to check why a JoinGroup has no response yet
         self._is_explained = False
         self._retry_at = 0
@@ -101,7 +99,7 @@ class ClassicMembership(Membership):
             self._on("revoked")
 
     def _partitions_to_revoke(self) -> list[TopicPartition]:
-        """The partitions that this member has to give up before it joins again."""
+        """The partitions that this member has to give up before it rejoins."""
         kept = set(self._last[1]) if self.is_cooperative else set()
         return sorted(
             tp for tp in self.node.partitions if tp not in kept or tp.topic not in self.topics
@@ -134,7 +132,7 @@ class ClassicMembership(Membership):
         body: Any,
         then: Callable[[int, ErrorCode, Any], None],
     ) -> None:
-        """Send a JoinGroup or SyncGroup. The response comes when all members have sent theirs."""
+        """Send a JoinGroup or SyncGroup. The response arrives once all members have sent theirs."""
         request = self._request_in_flight = object()
 
         def on_response(now: int, response: Any) -> None:
@@ -172,7 +170,7 @@ class ClassicMembership(Membership):
 
     def _on_join_response(self, now: int, code: ErrorCode, response: Any) -> None:
         if code is ErrorCode.MEMBER_ID_REQUIRED:
-            self.member_id = response.member_id  # and join again with it (KIP-394)
+            self.member_id = response.member_id  # rejoin with this id (KIP-394)
         elif code is not ErrorCode.NONE:
             self._join_failed(now, code, response)
         elif response.protocol_name not in ASSIGNORS:
@@ -200,7 +198,7 @@ class ClassicMembership(Membership):
             self._is_explained = True
             self.node.trouble.report(
                 f"still waiting to join group {self.group_id}: its other members have to call poll "
-                "first. Close consumers that are no longer used. One that has crashed is removed "
+                "first. Close consumers that are no longer used. A crashed consumer is removed "
                 "after its session.timeout.ms"
             )
 
@@ -229,15 +227,15 @@ class ClassicMembership(Membership):
         self._added = [tp for tp in assigned if tp not in self.node.partitions]
         self._on("synced")
         if any(tp not in assigned for tp in self.node.partitions):
-            self.rejoin_reason = "this member gives up partitions for other members"
+            self.rejoin_reason = "this member is releasing partitions to other members"
 
     def _join_failed(self, now: int, code: ErrorCode, response: Any) -> None:
-        """JoinGroup or SyncGroup got an error."""
+        """Handle a JoinGroup or SyncGroup error."""
         self.coordinator.on_error(code)
         if code in NOT_A_MEMBER:
             self.on_removed(code)
         elif code is ErrorCode.REBALANCE_IN_PROGRESS and self.state is State.SYNCING:
-            self._on("sync_failed")  # another member has joined: rejoin at once
+            self._on("sync_failed")  # another member has joined: rejoin immediately
         elif code.retriable or code is ErrorCode.REBALANCE_IN_PROGRESS:
             self._on("sync_failed")
             self._retry_at = now + self.node.backoff.delay_us(self._attempts, self.node.random)
@@ -248,7 +246,7 @@ class ClassicMembership(Membership):
             self._on("removed")
 
     def _why_refused(self, code: ErrorCode) -> str:
-        """What an error of JoinGroup or SyncGroup means for this consumer's configs."""
+        """Explain a JoinGroup or SyncGroup error in terms of this consumer's configs."""
         if code is ErrorCode.INVALID_SESSION_TIMEOUT:
             return (
                 f"session.timeout.ms = {self.config.session_timeout_ms} is not between the "
@@ -256,7 +254,7 @@ class ClassicMembership(Membership):
             )
         if code is ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
             names = ",".join(assignor.name for assignor in self.assignors)
-            return f"no assignor of partition.assignment.strategy = {names} suits all its members"
+            return f"its members share no assignor in partition.assignment.strategy = {names}"
         return code.description
 
     # --- leaving, and being removed --------------------------------------------------------
@@ -313,7 +311,7 @@ class ClassicMembership(Membership):
     def _on_heartbeat_response(self, generation: int, now: int, response: Any) -> None:
         self._heartbeat_in_flight = False
         if generation != self.generation or self.state not in MEMBERS:
-            return  # the response is about an earlier membership
+            return  # the response belongs to an earlier membership
         code = ErrorCode.of(
             response.code if isinstance(response, KafkaError) else response.error_code
         )
@@ -321,13 +319,13 @@ class ClassicMembership(Membership):
             return
         self.coordinator.on_error(code)
         if code is ErrorCode.REBALANCE_IN_PROGRESS:
-            self.rejoin_reason = self.rejoin_reason or "the group rebalances"
+            self.rejoin_reason = self.rejoin_reason or "the group is rebalancing"
         elif code in NOT_A_MEMBER:
             self.on_removed(code)
         elif code.retriable:
             self._heartbeat_at = now + self.node.backoff.delay_us(0, self.node.random)
         else:
-            why = f"group {self.group_id} refuses heartbeats: {code.description}"
+            why = f"group {self.group_id} rejected a heartbeat: {code.description}"
             self._error = KafkaError(code, why)
 
     # --- topics ----------------------------------------------------------------------------
@@ -339,8 +337,8 @@ class ClassicMembership(Membership):
         self.rejoin_reason = reason
 
     def watch_topics(self) -> None:
-        """The leader also starts a rebalance if the partitions of the topics have changed."""
+        """The leader also starts a rebalance if a topic's partition count has changed."""
         super().watch_topics()
         leader = self._leader
         if self.state is State.STABLE and leader is not None and leader.topics_have_changed():
-            self.rejoin_reason = "the partitions of the topics have changed"
+            self.rejoin_reason = "a topic's partition count has changed"

@@ -1,21 +1,21 @@
-"""Committed offsets: how far a group has read, stored and looked up at its coordinator.
+"""Stores and looks up a group's committed offsets at its coordinator.
 
       position 40 ──OffsetCommit──► coordinator ──OffsetFetch──► position 40
       of this consumer              stores it for the group      of the next reader
 
 The committed offset is a position: the offset of the next record to read. It belongs to the group
-and not to a member, so any member can resume from there.
+rather than to a member, so any member can resume from there.
 
-One request at a time carries all commits that are waiting. Those that arrive meanwhile go into the
-next one. So a program that commits after each record does not flood the coordinator. And commits
-keep their order, even if one is sent again: an older position never replaces a newer one.
+Only one request is in flight at a time, and it carries all queued commits. Later commits go into
+the next request, so a program that commits after each record does not flood the coordinator.
+Commits also stay in order across retries: an older position never replaces a newer one.
 
 With enable.auto.commit, poll commits the positions every auto.commit.interval.ms, before it returns
-new records. A program that calls poll again has processed the records of the previous call. If it
-dies earlier, those records are read again ("at least once").
+new records. A program that calls poll again has processed the records from the previous call. If it
+crashes before then, those records are read again ("at least once").
 
-A commit names topics by id if the consumer knows the ids and the broker supports it. So a position
-in a deleted topic is not stored for a new topic of the same name.
+A commit identifies topics by id if the consumer knows the ids and the broker supports it. This way,
+a position in a deleted topic is not stored for a new topic of the same name.
 
 Sources: `ConsumerCoordinator`, `CommitRequestManager`, KIP-447, KIP-709.
 """
@@ -46,20 +46,20 @@ if TYPE_CHECKING:
     from minikafka.consumer.fetcher import FetcherNode
     from minikafka.consumer.membership import Membership
 
-LAST_VERSION_WITH_NAMES = 9  # from version 10 on, topics are named by their id, as in Fetch 13
+LAST_VERSION_WITH_NAMES = 9  # since version 10, topics are identified by id, as in Fetch 13
 NOT_A_MEMBER = (
     ErrorCode.UNKNOWN_MEMBER_ID,
     ErrorCode.ILLEGAL_GENERATION,
     ErrorCode.FENCED_INSTANCE_ID,
     ErrorCode.FENCED_MEMBER_EPOCH,
-    ErrorCode.GROUP_ID_NOT_FOUND,  # the coordinator has lost the group, with its members
+    ErrorCode.GROUP_ID_NOT_FOUND,  # the coordinator has lost the group and its members
 )
 """Errors that mean the sender is not a member of this generation of the group."""
 
 NO_SUCH_TOPIC = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID
 
 SEVERAL_GROUPS = 8  # the first version of OffsetFetch that lists groups
-STABLE_ONLY = 7  # the first one that can wait for a transaction that commits offsets
+STABLE_ONLY = 7  # the first version that can wait for transactional offset commits
 
 
 Offsets = Mapping[TopicPartition, OffsetAndMetadata]
@@ -75,14 +75,14 @@ class _Task(NamedTuple):
 
 
 class _Tasks:
-    """Coordinator tasks of one kind. A subclass makes the request and reads the response."""
+    """Coordinator tasks of one kind. A subclass builds the request and reads the response."""
 
     def __init__(self, node: FetcherNode, membership: Membership) -> None:
         self.node = node
         self.membership = membership
         self._waiting: list[_Task] = []
-        self._sent: list[_Task] = []  # those in the in-flight request
-        self._is_in_flight = False  # whether a request waits for its response
+        self._sent: list[_Task] = []  # tasks in the in-flight request
+        self._is_in_flight = False  # whether a request is awaiting a response
         self._attempts = 0
         self._retry_at = 0
         self._last_error = ""
@@ -92,11 +92,11 @@ class _Tasks:
         raise NotImplementedError
 
     def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
-        """The error code of the whole response, and its result for each partition."""
+        """The response's top-level error code and per-partition results."""
         raise NotImplementedError
 
     def failure(self, now: int, tp: TopicPartition, code: ErrorCode) -> KafkaError:
-        """The error that the program gets after a permanent failure."""
+        """The error to report after a permanent failure."""
         raise NotImplementedError
 
     def is_temporary(self, tp: TopicPartition, code: ErrorCode) -> bool:
@@ -106,7 +106,7 @@ class _Tasks:
         return code.retriable and code not in NO_SUCH_TOPIC
 
     def last_version(self, partitions: Iterable[TopicPartition]) -> int | None:
-        """The newest version that a request for these partitions can use. None: no limit."""
+        """The newest request version usable for these partitions, or None for no limit."""
         return LAST_VERSION_WITH_NAMES
 
     def is_busy(self) -> bool:
@@ -194,14 +194,14 @@ class _Tasks:
 
 
 def _code(whole: int, result: Any) -> ErrorCode:
-    """The error of one partition. A top-level error in the response takes precedence."""
+    """The error for one partition. A top-level error in the response takes precedence."""
     if whole != ErrorCode.NONE:
         return ErrorCode.of(whole)
     return ErrorCode.UNKNOWN_SERVER_ERROR if result is None else ErrorCode.of(result.error_code)
 
 
 class Commits(_Tasks):
-    """OffsetCommit."""
+    """Sends OffsetCommit requests."""
 
     def __init__(self, node: FetcherNode, membership: Membership) -> None:
         super().__init__(node, membership)
@@ -244,7 +244,7 @@ class Commits(_Tasks):
                 self.commit(self.positions(), now + self._timeout_us, self._auto_committed)
 
     def positions(self) -> dict[TopicPartition, OffsetAndMetadata]:
-        """The program's position in each partition, where it is known."""
+        """The program's position in each partition that has one."""
         return {
             tp: OffsetAndMetadata(position, "", state.epoch if position == state.position else -1)
             for tp, state in self.node.partitions.items()
@@ -257,10 +257,10 @@ class Commits(_Tasks):
             return
         self.node.emit("auto_commit_failed", group=self.membership.group_id, reason=str(error))
         if error.code not in NO_SUCH_TOPIC:  # a deleted topic needs no offsets
-            self.node.trouble.report(f"an automatic commit has failed: {error}")
+            self.node.trouble.report(f"an automatic commit failed: {error}")
 
     def last_version(self, partitions: Iterable[TopicPartition]) -> int | None:
-        """Prefer topic ids: positions in a deleted topic are wrong for a new one of that name."""
+        """Prefer topic ids, so that old positions never apply to a recreated topic."""
         ids = self.node.topic_ids()
         return None if all(tp.topic in ids for tp in partitions) else LAST_VERSION_WITH_NAMES
 
@@ -297,7 +297,7 @@ class Commits(_Tasks):
 
     def is_temporary(self, tp: TopicPartition, code: ErrorCode) -> bool:
         """A partition that this member keeps can also be committed in the next generation."""
-        if code is ErrorCode.STALE_MEMBER_EPOCH:  # the next heartbeat brings the new epoch
+        if code is ErrorCode.STALE_MEMBER_EPOCH:  # the next heartbeat returns the new epoch
             return tp in self.node.partitions
         if code in NOT_A_MEMBER:
             return self._has_rejoined() and tp in self.node.partitions
@@ -315,7 +315,7 @@ class Commits(_Tasks):
 
 
 class Committed(_Tasks):
-    """OffsetFetch."""
+    """Sends OffsetFetch requests."""
 
     def look_up(
         self,
@@ -323,7 +323,7 @@ class Committed(_Tasks):
         deadline: int,
         then: Callable[[int, Found | KafkaError], None],
     ) -> None:
-        """Look up committed offsets: None for a partition that has none."""
+        """Look up committed offsets. Partitions without one map to None."""
 
         def found(now: int, response: Any) -> None:
             then(now, response if isinstance(response, KafkaError) else _found(response))

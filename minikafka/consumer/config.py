@@ -1,7 +1,7 @@
 """The consumer's configs: Kafka 4.x's names, defaults and bounds.
 
-`key.deserializer` and `value.deserializer` are not configs here, since they are names of Java
-classes. Pass functions to `Consumer(value_deserializer=…)` instead.
+`key.deserializer` and `value.deserializer` are not configs here, since they are Java class names.
+Pass functions to `Consumer(value_deserializer=…)` instead.
 
 Not done: interceptors, metrics reporters.
 """
@@ -28,7 +28,8 @@ _DURATION = re.compile(
 def duration_ms(text: str) -> int | None:
     """Convert an ISO 8601 duration (days or smaller units) to ms: PT1H is 3,600,000.
 
-    None if it is negative or not a duration. Java's `Duration.parse` accepts the same strings.
+    Returns None if the value is negative or not a duration. Java's `Duration.parse` accepts the
+    same strings.
     """
     found = _DURATION.fullmatch(text)
     if found is None:
@@ -52,8 +53,8 @@ class _ResetPolicy:
 
     def __str__(self) -> str:
         return (
-            "earliest, latest, none or by_duration:<how long>, "
-            "an ISO 8601 duration that is not negative (by_duration:PT1H is an hour)"
+            "earliest, latest, none or by_duration:<duration>, "
+            "with a non-negative ISO 8601 duration (by_duration:PT1H is an hour)"
         )
 
 
@@ -78,7 +79,7 @@ PROTOCOL_CONFIGS = {
     },
     "consumer": {"group_remote_assignor": "set partition.assignment.strategy"},
 }
-"""For each group.protocol: the configs that only it has, and what replaces them in the other."""
+"""The configs specific to each group.protocol, and their replacements in the other protocol."""
 
 ASSIGNORS = ("range", "roundrobin", "sticky", "cooperative-sticky")
 JAVA_CLASSES = {
@@ -123,25 +124,25 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
 
     auto_offset_reset: str = string(
         "latest",
-        "Where to begin if there is no position, or if the log does not hold it any more: at the "
+        "Where to start if there is no position, or if the position is out of range: at the "
         "beginning of the log (earliest), at its end (latest), or at the first record that is no "
         "older than a duration (by_duration:PT1H). With none, poll raises an error.",
         _ResetPolicy(),
     )
     fetch_min_bytes: int = int_(
-        1, "The broker holds back its response until it has this many bytes.", at_least(0)
+        1, "The broker delays its response until it has this many bytes.", at_least(0)
     )
     fetch_max_wait_ms: int = int_(
         500, "The maximum time that the broker delays a response.", at_least(0)
     )
     fetch_max_bytes: int = int_(
         52_428_800,
-        "The largest size of one response. A larger first batch is still sent.",
+        "The maximum response size. A larger first batch is still sent.",
         at_least(0),
     )
     max_partition_fetch_bytes: int = int_(
         1_048_576,
-        "The same for the records of one partition.",
+        "The maximum bytes per partition in a response.",
         at_least(0),
     )
     max_poll_records: int = int_(
@@ -152,11 +153,11 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     check_crcs: bool = boolean(True, "Check the CRC of each batch before its records are returned.")
     isolation_level: str = string(
         "read_uncommitted",
-        "Whether to return records of open and aborted transactions (read_uncommitted).",
+        "Whether to return records from open and aborted transactions (read_uncommitted).",
         one_of("read_uncommitted", "read_committed"),
     )
     client_rack: str = string(
-        "", "The rack of this client. The leader may let it read from a follower in the same rack."
+        "", "This client's rack. The leader may let it read from a follower in the same rack."
     )
     allow_auto_create_topics: bool = boolean(
         True, "Let the broker create missing topics, if auto.create.topics.enable allows it."
@@ -166,7 +167,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     )
     group_id: str | None = string(
         None,
-        "The group of this consumer. Its members share the partitions of the topics that they "
+        "This consumer's group. Its members share the partitions of the topics that they "
         "subscribe to, and the group stores how far it has read.",
     )
     group_instance_id: str | None = string(
@@ -189,7 +190,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     partition_assignment_strategy: tuple[str, ...] = list_(
         ("range", "cooperative-sticky"),
         "How the group divides its partitions: range, roundrobin, sticky or cooperative-sticky, "
-        "the preferred one first. The group uses one that all members support. With only "
+        "in order of preference. The group uses one that all members support. With only "
         "cooperative-sticky, members keep reading during a rebalance.",
         _Assignors(),
     )
@@ -212,17 +213,19 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     enable_auto_commit: bool = boolean(
         True, "Automatically commit, during poll, the positions reached by earlier polls."
     )
-    auto_commit_interval_ms: int = int_(5_000, "How often enable.auto.commit commits.", at_least(0))
+    auto_commit_interval_ms: int = int_(
+        5_000, "The interval between automatic commits.", at_least(0)
+    )
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
         super().settle(values, explicit)
         if values["group_id"] is None:
             if values["enable_auto_commit"] and "enable_auto_commit" in explicit:
-                raise ConfigError("enable.auto.commit = true needs a group.id")
+                raise ConfigError("enable.auto.commit = true requires a group.id")
             values["enable_auto_commit"] = False
         elif not values["group_id"].strip():
-            raise ConfigError("group.id must not be empty; without a group, leave it out")
+            raise ConfigError("group.id must not be empty; omit it to read without a group")
         if values["group_instance_id"] == "":
             raise ConfigError("group.instance.id must not be empty")
         protocol = values["group_protocol"] = values["group_protocol"].lower()
@@ -237,8 +240,8 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         heartbeat, session = values["heartbeat_interval_ms"], values["session_timeout_ms"]
         if heartbeat >= session:
             raise ConfigError(
-                f"heartbeat.interval.ms = {heartbeat}: must be less than session.timeout.ms, "
-                f"here {session}; a third of that is typical"
+                f"heartbeat.interval.ms = {heartbeat}: must be less than session.timeout.ms "
+                f"({session}); a third of that is typical"
             )
         names = values["partition_assignment_strategy"]
         values["partition_assignment_strategy"] = tuple(JAVA_CLASSES.get(n, n) for n in names)

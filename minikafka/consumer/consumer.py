@@ -1,4 +1,4 @@
-"""The public API of the consumer.
+"""The consumer's public API.
 
     with Consumer("localhost:9092", group_id="readers") as consumer:
         consumer.subscribe("greetings")
@@ -7,16 +7,16 @@
                 print(record.offset, record.value)
 
 A consumer's state is one number per partition: its position, the offset of the next record to read.
-The broker does not delete a record that was read, so reading it again only requires changing the
+The broker does not delete a record once it is read, so reading it again only requires changing the
 position (`seek`).
 
 Consumers with the same group.id share the partitions of the topics that they subscribe to. When
 they commit, the group stores their positions, so that any member can resume from there. A consumer
-can also choose its partitions itself, with `assign`; then it needs no group.
+can also choose its own partitions with `assign`, which needs no group.
 
-The same object works in the simulator (`Consumer(…, world=sim)`), where a call that waits lets
-virtual time pass. Several consumers of one program take turns there, so give `poll` a timeout: a
-rebalance waits until each of them has called it.
+The same object works in the simulator (`Consumer(…, world=sim)`), where a blocking call advances
+virtual time. Consumers in the same program take turns there, so give `poll` a timeout: a rebalance
+waits until each of them has called it.
 """
 
 from __future__ import annotations
@@ -62,13 +62,13 @@ if TYPE_CHECKING:
     from minikafka.node import World
 
 ITERATION_POLL_MS = 1_000
-"""The longest single wait of the iterator."""
+"""The longest time that the iterator waits in one poll."""
 
 CLOSE_TIMEOUT_MS = 30_000
 """How long `close` waits for the brokers, as in Kafka."""
 
 NOTHING_TO_READ = (
-    "nothing is assigned; call assign([('my-topic', 0)]) first, or with a group.id "
+    "nothing is assigned; call assign([('my-topic', 0)]) first, or set group.id and call "
     "subscribe('my-topic')"
 )
 
@@ -81,11 +81,11 @@ CommitCallback = Callable[[dict[TopicPartition, OffsetAndMetadata], KafkaError |
 
 
 class Wakeup(Exception):
-    """Raised by a waiting call after `Consumer.wakeup` (`WakeupException`)."""
+    """Raised by a blocking call after `Consumer.wakeup` (`WakeupException`)."""
 
 
 class GroupMetadata(NamedTuple):
-    """A consumer's membership in its group. Before it has joined: generation -1, member id "".
+    """A consumer's group membership. Until it joins, the generation is -1 and the id is empty.
 
     With group.protocol = consumer, `generation_id` is the member epoch.
     """
@@ -128,9 +128,9 @@ class Consumer(Facade):
         self._iteration_ms = milliseconds(consumer_timeout_ms, "consumer_timeout_ms")
         self.config = ConsumerConfig.of(given_configs(bootstrap_servers, configs))
         self._node = FetcherNode(self.config)
-        self._listeners: dict[str, Listener | None] = {}  # by their names in `subscribe`
-        self._listener = ""  # the name of the one that is running
-        self._callbacks: list[Callable[[], None]] = []  # of `commit_async`, to be called
+        self._listeners: dict[str, Listener | None] = {}  # keyed by `subscribe` argument name
+        self._listener = ""  # the name of the running listener
+        self._callbacks: list[Callable[[], None]] = []  # pending `commit_async` callbacks
         self._is_woken = False
         self._in_progress: list[ConsumerRecord] = []  # the records being processed
         super().__init__(self._node, world)
@@ -157,7 +157,7 @@ class Consumer(Facade):
         - `on_assign`: this consumer reads these partitions from now on. Call `seek` here to choose
           where to begin.
         - `on_revoke`: this consumer gives up these partitions. Commit finished work here.
-        - `on_lost`: the group has removed this consumer, and other members may already read these
+        - `on_lost`: the group has removed this consumer, and other members may already own these
           partitions, so a commit would fail. Without `on_lost`, `on_revoke` is called.
         """
         if isinstance(topics, SubscriptionPattern):
@@ -196,15 +196,15 @@ class Consumer(Facade):
         return given
 
     def subscription(self) -> list[str]:
-        """The subscribed topics. With a pattern: the topics that match it now.
+        """The subscribed topics, or the topics that currently match the pattern.
 
-        With a SubscriptionPattern, the consumer knows only the topics of its own assignment.
+        With a SubscriptionPattern, the consumer knows only the topics in its own assignment.
         """
         group = self._node.group
         return list(group.topics) if group is not None else []
 
     def unsubscribe(self) -> None:
-        """Leave the group and read nothing. This also drops the partitions set by `assign`.
+        """Leave the group and stop reading. This also drops the partitions set by `assign`.
 
         With enable.auto.commit, the positions are committed first.
         """
@@ -222,7 +222,7 @@ class Consumer(Facade):
             )
 
     def enforce_rebalance(self, reason: str = "requested by the application") -> None:
-        """Start a rebalance of the group with the next poll. Needs group.protocol = classic."""
+        """Trigger a rebalance on the next poll. Requires group.protocol = classic."""
         group = self._group("enforce_rebalance")
         with self._entered():
             group.enforce_rebalance(reason)
@@ -275,15 +275,16 @@ class Consumer(Facade):
                     group.leave(now)
         return left_ms
 
-    # --- how far the group has read ------------------------------------------------
+    # --- committed offsets ---------------------------------------------------------
     def commit(self, offsets: Offsets | None = None, timeout_ms: float | None = None) -> None:
-        """Store this consumer's positions for its group, or these `offsets`.
+        """Commit this consumer's positions, or the given `offsets`.
 
         A committed offset is the offset of the next record to read:
         `commit({("my-topic", 0): 42})`. Pass an `OffsetAndMetadata` instead of the number to store
         a string with it.
 
-        Raises CommitFailed if the group has removed this consumer, KafkaError for other reasons.
+        Raises CommitFailed if the group has removed this consumer, or KafkaError for other
+        failures.
         """
         done: Pending[None] = Pending()
         self._commit(
@@ -299,7 +300,8 @@ class Consumer(Facade):
     ) -> None:
         """Commit without waiting. `callback` gets the offsets, and a KafkaError or None.
 
-        A later `poll`, `commit`, `unsubscribe` or `close` calls it, in the program's thread.
+        The callback runs in the caller's thread during a later `poll`, `commit`, `unsubscribe` or
+        `close`.
         """
         if callback is not None:
             function("callback", callback, "print")
@@ -321,14 +323,14 @@ class Consumer(Facade):
             group.commits.commit(chosen, now + int(timeout * MS), partial(done, chosen))
 
     def _call_callbacks(self) -> None:
-        """Call the callbacks of commits that are done."""
+        """Run the callbacks for completed commits."""
         while self._callbacks:
             self._callbacks.pop(0)()
 
     def committed(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, OffsetAndMetadata | None]:
-        """The group's committed offsets. None for a partition that has none."""
+        """Return the group's committed offsets. Partitions without one map to None."""
         group = self._group("committed")
         chosen = TopicPartition.several(partitions)
         if not chosen:
@@ -351,9 +353,9 @@ class Consumer(Facade):
             self.config.default_api_timeout_ms if timeout_ms is None else timeout_ms
         )
 
-    # --- which partitions, and where in them -------------------------------------------------
+    # --- assignment and positions ------------------------------------------------------------
     def partitions_for(self, topic: str, timeout_ms: float | None = None) -> list[TopicPartition]:
-        """All partitions of a topic, as `assign` takes them.
+        """Return all of a topic's partitions, in the form that `assign` accepts.
 
         Raises KafkaError with UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
         """
@@ -364,10 +366,10 @@ class Consumer(Facade):
         return [TopicPartition(name, partition) for partition in known]
 
     def assign(self, partitions: Partitions) -> None:
-        """Read exactly these partitions. Those that were assigned before keep their position.
+        """Read exactly these partitions. Already assigned partitions keep their positions.
 
-        New ones begin at the group's committed offset if there is a group.id. Without a committed
-        offset, auto.offset.reset decides. `seek` overrides both.
+        New partitions start at the group's committed offset if there is a group.id. Without a
+        committed offset, auto.offset.reset applies. `seek` overrides both.
         """
         chosen = TopicPartition.several(partitions)
         group = self._node.group
@@ -385,10 +387,10 @@ class Consumer(Facade):
     def seek(
         self, partition: tuple[str, int], offset: int, leader_epoch: int | None = None
     ) -> None:
-        """Continue from `offset`. If the log does not hold it, auto.offset.reset decides.
+        """Continue from `offset`. If it is out of range, auto.offset.reset applies.
 
-        With the leader epoch of the record before it, the consumer also detects that this record
-        was replaced by another one with the same offset (KIP-320).
+        Given the previous record's leader epoch, the consumer can also detect that a different
+        record now has that offset (KIP-320).
         """
         tp = TopicPartition.of(partition)
         whole_number("offset", offset, INT64_MAX)
@@ -413,7 +415,7 @@ class Consumer(Facade):
                 self._node.seek_to(tp, reset)
 
     def position(self, partition: tuple[str, int], timeout_ms: float | None = None) -> int:
-        """The offset of the next record that poll returns; waits until it is known.
+        """Return the offset of the next record to poll. Blocks until it is known.
 
         Raises KafkaError, with REQUEST_TIMED_OUT after `timeout_ms` (default.api.timeout.ms).
         """
@@ -434,7 +436,7 @@ class Consumer(Facade):
         raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, why)
 
     def current_lag(self, partition: tuple[str, int]) -> int | None:
-        """How many offsets lie between the position and the log's end. None: not known yet."""
+        """The distance from the position to the end of the log, or None if not yet known."""
         tp = TopicPartition.of(partition)
         with self._quietly():
             return self._node.lag_of(self._node.state(tp))
@@ -455,11 +457,11 @@ class Consumer(Facade):
 
     # --- records -------------------------------------------------------------------
     def poll(self, timeout_ms: float = 0) -> list[ConsumerRecord]:
-        """Return fetched records, at most max.poll.records. Waits for the first of them.
+        """Return up to max.poll.records records. Blocks until at least one is available.
 
-        Returns an empty list if none arrived within `timeout_ms`. Raises the KafkaError of a
-        partition that cannot be read. The next poll tries again from the same position, unless
-        `seek` has changed it.
+        Returns an empty list if none arrived within `timeout_ms`. Raises KafkaError if a partition
+        cannot be read. The next poll tries again from the same position, unless `seek` has changed
+        it.
 
         In a group, partitions are reassigned only in this call. Call it at least every
         max.poll.interval.ms, or this consumer loses its partitions to other members.
@@ -473,7 +475,7 @@ class Consumer(Facade):
             for record in records:
                 done.append(self._deserialized(record))
         except BaseException as error:
-            if not isinstance(error, Exception):  # an interrupt: the program gets none of them
+            if not isinstance(error, Exception):  # interrupted: no records are returned
                 done = []
             self._return_unread(records[len(done) :])
             if not done:
@@ -561,13 +563,13 @@ class Consumer(Facade):
         return record._replace(key=key, value=value)
 
     def _return_unread(self, records: Sequence[ConsumerRecord]) -> None:
-        """Make the next poll return these again. The position goes back to the first of them."""
+        """Rewind to the first of these records, so that the next poll returns them again."""
         self._node.unread += reversed(records)
 
     def __iter__(self) -> Iterator[ConsumerRecord]:
         """Yield records as they arrive, until `break` or consumer_timeout_ms without a record.
 
-        The position moves with each record. So a record that the loop has not reached is neither
+        The position advances with each record, so a record that the loop has not reached is neither
         committed nor lost.
         """
         unread, left_ms = self._node.unread, self._iteration_ms
@@ -585,13 +587,13 @@ class Consumer(Facade):
     def beginning_offsets(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, int]:
-        """The first offset that each log holds. The partitions need not be assigned."""
+        """Return the first offset in each log. The partitions need not be assigned."""
         return self._ends(partitions, EARLIEST, timeout_ms)
 
     def end_offsets(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, int]:
-        """The offset that the next record to become readable will have.
+        """Return the offset just past the last readable record in each partition.
 
         That is the high watermark, or the last stable offset with read_committed.
         """
@@ -623,7 +625,7 @@ class Consumer(Facade):
         return self._ask(lookup)
 
     def statistics(self) -> ConsumerStatistics:
-        """The positions, the lag, and Kafka's fetch metrics, as of now."""
+        """Return the current positions, lag and Kafka fetch metrics."""
         with self._quietly() as now:
             return self._node.statistics(now)
 
@@ -633,7 +635,7 @@ class Consumer(Facade):
 
         Waits at most `timeout_ms` for the brokers. Calling it again is safe.
 
-        A `with` block calls it at its end. If the block ends with an exception, the records of the
+        A `with` block calls it on exit. If the block ends with an exception, the records from the
         last poll are not committed, as the program may not have finished with them.
         """
         if self._closed:
@@ -665,8 +667,8 @@ class Consumer(Facade):
     def end(self, timeout_ms: float) -> str | None:
         """Called if the program exits without `close`.
 
-        Nothing is committed, as the program may not have finished with its last records. But the
-        consumer leaves its group, so that other members get its partitions at once.
+        Nothing is committed, as the program may not have finished with its last records. The
+        consumer still leaves its group, so that other members get its partitions immediately.
         """
         if not self._closed:
             self._shut_down(timeout_ms=0)
@@ -682,6 +684,6 @@ class Consumer(Facade):
 
 
 def _each(partitions: tuple[Any, ...]) -> list[TopicPartition]:
-    """The arguments of a function that takes partitions one by one, or one list of them."""
+    """Accept partitions either as separate arguments or as a single list."""
     is_list = len(partitions) == 1 and isinstance(partitions[0], list)
     return TopicPartition.several(partitions[0] if is_list else partitions)

@@ -8,13 +8,14 @@
 
       any state ──the group has removed this member──► LOST ──on_lost called──► UNJOINED
 
-The member sends only heartbeats. A response can have a new assignment, which the next poll applies.
-The member then reports its partitions at once, because another member may wait for those that it
-has revoked. A heartbeat has only the fields that have changed. After an error it has all of them.
+The member sends only heartbeats. A response can carry a new assignment, which the next poll
+applies. The member then reports its partitions immediately, because another member may be waiting
+for the revoked ones. A heartbeat includes only the fields that have changed. After an error it
+includes all of them.
 
 The member matches an ordinary pattern itself, and sends the names. It sends a `SubscriptionPattern`
 to the coordinator, and learns the matching topics from its assignment. An assignment has only topic
-ids, so the member lists the topics of the cluster when it sees a new id.
+ids, so the member lists the cluster's topics when it sees a new id.
 
 Sources: `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`, KIP-848, KIP-1082.
 """
@@ -63,7 +64,7 @@ TRANSITIONS: Transitions = {
 }
 
 Partition = tuple[bytes, int]
-"""A topic id and an index."""
+"""A topic id and a partition index."""
 
 
 class ConsumerMembership(Membership):
@@ -74,12 +75,12 @@ class ConsumerMembership(Membership):
     def __init__(self, node: FetcherNode, group_id: str) -> None:
         super().__init__(node, group_id)
         self._own_id = ""  # the member id for all joins; `member_id` is empty outside the group
-        self._assignment: set[Partition] | None = None  # the last one from the coordinator
-        self._owned: dict[Partition, TopicPartition] = {}  # the partitions of the program
+        self._assignment: set[Partition] | None = None  # the latest from the coordinator
+        self._owned: dict[Partition, TopicPartition] = {}  # as seen by the program
         self._revoking: list[TopicPartition] = []
         self._must_compare = False  # whether `_owned` may differ from the assignment
         self._is_new_assignment = False  # on_assign is due, even without new partitions
-        self._sent: dict[str, Any] = {}  # the fields that the coordinator knows
+        self._sent: dict[str, Any] = {}  # the fields that the coordinator already has
         self._request_in_flight: ConsumerGroupHeartbeatRequest | None = None
 
     def enforce_rebalance(self, reason: str) -> None:
@@ -101,7 +102,7 @@ class ConsumerMembership(Membership):
         added = sorted(tp for each, tp in wanted.items() if each not in self._owned)
         is_complete = len(wanted) == len(self._assignment or ())
         if not is_complete:
-            self.node.metadata.request_update()  # for the name of a new topic
+            self.node.metadata.request_update()  # to learn a new topic's name
         if added or (self._is_new_assignment and is_complete):
             self._owned, self._added, self._is_new_assignment = wanted, added, False
         self._must_compare = False
@@ -193,7 +194,7 @@ class ConsumerMembership(Membership):
     def _fields(self) -> dict[str, Any]:
         """The optional fields of a heartbeat.
 
-        Assigned partitions count as owned before poll has taken them. Otherwise the coordinator
+        Assigned partitions count as owned before poll has applied them. Otherwise the coordinator
         could give one to another member while this member starts to read it.
         """
         topics: dict[bytes, list[int]] = {}
@@ -210,7 +211,7 @@ class ConsumerMembership(Membership):
 
     def _on_response(self, request: ConsumerGroupHeartbeatRequest, now: int, response: Any) -> None:
         if request is not self._request_in_flight:
-            return  # the member has left since
+            return  # the member has since left
         self._request_in_flight = None
         if isinstance(response, KafkaError):
             self._on_error(now, response.code, response.message)
@@ -240,7 +241,7 @@ class ConsumerMembership(Membership):
         if code in NOT_A_MEMBER and self.state is not State.JOINING:
             self.on_removed(code)
         elif not code.retriable:
-            why = f"group {self.group_id} refuses this consumer: {message or code.description}"
+            why = f"group {self.group_id} rejected this consumer: {message or code.description}"
             if code is ErrorCode.UNSUPPORTED_VERSION:
                 why += " (use group.protocol = classic with this cluster)"
             self._become_lost(CommitFailed(code, why))

@@ -6,34 +6,36 @@
 
 **When to fetch.** A partition is fetched when it has a position and no fetched records are left.
 That is all the flow control that a consumer needs: if the program rarely calls poll, one response
-per partition waits, and no more is fetched. Each broker has at most one fetch in flight, for all
-its partitions together. The fetch has its own connection, since the broker may hold back the
+per partition is buffered, and nothing more is fetched. Each broker has at most one fetch in flight,
+covering all its partitions. The fetch has its own connection, since the broker may delay the
 response for fetch.max.wait.ms, and requests behind it would have to wait too (client/node.py).
 
-**Busy and quiet partitions.** While records of a busy partition wait for poll, a fetch of the quiet
-ones could wait for fetch.max.wait.ms, and delay the next fetch of the busy one. So while a broker's
-fetched records are unread, it gets a fetch only if another of its partitions is known to have more
-records. Then it responds at once. (Kafka sends no fetch at all then, since KAFKA-17182.)
+**Busy and quiet partitions.** While a busy partition's records are buffered, a fetch for the quiet
+partitions could block for fetch.max.wait.ms and delay the busy partition's next fetch. A broker
+with unread records therefore gets a fetch only if another of its partitions is known to have more
+data, in which case it responds immediately. (Since KAFKA-17182, Kafka sends no fetch at all in this
+situation.)
 
-**After a seek.** A response is dropped if the position has changed since the fetch was sent.
-Records of a paused partition are kept.
+**After a seek.** A response is dropped if the position has changed since the fetch was sent. A
+paused partition's records are kept.
 
-**A topic that is deleted and created again** has a new id, and the old positions are wrong for it.
+**A topic that is deleted and recreated** has a new id, and the old positions do not apply to it.
 The consumer stops fetching it. In the next poll its partitions start like newly assigned ones. With
 group.protocol=consumer, the coordinator revokes the old partitions and assigns the new ones.
 
-**Fairness.** A partition whose records were taken goes to the end of the queue, in requests and in
-poll. So each gets a turn, even though fetch.max.bytes limits responses and max.poll.records limits
-polls.
+**Fairness.** A partition that was just read moves to the back of the queue, in requests and in
+poll. Every partition thus gets a turn, even though fetch.max.bytes limits responses and
+max.poll.records limits polls.
 
 **Differences from Kafka.** Kafka's consumers send fetches only during poll. This machine also does
-so between polls. When the leader changes, it hands out the records of the old leader first and
-checks the position with the new one before the next fetch (partition.py). Kafka drops those records
-and fetches them again.
+so between polls. When the leader changes, it returns the old leader's records first and checks the
+position with the new one before the next fetch (partition.py). Kafka drops those records and
+fetches them again.
 
-**Pauses.** A broker without new records holds back its response for fetch.max.wait.ms. If it still
-responds at once, because fetch.max.wait.ms, fetch.min.bytes or fetch.max.bytes is 0, the next fetch
-follows after a pause. So a quiet topic costs at most a hundred requests a second.
+**Pauses.** A broker without new records delays its response for fetch.max.wait.ms. If it responds
+immediately instead, because fetch.max.wait.ms, fetch.min.bytes or fetch.max.bytes is 0, the
+consumer pauses before the next fetch. A quiet topic thus costs at most a hundred requests per
+second.
 
 Sources: `AbstractFetch`, `FetchCollector`, `SubscriptionState`, KIP-227, KIP-320, KIP-392.
 """
@@ -81,28 +83,28 @@ READ_COMMITTED = 1
 
 
 class FetcherNode(ClientNode):
-    """Positions and fetches of one consumer."""
+    """Manages one consumer's positions and fetches."""
 
     def __init__(self, config: ConsumerConfig) -> None:
         super().__init__(config)
         self.config = config
-        self.connections.patience_us += config.fetch_max_wait_ms * MS
+        self.connections.silence_us += config.fetch_max_wait_ms * MS
         self.allow_auto_topic_creation = config.allow_auto_create_topics
         self.isolation_level = int(config.isolation_level == "read_committed")
         self.partitions: dict[TopicPartition, PartitionState] = {}
         self.counters = Counters()
         self.positions = Positions(self)
-        # The partitions with fetched records or an error for poll, the oldest first.
+        # The partitions with fetched records or an error for poll, oldest first.
         self._ready: dict[TopicPartition, PartitionState] = {}
         self.unread: list[ConsumerRecord] = []
         """Records taken but not yet returned to the program, in reverse order."""
         self._sessions: dict[int, FetchSession] = {}
         self._fetching: dict[int, int] = {}  # when the pending fetch was sent, by broker
-        # By broker: the number of empty responses in a row, and the time of the next fetch.
+        # Per broker: the number of consecutive empty responses, and the time of the next fetch.
         self._empty: dict[int, tuple[int, int]] = {}
         self.recreated: set[str] = set()
-        """The topics whose id in the metadata differs from the id of their positions."""
-        self._deleted_ids: set[bytes] = set()  # a broker with old metadata can still report them
+        """The topics whose id has changed since their positions were set."""
+        self._deleted_ids: set[bytes] = set()  # a broker with stale metadata may still report them
         self._closing = False
         self.group: Membership | None = None
         if config.group_id is not None:
@@ -134,9 +136,9 @@ class FetcherNode(ClientNode):
     def _lag(self, state: PartitionState) -> int:
         return state.records_lag(self.isolation_level == READ_COMMITTED)
 
-    # --- what the program does -------------------------------------------------------------
+    # --- application calls -----------------------------------------------------------------
     def assign(self, partitions: Iterable[TopicPartition]) -> None:
-        """Read exactly these partitions. Those that were assigned before keep their position."""
+        """Read exactly these partitions. Already assigned partitions keep their positions."""
         before = self.partitions
         self.partitions = {tp: before.get(tp) or PartitionState(tp) for tp in partitions}
         self._ready = {tp: state for tp, state in self._ready.items() if tp in self.partitions}
@@ -152,7 +154,7 @@ class FetcherNode(ClientNode):
         self.assign([tp for tp in self.partitions if tp not in dropped])
 
     def want_topics(self) -> None:
-        """Update metadata for the topics of the partitions and of the group, and for no others."""
+        """Track metadata only for the assigned topics and the group's topics."""
         topics = {tp.topic: None for tp in self.partitions}
         if self.group is not None:
             topics |= dict.fromkeys(sorted(self.group.topics_to_know()))
@@ -165,7 +167,7 @@ class FetcherNode(ClientNode):
         if self.group is not None:
             if self.group.needs_all_topics():
                 return None
-            # A pattern must not bring a deleted topic back.
+            # A pattern must not recreate a deleted topic.
             has_pattern = self.group.pattern is not None
             self.allow_auto_topic_creation = (
                 self.config.allow_auto_create_topics and not has_pattern
@@ -179,14 +181,14 @@ class FetcherNode(ClientNode):
             if self.group is not None and self.group.is_subscribed:
                 why = "its group assigns partitions during poll, which then calls on_assign"
                 raise ValueError(f"{tp} is not assigned to this consumer; {why}")
-            raise ValueError(f"{tp} is not assigned; assign([{tuple(tp)}]) first")
+            raise ValueError(f"{tp} is not assigned; call assign([{tuple(tp)}]) first")
         return state
 
     def seek(self, tp: TopicPartition, offset: int, leader_epoch: int = NO_EPOCH) -> None:
-        """Continue from `offset`. The broker checks it with the next fetch.
+        """Continue from `offset`. The broker checks it on the next fetch.
 
-        With the leader epoch of the record before it, the consumer first asks the leader whether
-        its log has that record.
+        Given the previous record's leader epoch, the consumer first asks the leader whether its log
+        has that record.
         """
         self.state(tp).move(offset, leader_epoch)
         self._keep_unread(self.partitions.keys() - {tp})
@@ -205,14 +207,14 @@ class FetcherNode(ClientNode):
             self.unread[:] = [one for one in self.unread if (one.topic, one.partition) in kept]
 
     def position_of(self, state: PartitionState) -> int | None:
-        """The offset of the next record that the program gets."""
+        """The offset of the next record to return to the program."""
         for record in reversed(self.unread):
             if (record.topic, record.partition) == state.tp:
                 return record.offset
         return state.position
 
     def lag_of(self, state: PartitionState) -> int | None:
-        """How many offsets lie between the program's position and the end of the log."""
+        """The distance from the program's position to the end of the log."""
         lag, position = self._lag(state), self.position_of(state)
         if lag < 0 or position is None or state.position is None:
             return None
@@ -228,14 +230,14 @@ class FetcherNode(ClientNode):
         return any(not state.paused or state.error is not None for state in self._ready.values())
 
     def take(self, count: int) -> list[ConsumerRecord]:
-        """Return up to `count` records, partition by partition in the order of their fetches.
+        """Return up to `count` records, partition by partition in fetch order.
 
-        Raises the KafkaError of a partition, once, when that partition has its turn. Records of
-        partitions before it are returned first. Then the next call raises.
+        Raises a partition's KafkaError once, on reaching that partition. Any records from earlier
+        partitions are returned first, and the next call raises the error.
         """
         records: list[ConsumerRecord] = []
         if self.group is not None and self.group.is_revoking():
-            return records  # otherwise the positions would move while they are committed
+            return records  # otherwise the positions would move during the commit
         if self.recreated:
             self._restart_recreated()
         while self.unread and len(records) < count:
@@ -310,7 +312,7 @@ class FetcherNode(ClientNode):
             if state.position is None and state.lookup is None and state.error is None:
                 self.positions.reset(now, state)
         self.positions.offsets.work(now)
-        if self.group is None or not self.group.in_listener:  # which may seek
+        if self.group is None or not self.group.in_listener:  # the listener may seek
             self._fetch(now)
         self.positions.epoch_ends.work(now)
 
@@ -328,9 +330,9 @@ class FetcherNode(ClientNode):
             elif self.metadata.missing(*tp) is not None:
                 self.metadata.want_partition(*tp)
 
-    # --- topics that are created again -------------------------------------------------------
+    # --- recreated topics --------------------------------------------------------------------
     def topic_ids(self) -> dict[str, bytes]:
-        """The ids of the topics that the positions belong to, where they are known."""
+        """The known ids of the topics that the positions belong to."""
         states = self.partitions.values()
         ids = {each.tp.topic: each.topic_id for each in states if each.topic_id != ZERO_UUID}
         return ids if self.group is None else ids | self.group.topic_ids()
@@ -471,7 +473,7 @@ class FetcherNode(ClientNode):
         self.counters.on_response(now - sent_at, size_bytes)
         was_full = session.epoch == FULL
         if not session.on_response(response.error_code, response.session_id):
-            if was_full:  # not a problem of the session, so the next request may fail too
+            if was_full:  # not a session problem, so the next request may fail too
                 for tp in session.partitions:
                     if tp in self.partitions:
                         self._fetch_later(now, self.partitions[tp])
@@ -486,7 +488,7 @@ class FetcherNode(ClientNode):
         for topic in response.responses:
             name = topic.topic or self.metadata.names.get(topic.topic_id)
             if name is None:
-                self.metadata.request_update()  # the topic was deleted, and perhaps created again
+                self.metadata.request_update()  # the topic was deleted, and perhaps recreated
                 continue
             for partition in topic.partitions:
                 tp = TopicPartition(name, partition.partition_index)
@@ -525,9 +527,9 @@ class FetcherNode(ClientNode):
             self.fail(state, KafkaError(code, why))
 
     def _maybe_switch_replica(self, now: int, state: PartitionState, replica: int) -> None:
-        """Read from the follower that the leader has named, as it is nearer (KIP-392).
+        """Switch to the closer follower that the leader recommends (KIP-392).
 
-        That ends after metadata.max.age.ms, or with the first error.
+        The consumer returns to the leader after metadata.max.age.ms or on the first error.
         """
         if replica in (NO_REPLICA, state.replica):
             return
@@ -570,7 +572,7 @@ class FetcherNode(ClientNode):
         )
 
     def _out_of_range(self, state: PartitionState) -> None:
-        """The log does not hold the position: auto.offset.reset decides.
+        """Apply auto.offset.reset to a position that is out of range.
 
         A follower may just be lagging, so the leader is asked first.
         """
@@ -584,7 +586,7 @@ class FetcherNode(ClientNode):
 
     # --- closing -------------------------------------------------------------------------------
     def _end_sessions(self, now: int) -> None:
-        """End the fetch session with each broker that can be reached.
+        """End the fetch session with each reachable broker.
 
         If a fetch is in flight, use the general connection, so that this request does not wait
         behind the fetch.

@@ -1,11 +1,11 @@
 """The group leader, which divides the partitions among the members.
 
-The coordinator makes one member the leader, and sends it the subscriptions of all members with the
-response to its JoinGroup. The leader runs the assignor that the group has chosen (assignors.py),
-and returns the assignments in its SyncGroup.
+The coordinator makes one member the leader, and sends it all members' subscriptions in the
+JoinGroup response. The leader runs the assignor that the group has chosen (assignors.py), and
+returns the assignments in its SyncGroup.
 
 It also watches the topics that the members subscribe to. When one of them gets more partitions, or
-is deleted, the leader joins again. That starts a rebalance of the whole group.
+is deleted, the leader rejoins, which rebalances the whole group.
 
 Sources: `ConsumerCoordinator.onLeaderElected`, KIP-814.
 """
@@ -33,13 +33,13 @@ class Leader:
         self._members = [_member(assignor, each) for each in response.members]
         self._skips_assignment = (
             response.skip_assignment
-        )  # the coordinator has it already (KIP-814)
+        )  # the coordinator already has the assignment (KIP-814)
         self._updates = node.metadata.updates  # Metadata responses received so far
-        self._counts: dict[str, int] = {}  # partitions by topic, when they were divided
+        self._counts: dict[str, int] = {}  # partition counts at assignment time
         self.topics = {topic for member in self._members for topic in member.topics}
 
     def assign(self) -> list[SyncGroupRequestAssignment] | None:
-        """The assignments for SyncGroup. None: wait for the next Metadata response first."""
+        """The assignments for SyncGroup, or None while a Metadata response is pending."""
         counts = self._count_partitions()
         if counts is None:
             return None
@@ -53,17 +53,17 @@ class Leader:
         ]
 
     def topics_have_changed(self) -> bool:
-        """Whether the partitions of the topics have changed since `assign`."""
+        """Whether any partition count has changed since `assign`."""
         counts = self._count_partitions()
         return counts is not None and counts != self._counts
 
     def _count_partitions(self) -> dict[str, int] | None:
-        """The number of partitions by topic. None: a Metadata response is pending."""
+        """Each topic's partition count, or None while a Metadata response is pending."""
         counts = {}
         for topic in sorted(self.topics):
             info = self._metadata.topics.get(topic)
             if info is None:
-                # A response about all topics leaves out those that do not exist.
+                # A response for all topics omits nonexistent ones.
                 has_response = self._metadata.updates > self._updates
                 if not (self._asks_for_all_topics and has_response):
                     return None

@@ -1,14 +1,14 @@
-"""One member of a group: how it joins, stays, gives up partitions, and leaves.
+"""Group membership: joining, heartbeating, giving up partitions and leaving.
 
 This file holds the code that both values of group.protocol share. The requests and the transitions
 are in classic_protocol.py, where a member assigns the partitions, and in consumer_protocol.py,
 where the coordinator does it (KIP-848).
 
 **Partitions change owners only in poll.** A program that calls poll again has finished with the
-records of the previous call. Only then does the member commit their positions, give up partitions,
-and take new partitions from the group. The program learns about it through the listeners that it
-passed to `subscribe`: `on_poll` returns which of them to call, and `listener_done` continues from
-there. While the program processes records, the member only sends heartbeats.
+records from the previous call. Only then does the member commit their positions, give up
+partitions, and take new partitions from the group. The program is notified through the listeners
+that it passed to `subscribe`: `on_poll` returns which of them to call, and `listener_done`
+continues from there. While the program processes records, the member only sends heartbeats.
 
 **A slow program.** If the program does not call poll for max.poll.interval.ms, the member leaves
 the group, so that other members can read its partitions.
@@ -44,15 +44,15 @@ class State(Enum):
     """The states of a member, and their meanings."""
 
     UNJOINED = "not in the group"
-    JOINING = "waits for the group to accept it"
-    SYNCING = "waits for its assignment"
+    JOINING = "waiting for the group to accept it"
+    SYNCING = "waiting for its assignment"
     STABLE = "has its assignment"
-    REVOKING = "gives up partitions"
+    REVOKING = "giving up partitions"
     LOST = "was removed from the group"
 
 
 Transitions = dict[tuple[State, str], State]
-"""The next state by state and event. An event that is not listed changes nothing."""
+"""Maps a state and an event to the next state. Unlisted events are ignored."""
 
 MEMBERS = (State.SYNCING, State.STABLE, State.REVOKING)
 """The states in which the coordinator expects heartbeats."""
@@ -63,7 +63,7 @@ class CommitFailed(KafkaError):
 
 
 class SubscriptionPattern(NamedTuple):
-    """A regular expression in RE2's syntax, which the broker matches against whole topic names.
+    """A regular expression in RE2 syntax, which the broker matches against whole topic names.
 
     Pass it as `subscribe(pattern=...)`, with group.protocol = consumer.
     """
@@ -82,14 +82,14 @@ class ListenerCall(NamedTuple):
 
 
 class _Leave(NamedTuple):
-    """A request to leave the group. `request` builds it for the versions of a connection."""
+    """A request to leave the group. `request` builds it for a connection's versions."""
 
     request: Callable[[Connection], Any]
     deadline: int
 
 
 class Membership(ABC):
-    """The consumer's membership in its group, with its commits.
+    """The consumer's group membership and commits.
 
     A consumer that uses `assign` is not a member (`State.UNJOINED`), but it can commit too.
     """
@@ -108,14 +108,14 @@ class Membership(ABC):
 
         self.is_subscribed = False
         self.topics: list[str] = []
-        """The subscribed topics. With a pattern: those that are known to match it."""
+        """The subscribed topics, or the topics known to match the pattern."""
         self.pattern: re.Pattern[str] | SubscriptionPattern | None = None
         self._knows_matches = False  # whether `topics` is up to date with `pattern`
 
         self.state = State.UNJOINED
         self.member_id = ""
         self.generation = NO_GENERATION  # in the consumer protocol: the member epoch
-        self._added: list[TopicPartition] | None = None  # assigned, but on_assign was not called
+        self._added: list[TopicPartition] | None = None  # assigned; on_assign not yet called
 
         self.in_poll = False
         """Whether the program is waiting in poll. Set by the facade."""
@@ -131,16 +131,16 @@ class Membership(ABC):
         self._attempts = 0
         self._heartbeat_at = 0
         self._leave: _Leave | None = None
-        self._leave_at = NEVER  # when to send it; NEVER while it waits for its response
+        self._leave_at = NEVER  # when to send it; NEVER while it is in flight
 
     def __repr__(self) -> str:
         return f"Membership({self.group_id}, {self.state.name}, generation {self.generation})"
 
-    # --- what the program does -------------------------------------------------------------
+    # --- application calls -----------------------------------------------------------------
     def subscribe(
         self, topics: Iterable[str], pattern: re.Pattern[str] | SubscriptionPattern | None
     ) -> None:
-        """From the next poll, read these topics or all whose whole name matches the pattern."""
+        """From the next poll on, read these topics or all topics that fully match the pattern."""
         self.topics = sorted(set(topics))
         self.pattern = pattern
         self._knows_matches = False
@@ -153,7 +153,7 @@ class Membership(ABC):
             self.node.metadata.request_update()
 
     def on_poll(self, now: int) -> ListenerCall | None:
-        """The program has called poll. Returns the listener that it has to call first, if any.
+        """Handle a call to poll. Returns the listener that must be called first, if any.
 
         Raises the KafkaError that keeps this consumer out of its group.
         """
@@ -172,7 +172,7 @@ class Membership(ABC):
         return call
 
     def listener_done(self, call: ListenerCall) -> None:
-        """The program has called the listener."""
+        """Continue after the program has called the listener."""
         self.in_listener = False
         if call.listener == "on_assign":
             self._added = None
@@ -186,7 +186,7 @@ class Membership(ABC):
             self._on("partitions_lost")
 
     def needs_program(self) -> bool:
-        """Whether poll has to call a listener, or to raise an error."""
+        """Whether poll has to call a listener or raise an error."""
         return self.is_subscribed and (
             self._error is not None
             or self.coordinator.error is not None
@@ -214,7 +214,7 @@ class Membership(ABC):
         if self.is_subscribed and self.node.partitions:
             lost = self.state is State.LOST
             self._give_up("partitions_lost" if lost else "partitions_revoked", self.node.partitions)
-        self._send_leave(now, "the consumer unsubscribes")
+        self._send_leave(now, "the consumer unsubscribed")
         self._forget_member()
         self._on("left")
         self.is_subscribed = self.in_listener = False
@@ -224,7 +224,7 @@ class Membership(ABC):
     def _maybe_raise(self) -> None:
         error = self._error or self.coordinator.take_error()
         if error is not None:
-            if error.code is not ErrorCode.FENCED_INSTANCE_ID:  # which the next poll raises again
+            if error.code is not ErrorCode.FENCED_INSTANCE_ID:  # the next poll raises it again
                 self._error = None
             raise error
 
@@ -282,7 +282,7 @@ class Membership(ABC):
 
     # --- leaving, and being removed --------------------------------------------------------
     def on_removed(self, code: ErrorCode) -> CommitFailed:
-        """A response says that this consumer is not a member. Returns the error for the program."""
+        """Handle a response saying this consumer is not a member. Returns the error to raise."""
         group = f"group {self.group_id}"
         if not self.is_subscribed:
             why = f"{group} has members, so only they can commit; this consumer has not subscribed"
@@ -294,10 +294,10 @@ class Membership(ABC):
             )
         else:
             why = (
-                f"{group} has removed this consumer and has given its partitions to other members. "
+                f"{group} has removed this consumer and given its partitions to other members. "
                 "Either poll was not called within max.poll.interval.ms "
                 f"({self.config.max_poll_interval_ms}), or no heartbeat arrived within "
-                f"{self._session_config()}. The next poll joins again"
+                f"{self._session_config()}. The next poll rejoins the group"
             )
         return self._become_lost(CommitFailed(code, why))
 
@@ -322,7 +322,7 @@ class Membership(ABC):
         why = (
             "poll was not called within max.poll.interval.ms "
             f"({self.config.max_poll_interval_ms}), so this consumer has left group "
-            f"{self.group_id}, and other members read its partitions. Call poll more often, "
+            f"{self.group_id}, and other members now read its partitions. Call poll more often, "
             "lower max.poll.records or raise max.poll.interval.ms"
         )
         self._leave_idle(now, "poll was not called within max.poll.interval.ms", why)
@@ -331,8 +331,8 @@ class Membership(ABC):
     def _maybe_leave_interrupted(self, now: int) -> None:
         """Leave a rebalancing group if the program has not resumed polling after Ctrl-C.
 
-        The user has probably rerun a notebook cell. That has created a new consumer, which would
-        wait for this one for max.poll.interval.ms. The records of earlier polls were processed, so
+        The user has probably rerun a notebook cell and created a new consumer, which would wait up
+        to max.poll.interval.ms for this one. The records from earlier polls were processed, so
         their positions can be committed.
         """
         leaving_at = self._polled_at + INTERRUPTED_MS * MS
@@ -344,12 +344,12 @@ class Membership(ABC):
         self.commits.work(now)
         why = (
             "poll was interrupted and not called again, so this consumer has left group "
-            f"{self.group_id} during a rebalance. The next poll joins again"
+            f"{self.group_id} during a rebalance. The next poll rejoins the group"
         )
         self._leave_idle(now, "poll was interrupted", why)
 
     def _leave_idle(self, now: int, reason: str, why: str) -> None:
-        """Leave the group because the program stopped polling. `why` is reported to it."""
+        """Leave the group because the program stopped polling. `why` is the reason to report."""
         self._send_leave(now, reason)
         self._become_lost(CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, why))
 
@@ -364,10 +364,10 @@ class Membership(ABC):
         self.maybe_send_leave(now)
 
     def maybe_send_leave(self, now: int) -> None:
-        """Send the request to leave if it is due. It is repeated, as the coordinator may move.
+        """Send the leave request if it is due. It is retried because the coordinator may move.
 
-        The member gives up after request.timeout.ms, or when it cannot reach any broker. Then the
-        group removes it at the end of its session.
+        The member gives up after request.timeout.ms, or when it cannot reach any broker. The group
+        then removes it when its session expires.
         """
         leave, node = self._leave, self.node
         if leave is None:
@@ -409,11 +409,11 @@ class Membership(ABC):
         return {}
 
     def needs_all_topics(self) -> bool:
-        """Whether the next Metadata request has to ask for all topics of the cluster."""
+        """Whether the next Metadata request has to ask for all topics in the cluster."""
         return isinstance(self.pattern, re.Pattern)
 
     def match_topics(self, topics: Iterable[Any]) -> None:
-        """Match the pattern, if there is one, against the topics of a Metadata response."""
+        """Match the pattern, if there is one, against the topics in a Metadata response."""
         if not isinstance(self.pattern, re.Pattern):
             return
         matching = sorted(
@@ -428,28 +428,28 @@ class Membership(ABC):
             self.node.want_topics()
 
     def watch_topics(self) -> None:
-        """A Metadata response was applied. Make poll raise permanent topic errors."""
+        """After a metadata update, make poll raise any permanent topic errors."""
         for topic in self.topics:
             info = self.node.metadata.topics.get(topic)
             if info is not None and info.error is not None and not info.error.retriable:
                 self._error = info.error
 
-    # --- what each protocol defines --------------------------------------------------------
+    # --- protocol-specific methods ---------------------------------------------------------
     @abstractmethod
     def enforce_rebalance(self, reason: str) -> None:
-        """Start a rebalance with the next poll."""
+        """Trigger a rebalance on the next poll."""
 
     @abstractmethod
     def _on_topics_changed(self, reason: str) -> None:
-        """The coordinator has to learn the new `topics`."""
+        """Arrange to send the new `topics` to the coordinator."""
 
     @abstractmethod
     def _is_rebalancing(self) -> bool:
-        """Whether other members may be waiting for the next poll of this member."""
+        """Whether other members may be waiting for this member's next poll."""
 
     @abstractmethod
     def _partitions_to_revoke(self) -> list[TopicPartition]:
-        """The partitions that this member gives up in the state REVOKING."""
+        """The partitions that this member gives up in the REVOKING state."""
 
     @abstractmethod
     def _send_requests(self, now: int) -> None:
@@ -461,4 +461,4 @@ class Membership(ABC):
 
     @abstractmethod
     def _session_config(self) -> str:
-        """The config that limits the session, for error messages."""
+        """The name of the session timeout config, for error messages."""

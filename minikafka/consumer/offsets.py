@@ -1,11 +1,11 @@
-"""Offset lookups, which go to the leader of the partition.
+"""Offset lookups, which go to the partition leader.
 
-      ListOffsets            which offset belongs to this time, or to this end of the log?
+      ListOffsets            which offset corresponds to this time, or to this end of the log?
       OffsetForLeaderEpoch   where do the records of this leader epoch end?
 
 Both kinds work in the same way. One request carries all lookups for a broker. After a temporary
-error the lookup is repeated, with new metadata, as the leader may have changed. If a seek
-changes the position meanwhile, the lookup is dropped.
+error the lookup is retried with fresh metadata, as the leader may have changed. If a seek changes
+the position in the meantime, the lookup is dropped.
 
 Sources: `OffsetFetcher`, `OffsetsRequestManager`, `OffsetsForLeaderEpochClient`.
 """
@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from minikafka.client.arguments import TopicPartition
 from minikafka.client.connections import Connection
 from minikafka.client.node import ClientNode
-from minikafka.client.trouble import SPREADING_US
+from minikafka.client.trouble import PROPAGATION_US
 from minikafka.node import NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.list_offsets import (
@@ -40,7 +40,7 @@ TEMPORARY_ERRORS = (
     ErrorCode.KAFKA_STORAGE_ERROR,
     ErrorCode.UNKNOWN_SERVER_ERROR,
 )
-"""Temporary errors of a partition that are not marked as retriable."""
+"""Temporary partition errors that are not marked as retriable."""
 
 
 class OffsetAndTimestamp(NamedTuple):
@@ -61,14 +61,15 @@ class EpochEnd(NamedTuple):
 class NoOffsetForPartition(KafkaError):
     """There is no position, and auto.offset.reset is none (`NoOffsetForPartitionException`).
 
-    Kafka has no error code for this, so it uses OFFSET_OUT_OF_RANGE. Here, no records were lost.
+    Kafka has no error code for this, so it uses OFFSET_OUT_OF_RANGE even though no records were
+    lost.
     """
 
 
 class LogTruncation(KafkaError):
     """The log was truncated before the position, and has diverged (`LogTruncationException`).
 
-    `divergent_offset` is where the logs begin to differ. None if the leader does not know it.
+    `divergent_offset` is where the logs diverge, or None if the leader does not know.
     """
 
     def __init__(self, why: str, divergent_offset: int | None) -> None:
@@ -112,7 +113,7 @@ class Lookup:
         self.attempts = 0
         self.retry_at = 0
         self.missing_deadline = NEVER  # how long to wait for a missing partition
-        self.missing: KafkaError | None = None  # set when that time is over
+        self.missing: KafkaError | None = None  # set when that deadline passes
 
 
 class Lookups:
@@ -123,15 +124,15 @@ class Lookups:
         self.open: list[Lookup] = []
 
     def body(self, lookups: list[Lookup]) -> Any:
-        """The request with these lookups."""
+        """Build the request for these lookups."""
         raise NotImplementedError
 
     def results(self, response: Any) -> dict[tuple[str, int], Any]:
-        """The partitions of a response."""
+        """The partitions in a response."""
         raise NotImplementedError
 
     def value(self, result: Any) -> Any:
-        """The response for a partition without an error."""
+        """The result for a partition that has no error."""
         raise NotImplementedError
 
     def work(self, now: int) -> None:
@@ -140,8 +141,8 @@ class Lookups:
             return
         self._drop(now)
         asked: dict[int, list[Lookup]] = {}
-        # A broker refuses a request that has a partition twice, so a second lookup waits until
-        # the first one is answered.
+        # A broker rejects a request that lists a partition twice, so a second lookup waits for the
+        # first to finish.
         taken = {lookup.tp for lookup in self.open if lookup.is_in_flight}
         for lookup in self.open.copy():
             self.node.wake_at(lookup.deadline)
@@ -162,11 +163,11 @@ class Lookups:
                 self._ask(now, connection, lookups)
 
     def _maybe_give_up(self, now: int, lookup: Lookup, missing: KafkaError) -> None:
-        """The partition does not exist, or was just created. Wait briefly for it.
+        """Wait briefly for a missing partition, in case it was just created.
 
         After that, a lookup made by the program fails. A lookup for a position keeps waiting.
         """
-        lookup.missing_deadline = min(lookup.missing_deadline, now + SPREADING_US)
+        lookup.missing_deadline = min(lookup.missing_deadline, now + PROPAGATION_US)
         if missing.retriable and now < lookup.missing_deadline:
             self.node.wake_at(lookup.missing_deadline)
             return
@@ -179,7 +180,7 @@ class Lookups:
             lookup.then(now, missing)
 
     def leader_epoch(self, tp: TopicPartition) -> int:
-        """The last known leader epoch. A broker with a different epoch refuses the request."""
+        """The last known leader epoch. A broker with a different epoch rejects the request."""
         return self.node.metadata.topics[tp.topic].partitions[tp.partition].leader_epoch
 
     def _drop(self, now: int) -> None:
@@ -235,7 +236,7 @@ class Lookups:
 
 
 class OffsetsByTime(Lookups):
-    """ListOffsets. With read_committed, the log's end is its last stable offset."""
+    """ListOffsets lookups. With read_committed, the log's end is its last stable offset."""
 
     def __init__(self, node: ClientNode, isolation_level: int, timeout_ms: int) -> None:
         super().__init__(node)
@@ -274,7 +275,7 @@ class OffsetsByTime(Lookups):
 
 
 class EpochEnds(Lookups):
-    """OffsetForLeaderEpoch."""
+    """OffsetForLeaderEpoch lookups."""
 
     def body(self, lookups: list[Lookup]) -> OffsetForLeaderEpochRequest:
         topics: dict[str, OffsetForLeaderTopic] = {}

@@ -7,12 +7,12 @@
            │       or epoch       ▼        │
            │                   OffsetForLeaderEpoch: "where do records of epoch 3 end?"
            │                      │        │
-           └──────────────────────┘        └─ they end before the position: go on from that end
+           └──────────────────────┘        └─ they end before the position: resume from there
              the leader does not know that epoch
 
 A position is an offset and the leader epoch of the record before it (KIP-320). The offset alone
-does not identify a record: after an unclean election, another record may have the same offset. So
-when the leader changes, the consumer checks its position with the new one.
+does not identify a record: after an unclean election, another record may have the same offset. The
+consumer therefore validates its position with each new leader.
 
 Sources: `SubscriptionState`, KIP-320, KIP-392.
 """
@@ -59,25 +59,25 @@ class PartitionState:
         self.high_watermark = -1
         self.last_stable_offset = -1
         self.log_start_offset = -1
-        self.replica = NO_REPLICA  # the follower that the leader wants us to read from (KIP-392)
+        self.replica = NO_REPLICA  # the leader's preferred read replica (KIP-392)
         self.replica_until = 0
         self.move(None)
-        self.is_new = True  # without a position: the group may have a committed offset
+        self.is_new = True  # no position yet; the group may have a committed offset
 
     def move(self, position: int | None, epoch: int = NO_EPOCH) -> None:
         """Set a new position, and drop the records and lookups for the old one.
 
-        `epoch` is the leader epoch of the record before it, if that is known.
+        `epoch` is the previous record's leader epoch, if known.
         """
         self.is_new = False
-        self.position = position  # None: to be looked up, as auto.offset.reset says
+        self.position = position  # None: look it up according to auto.offset.reset
         self.epoch = epoch
-        self.topic_id = ZERO_UUID  # of the topic in which a fetch has found the position
-        self.leader: PartitionInfo | None = None  # the leader that has checked the position
-        self.lookup: Lookup | None = None  # about the position, without a response yet
+        self.topic_id = ZERO_UUID  # the topic's id when this position was fetched
+        self.leader: PartitionInfo | None = None  # the leader that validated the position
+        self.lookup: Lookup | None = None  # the pending position lookup
         self.fetched: Fetched | None = None
         self.error: KafkaError | None = None  # for the next poll to raise
-        self.attempts = 0  # failed fetches since the last good one
+        self.attempts = 0  # consecutive failed fetches
         self.retry_at = 0
 
     def trouble(self) -> KafkaError | None:
@@ -105,12 +105,12 @@ class PartitionState:
         return self.epoch >= 0 and leader.leader_epoch >= 0
 
     def records_lag(self, read_committed: bool) -> int:
-        """The number of offsets from the position to the end of readable records. -1: not known."""
+        """The distance from the position to the end of the readable records, or -1 if unknown."""
         end = self.last_stable_offset if read_committed else self.high_watermark
         return -1 if self.position is None or end < 0 else max(0, end - self.position)
 
     def records_lead(self) -> int:
-        """The number of offsets from the start of the log to the position. -1: not known."""
+        """The distance from the start of the log to the position, or -1 if unknown."""
         if self.position is None or self.log_start_offset < 0:
             return -1
         return max(0, self.position - self.log_start_offset)

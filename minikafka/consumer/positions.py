@@ -1,6 +1,6 @@
-"""Finds the position of a partition, and checks it when the leader changes.
+"""Finds a partition's position, and validates it when the leader changes.
 
-      a new partition   ─► OffsetFetch            the committed offset of the group
+      a new partition   ─► OffsetFetch            the group's committed offset
       no position       ─► ListOffsets            as auto.offset.reset or a seek requires
       a new leader      ─► OffsetForLeaderEpoch   whether its log has the position (KIP-320)
 
@@ -43,7 +43,7 @@ RESET_TIMESTAMPS = {"earliest": EARLIEST, "latest": LATEST}
 
 
 class Positions:
-    """The offset lookups of one consumer."""
+    """One consumer's offset lookups."""
 
     def __init__(self, node: FetcherNode) -> None:
         self.node = node
@@ -55,7 +55,7 @@ class Positions:
         lookups = {}
         for tp, state in self.node.partitions.items():
             if state.is_new and state.lookup is None and state.error is None:
-                # It only marks that the partition waits for this response.
+                # This lookup only marks the partition as waiting for the response.
                 state.lookup = lookups[tp] = Lookup(tp, 0, lambda now, result: None)
         if lookups:
             group.committed.look_up(lookups, NEVER, partial(self._on_committed, lookups))
@@ -96,7 +96,7 @@ class Positions:
         self.offsets.open.append(state.lookup)
 
     def _is_obsolete(self, lookup: Lookup) -> bool:
-        """Whether the partition no longer waits for this response."""
+        """Whether the partition no longer needs this response."""
         state = self.node.partitions.get(lookup.tp)
         return state is None or state.lookup is not lookup
 
@@ -122,7 +122,7 @@ class Positions:
         position, leader = state.position, state.leader
         assert position is not None
         if isinstance(result, KafkaError):
-            if result.code is ErrorCode.UNSUPPORTED_VERSION:  # found by this client, in this turn
+            if result.code is ErrorCode.UNSUPPORTED_VERSION:  # detected locally, in this turn
                 self.node.wake_at(now + 1)
             else:
                 state.leader = None
@@ -141,7 +141,7 @@ class Positions:
         if self.node.config.auto_offset_reset == "none":
             state.leader = None  # so that the position is checked again, unless a seek comes first
             why = (
-                f"{state.tp}: the log of epoch {state.epoch} ends at "
+                f"{state.tp}: leader epoch {state.epoch} ends at "
                 f"{'an unknown offset' if unknown else end}, before the position {position}"
             )
             self.node.fail(state, LogTruncation(why, end))
@@ -157,7 +157,8 @@ class Positions:
     ) -> Pending[dict[TopicPartition, OffsetAndTimestamp | None]]:
         """Look up the offsets for these times (ms, EARLIEST, LATEST).
 
-        None for a partition without a record at or after that time. Fails after `deadline`.
+        The result is None for a partition without a record at or after that time. Fails after
+        `deadline`.
         """
         lookup: Pending[dict[TopicPartition, OffsetAndTimestamp | None]] = Pending()
         found: dict[TopicPartition, OffsetAndTimestamp | None] = {}

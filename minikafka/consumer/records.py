@@ -1,24 +1,24 @@
-"""Decodes the bytes of a fetch into the records that poll returns.
+"""Decodes fetched bytes into the records that poll returns.
 
     bytes   ▐ batch 0-9 ▌▐ batch 10-19 ▌▐ batch 20-2      fetched from offset 13
-    poll      skipped     13 … 19                         the last one is not complete
+    poll      skipped     13 … 19                         the last batch is incomplete
 
-A broker sends slices of its files. So the bytes begin with the batch that holds the requested
+A broker sends slices of its files, so the bytes begin with the batch that holds the requested
 offset, and may end in the middle of another batch. Records before the offset are dropped, and the
 incomplete batch is fetched again.
 
-A batch is decoded when its first record is needed. So with max.poll.records = 500, a fetched
-megabyte does not become a million objects at once. Control batches (the markers of transactions)
-have no records for the program. They only move the position.
+A batch is decoded when its first record is needed, so with max.poll.records = 500, a fetched
+megabyte does not become a million objects at once. Control batches (transaction markers) have no
+records for the program. They only advance the position.
 
-With read_committed the broker sends records up to the last stable offset. Before it, every
+With read_committed the broker sends records up to the last stable offset, before which every
 transaction has ended. The response also lists where aborted transactions begin:
 
     aborted   producer 7 from 11
     bytes     ▐ 7: 11-12 ▌▐ 8: 13 ▌▐ 7: 14 ▌▐ 7: ABORT ▌▐ 7: 16 ▌
     poll        skipped     13      skipped              16
 
-From that offset on, the batches of this producer are skipped until its ABORT marker.
+From that offset on, this producer's batches are skipped until its ABORT marker.
 """
 
 from __future__ import annotations
@@ -38,9 +38,10 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 
 class ConsumerRecord(NamedTuple):
-    """A record as `poll` returns it. `timestamp_type`: 0 the producer's time, 1 the broker's.
+    """A record returned by `poll`. `timestamp_type` is 0 for producer time, 1 for broker time.
 
-    A program that stores positions itself can pass `leader_epoch` to `seek` (KIP-320). -1: unknown.
+    A program that stores positions itself can pass `leader_epoch` to `seek` (KIP-320). It is -1 if
+    unknown.
     """
 
     topic: str
@@ -55,11 +56,11 @@ class ConsumerRecord(NamedTuple):
 
 
 _new: Callable[[type[ConsumerRecord], tuple[object, ...]], ConsumerRecord] = tuple.__new__
-"""Makes a record without calling `ConsumerRecord.__new__`, which takes twice as long."""
+"""Creates a record without calling `ConsumerRecord.__new__`, which takes twice as long."""
 
 
 class Fetched:
-    """The fetched batches of one partition, with the records of the batch that is being read."""
+    """One partition's fetched batches, and the decoded records of the current batch."""
 
     __slots__ = (
         "_aborted", "_at", "_batches", "_buffer", "_check_crcs", "_end", "_records", "_skipping",
@@ -74,14 +75,14 @@ class Fetched:
         check_crcs: bool,
         aborted: Iterable[tuple[int, int]] = (),
     ) -> None:
-        """`position` is the requested offset. Raises RecordError if the first batch is damaged.
+        """`position` is the requested offset. Raises RecordError if the first batch is corrupt.
 
-        `aborted` are the first offset and the producer id of each aborted transaction.
+        `aborted` lists the first offset and the producer id of each aborted transaction.
         """
         self.tp = tp
         self.position = position  # the offset of the next record to return
-        self.epoch = -1  # the leader epoch of the record before it
-        self._aborted = deque(sorted(aborted))  # those that begin later
+        self.epoch = -1  # the previous record's leader epoch
+        self._aborted = deque(sorted(aborted))  # aborted transactions not yet reached
         self._skipping: set[int] = set()  # producers in the middle of an aborted transaction
         self._buffer = buffer
         self._batches: deque[tuple[int, BatchHeader]] = deque()
@@ -91,9 +92,9 @@ class Fetched:
                     self._batches.append(found)
         except RecordError:
             if not self._batches:
-                raise  # otherwise the next fetch begins with it
+                raise  # a later corrupt batch is left for the next fetch
         self._check_crcs = check_crcs
-        self._records: list[ConsumerRecord] = []  # of the decoded batch
+        self._records: list[ConsumerRecord] = []  # from the current batch
         self._at = 0
         self._end = position  # the offset after that batch
 
@@ -107,10 +108,10 @@ class Fetched:
         return self._at == len(self._records) and not self._batches
 
     def take(self, count: int) -> list[ConsumerRecord]:
-        """The next records, at most `count`. Returns fewer only when none are left.
+        """Return the next `count` records, or fewer if the data runs out.
 
-        Raises KafkaError(CORRUPT_MESSAGE) for a damaged batch, after all records before it were
-        taken. `position` then stays before that batch.
+        Raises KafkaError(CORRUPT_MESSAGE) for a corrupt batch, once all earlier records have been
+        returned. `position` then stays before that batch.
         """
         taken: list[ConsumerRecord] = []
         while len(taken) < count:
@@ -128,14 +129,15 @@ class Fetched:
             self._at += len(some)
             taken += some
             # After the last record of a batch, the position is the end of the batch. That can be
-            # higher than the next offset: compaction removes records, but the end stays.
+            # higher than the next offset: compaction removes records but preserves the batch's end
+            # offset.
             self.position = self._end if self._at == len(self._records) else some[-1].offset + 1
         return taken
 
     def _open_batch(self) -> None:
         """Decode the next batch."""
         at, header = self._batches[0]
-        if self._check_crcs:  # of skipped batches too: the bit for "skip" may be the damaged one
+        if self._check_crcs:  # even for skipped batches: the "skip" bit itself may be corrupt
             check_crc(self._buffer, at, header)
         skipped = self._is_aborted(at, header) or header.is_control
         records = [] if skipped else self._decode(at, header)

@@ -1,18 +1,18 @@
 """Fetch sessions let a fetch list only the partitions that have changed.
 
       request   session 0, epoch 0, all partitions         ─►  a full request, asks for a session
-      response  session 9                              ◄─      the broker has made one
-      request   session 9, epoch 1, what has changed       ─►  partitions added, moved, dropped
+      response  session 9                              ◄─      the broker created one
+      request   session 9, epoch 1, only the changes       ─►  partitions added, moved, dropped
       response  session 9, partitions with records     ◄─
       request   session 9, epoch 2, …                      ─►
 
-Both sides keep the same list of partitions and offsets, and send only changes. A request has the
-partitions whose offset has moved, a response those with records or an error. The epoch counts the
-requests. If one was lost, the epochs differ, and a full request starts a new session.
+Both sides keep the same list of partitions and offsets, and send only changes. A request lists the
+partitions whose offset has moved, and a response lists those with records or an error. The epoch
+counts the requests. If one was lost, the epochs differ, and a full request starts a new session.
 
-This is the client's side (KIP-227, `FetchSessionHandler`). A broker can refuse to create a session
-by returning id 0. Then every request is full, which only costs bytes. A consumer that closes ends
-its session with a request of epoch -1 and without partitions.
+This is the client side (KIP-227, `FetchSessionHandler`). A broker can refuse to create a session by
+returning id 0. Every request is then a full fetch, which only costs bandwidth. On close, a consumer
+ends its session by sending epoch -1 with no partitions.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class SessionRequest(NamedTuple):
 
 
 class FetchSession:
-    """The session of one consumer with one broker."""
+    """A fetch session between one consumer and one broker."""
 
     __slots__ = ("epoch", "partitions", "session_id")
 
@@ -78,7 +78,7 @@ class FetchSession:
         return SessionRequest(self.session_id, self.epoch, added, forgotten)
 
     def on_response(self, error_code: int, session_id: int) -> bool:
-        """Process the header of a response. Returns whether the rest of the response is valid."""
+        """Process a response header. Returns whether the rest of the response is valid."""
         if error_code != ErrorCode.NONE:
             if error_code == ErrorCode.FETCH_SESSION_ID_NOT_FOUND:
                 self.session_id = NO_SESSION
@@ -102,15 +102,15 @@ class FetchSession:
         return SessionRequest(self.session_id, FINAL, {}, {})
 
     def lost(self) -> None:
-        """No response came, so the broker's epoch is unknown. Begin a new session.
+        """Start a new session after a lost response, since the broker's epoch is unknown.
 
-        The next full request has the old id, so that the broker can drop the old session.
+        The next full request carries the old id, so that the broker can drop the old session.
         """
         self.epoch = FULL
 
 
 def fetch_topics(partitions: Mapping[TopicPartition, Wanted]) -> list[FetchTopic]:
-    """The partitions by topic, as in a request."""
+    """Group partitions by topic for a request."""
     topics: dict[tuple[str, bytes], FetchTopic] = {}
     for tp, wanted in partitions.items():
         key = tp.topic, wanted.topic_id
@@ -128,7 +128,7 @@ def fetch_topics(partitions: Mapping[TopicPartition, Wanted]) -> list[FetchTopic
 
 
 def forgotten_topics(partitions: Mapping[TopicPartition, Wanted]) -> list[ForgottenTopic]:
-    """The same for partitions that the session drops."""
+    """Group the partitions that the session drops by topic."""
     topics: dict[tuple[str, bytes], ForgottenTopic] = {}
     for tp, wanted in partitions.items():
         key = tp.topic, wanted.topic_id

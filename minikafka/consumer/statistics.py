@@ -1,12 +1,12 @@
-"""A consumer's statistics: its positions, and Kafka's metrics about its fetches.
+"""A consumer's statistics: its positions and Kafka's fetch metrics.
 
-The names are those of Kafka's `consumer-fetch-manager-metrics`, with underscores. The counters
-change once per request or poll, and not with every record.
+The names come from Kafka's `consumer-fetch-manager-metrics`, with underscores. The counters change
+once per request or poll, not per record.
 
-Not done: Kafka's windows (`metrics.sample.window.ms`). Averages, maxima and rates cover the whole
-life of the consumer. For the last few seconds, take the difference of two totals. Bytes are those
-of the fetched batches, while Kafka counts those of the returned records. There are no metrics per
-topic, and no `fetch-throttle-time-*`.
+Not done: Kafka's windows (`metrics.sample.window.ms`). Averages, maxima and rates cover the
+consumer's lifetime. For the last few seconds, take the difference of two totals. Byte counts cover
+fetched batches, whereas Kafka counts only returned records. There are no per-topic metrics, and no
+`fetch-throttle-time-*`.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ SECOND_US = 1_000 * MS
 
 @dataclass(frozen=True, slots=True)
 class PartitionStatistics:
-    """A consumer's position in one partition. -1: not known yet, or none.
+    """A consumer's position in one partition. A value of -1 means unknown or none.
 
-    `leader_epoch` is that of the last returned record. `preferred_read_replica` is the follower
-    from which this partition is read. Lag and lead are numbers of offsets.
+    `leader_epoch` belongs to the last returned record. `preferred_read_replica` is the follower
+    from which this partition is read. Lag and lead are measured in offsets.
     """
 
     topic: str
@@ -41,7 +41,7 @@ class PartitionStatistics:
 
 @dataclass(frozen=True, slots=True)
 class ConsumerStatistics:
-    """A consumer at one moment. Times in ms, rates per second. Lag or lead -1: not known yet."""
+    """A consumer snapshot. Times are in ms and rates per second; an unknown lag or lead is -1."""
 
     partitions: tuple[PartitionStatistics, ...]
     open_fetches: int
@@ -79,7 +79,7 @@ class Counters:
         self.latency_us = self.longest_us = 0
 
     def on_response(self, latency_us: int, size_bytes: int) -> None:
-        """A fetch was answered with this many bytes of records."""
+        """Count a fetch response with this many record bytes."""
         self.fetches += 1
         self.size_bytes += size_bytes
         self.latency_us += latency_us

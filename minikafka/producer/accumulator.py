@@ -1,7 +1,7 @@
 """Collects records into batches. Each partition has one open batch, closed as listed below.
 
     topic-0   pending ▐0-9▌▐10-19▌   waiting ▐ ▌▐ ▌   open ▐··  ▌◄─ append
-              sent, not answered     closed           the next record goes here
+              awaiting response      closed           the next record goes here
 
     full      it has batch.size bytes, or the next record would exceed that
     linger    it has been open for linger.ms
@@ -11,49 +11,49 @@
     close     the producer is closing
     split     it is half of a batch that was too large for the broker
 
-A naive producer appends to a list and sends it when a timer fires. Two things are different here.
-Under load, batches close because they are full, so linger.ms does not matter. And while
+A naive producer appends to a list and sends it when a timer fires. This one differs in two ways.
+Under load, batches close because they are full, so linger.ms does not matter. Also, while
 `max.in.flight.requests.per.connection` requests are in flight, records wait here and the batches
 grow, so a slow broker is not flooded with small requests.
 
 **Order.** A sent batch stays in `pending`, in order, until it is acknowledged or has failed. When
-it has to be retried, no later batch leaves before it (`Accumulator.head`). With one request in
-flight, records keep the order of the calls to send. With more, only idempotence preserves the
-order: of two batches in flight, the broker might reject the first and append the second. With
-sequence numbers, it rejects the second as well.
+it has to be retried, no later batch is sent before it (`Accumulator.head`). With one request in
+flight, records stay in send order. With more, only idempotence preserves the order: of two batches
+in flight, the broker might reject the first and append the second. With sequence numbers, it
+rejects the second as well.
 
 **Sequence numbers** (KIP-98, KIP-360). A batch gets its base sequence number when it is first sent,
-and keeps it for retries. So the broker recognises a batch that it already has, and does not write
+and keeps it for retries, so the broker recognises a batch that it already has, and does not write
 it twice. A failed batch leaves a gap in the numbers unless it was written after all, which only the
-broker knows. So new batches wait (`unresolved`), while the pending ones are retried with their
-numbers. If the broker accepts them, there was no gap. If it rejects the first of them with
+broker knows. New batches therefore wait (`unresolved`), while the pending ones are retried with
+their numbers. If the broker accepts them, there was no gap. If it rejects the first of them with
 OUT_OF_ORDER_SEQUENCE_NUMBER, there is one. Once all responses have arrived, the partition then
 moves to the next producer epoch and renumbers its remaining batches from 0 (`restart`). Only in
 this case can a record be written twice: a restarted Apache Kafka broker knows only a producer's
 last batch, and mistakes the retry of an older one for a gap (see `TransactionManager.canRetry`).
-Our broker finds the older batch in its log (log/retries.py).
+The minikafka broker finds the older batch in its log (log/retries.py).
 
 **Splitting.** A broker's limit (`max.message.bytes`) may be lower than batch.size. A batch that
 gets MESSAGE_TOO_LARGE is split in two, repeatedly if necessary. A single record that is too large
 fails. The halves take over the batch's place in the queue, its sequence numbers and its memory, and
-leave without a backoff. (Kafka 4.3 fills new batches up to half of the original size, which leaves
-a small third batch.) A future keeps its original batch and index, and the batch knows where that
-record is now (`ProducerBatch.find`). One rare case causes duplicates: a batch is written, its
+are sent without a backoff. (Kafka 4.3 fills new batches up to half of the original size, which
+leaves a small third batch.) A future keeps its original batch and index, and the batch knows where
+that record is now (`ProducerBatch.find`). One rare case causes duplicates: a batch is written, its
 response is lost, and the limit is lowered before the retry. The broker does not recognise the
 sequence numbers of the halves, so they are written again.
 
-**Compression.** A batch is full when it would have batch.size bytes after compression. The ratio is
-estimated from the topic's recent batches: the estimate improves slowly (by 0.005) after a good
-batch, and worsens at once after a bad one. An open batch holds its records uncompressed. To grow
-beyond batch.size, it has to reserve more memory, and it is full if there is none. (Kafka compresses
-records as they arrive, and needs only batch.size.) When the batch closes, it is compressed and
-releases the extra memory.
+**Compression.** A batch is full when it would reach batch.size bytes after compression. The ratio
+is estimated from the topic's recent batches: the estimate improves slowly (by 0.005) after a good
+batch, and worsens immediately after a bad one. An open batch holds its records uncompressed. To
+grow beyond batch.size, it has to reserve more memory, and it is full if none is available. (Kafka
+compresses records as they arrive, and needs only batch.size.) When the batch closes, it is
+compressed and releases the extra memory.
 
 **Memory.** A batch reserves batch.size (or its first record's size, if that is larger) from
 buffer.memory when it opens, and releases it when it is done, like Kafka's `BufferPool`. There is
 only one copy of its records: the encoded bytes replace the buffer in which they were collected, and
 a retry sends the same bytes without building or compressing them again. Waiting threads get memory
-in the order of their arrival, but a new caller that finds enough memory takes it at once.
+in arrival order, but a new caller that finds enough memory takes it immediately.
 
 This file knows nothing about brokers, connections or requests; see sender.py for those.
 
@@ -90,7 +90,7 @@ Record = tuple[int, bytes | None, bytes | None, Sequence[Header]]
 RATIO_MARGIN = 1.05
 RATIO_BETTER = 0.005
 RATIO_WORSE = 0.05
-SEQUENCE_MASK = (1 << 31) - 1  # after 2**31 - 1 comes 0
+SEQUENCE_MASK = (1 << 31) - 1  # wraps from 2**31 - 1 to 0
 NO_OFFSET = -1
 NO_ERRORS: Mapping[int, KafkaError] = MappingProxyType({})
 
@@ -109,7 +109,7 @@ class QueueStatistics:
 
 @dataclass(frozen=True, slots=True)
 class ProducerStatistics:
-    """Only partitions with a batch are listed."""
+    """A producer snapshot. It lists only partitions that have a batch."""
 
     reserved_bytes: int
     memory_bytes: int
@@ -152,23 +152,23 @@ class ProducerBatch(BatchBuilder):
         self.owner = owner
         """The Producer, shared by the futures of all records. This reference also keeps an
         abandoned Producer alive until all its batches are done."""
-        self.callbacks: list[tuple[int, Callable[[], None]]] = []  # by the record's index
+        self.callbacks: list[tuple[int, Callable[[], None]]] = []  # by record index
         self.room_bytes = 0  # appends need no further checks while `body` stays below this
         self.expected_ratio: float = 1  # the estimated compression ratio while it is open
         self.data = b""
         """The encoded header and records. Once this is set, `body` is empty."""
-        self.uncompressed_bytes = 0  # of `data`, if it is compressed
-        self.compression_ratio = 1.0  # of the records in `data`: size after / before
+        self.uncompressed_bytes = 0  # the size of `data` before compression
+        self.compression_ratio = 1.0  # compressed / uncompressed record size
         self.on_wire = False
-        self.attempts = 0  # failed attempts to send it
+        self.attempts = 0  # failed send attempts
         self.retry_at = 0
-        self.leader_epoch = -1  # of the leader that it was sent to last
+        self.leader_epoch = -1  # the leader epoch at the last attempt
         self.halves: tuple[ProducerBatch, ...] = ()
         """The batches that it was split into. After a split, only their state is valid."""
         # The outcome, once `done`: an error, or the position of the records.
         self.done = False
         self.error: KafkaError | None = None
-        self.record_errors: Mapping[int, KafkaError] = NO_ERRORS  # of its records, by index
+        self.record_errors: Mapping[int, KafkaError] = NO_ERRORS  # by record index
         self.base_offset = NO_OFFSET
         self.log_append_time_ms = -1
 
@@ -205,7 +205,7 @@ class ProducerBatch(BatchBuilder):
         self.body.clear()
 
     def error_of(self, index: int) -> KafkaError | None:
-        """The error of one record: its own if it has one, otherwise that of the batch."""
+        """A record's own error if it has one, otherwise the batch's error."""
         return self.error and self.record_errors.get(index, self.error)
 
     def find(self, index: int) -> tuple[ProducerBatch, int]:
@@ -257,7 +257,7 @@ class ProducerBatch(BatchBuilder):
 
 
 class PartitionQueue:
-    """All batches of one partition, in order, and the sequence numbers it gives them."""
+    """One partition's batches, in order, and their sequence numbers."""
 
     __slots__ = (
         "in_flight",
@@ -282,7 +282,7 @@ class PartitionQueue:
         self.open: ProducerBatch | None = None
         self.is_known = False  # the partition was found in the latest metadata
         self.in_flight = 0  # outstanding responses, including those of failed batches
-        # The number of batches that wait for a retry. All later batches wait too.
+        # The number of batches waiting for a retry. All later batches wait too.
         self.refused = 0  # Invariant: this many pending batches are not on_wire
         self.producer: ProducerId | None = None  # the id and epoch of the sequence numbers
         self.next_sequence = 0
@@ -327,7 +327,7 @@ class PartitionQueue:
     def number(self, batch: ProducerBatch, producer: ProducerId) -> None:
         """Give a batch its sequence number. Only `restart` changes it later."""
         if self.producer != producer:
-            assert not self.pending, f"{self} changes its epoch with batches of the old one"
+            assert not self.pending, f"{self} changed epoch with batches still pending"
             self._begin(producer)
         batch.producer_id, batch.producer_epoch = producer
         batch.base_sequence = self.next_sequence
@@ -361,11 +361,11 @@ class PartitionQueue:
 
 
 class Accumulator:
-    """All open and waiting batches of a producer, within buffer.memory."""
+    """All of a producer's open and waiting batches, limited by buffer.memory."""
 
     def __init__(self, config: ProducerConfig) -> None:
         self.batch_size = config.batch_size
-        self._largest_bytes = config.max_request_size - HEADER_BYTES  # of a record
+        self._largest_bytes = config.max_request_size - HEADER_BYTES  # per record
         self.linger_us = config.linger_ms * MS
         self.delivery_timeout_us = config.delivery_timeout_ms * MS
         self.expiry_at = NEVER
@@ -374,7 +374,7 @@ class Accumulator:
         self.reserved_bytes = 0
         # Invariant: 0 <= reserved_bytes <= memory_bytes
         self.line: list[Any] = []
-        """The records that wait for memory, in order of arrival."""
+        """The records waiting for memory, in order of arrival."""
         self.queues: dict[Key, PartitionQueue] = {}
         """The queue of every partition that has ever been used."""
         self.busy: dict[Key, PartitionQueue] = {}
@@ -389,7 +389,7 @@ class Accumulator:
         self.owner: Callable[[], Any] = lambda: None
         """Returns the `owner` for new batches. The accumulator holds no other reference to it."""
         self.failed_count = 0  # records that were not delivered
-        self.given_up_count = 0  # those of them that failed because the producer stopped
+        self.given_up_count = 0  # the subset that failed because the producer stopped
 
     def statistics(self) -> tuple[QueueStatistics, ...]:
         return tuple(
@@ -408,7 +408,7 @@ class Accumulator:
         return self.memory_bytes - self.reserved_bytes
 
     def __iter__(self) -> Iterator[ProducerBatch]:
-        """All batches that are not done."""
+        """All unfinished batches."""
         for queue in self.busy.values():
             yield from queue
 
@@ -441,7 +441,7 @@ class Accumulator:
         return batch.estimated_size_bytes >= limit_bytes
 
     def _may_grow(self, batch: ProducerBatch) -> bool:
-        """Try to reserve memory for as many records as should compress to batch.size."""
+        """Try to reserve enough memory for the batch to reach batch.size after compression."""
         ratio = self._ratio(batch.key[0])
         if ratio >= batch.expected_ratio:
             return False
@@ -457,7 +457,7 @@ class Accumulator:
         batch.reserved_bytes = size_bytes
 
     def _ratio(self, topic: str) -> float:
-        """The estimated compression ratio of a topic (size after / before), plus 5 %."""
+        """A topic's estimated compression ratio (compressed / uncompressed), plus 5%."""
         return self._ratios.get(topic, 1.0) * RATIO_MARGIN
 
     def _compress(self, batch: ProducerBatch) -> None:
@@ -474,7 +474,7 @@ class Accumulator:
     def batch_for(
         self, now: int, key: Key, record: Record, most_bytes: int
     ) -> ProducerBatch | None:
-        """The batch of a partition that a record goes to: the open one, or a new one.
+        """Return the batch for a record: the partition's open batch, or a new one.
 
         The record takes at most `most_bytes`. Returns None if buffer.memory has no room for a new
         batch.
@@ -504,7 +504,7 @@ class Accumulator:
         return batch
 
     def close(self, queue: PartitionQueue, reason: str) -> None:
-        """Close the open batch of a partition: it takes no more records and may leave."""
+        """Close a partition's open batch, so that it takes no more records and can be sent."""
         batch = queue.open
         assert batch is not None
         queue.open = None
@@ -525,7 +525,7 @@ class Accumulator:
             )
 
     def close_all(self, reason: str) -> bool:
-        """Close every open batch. Returns whether there was one."""
+        """Close every open batch. Returns whether there were any."""
         queues = [queue for queue in self.busy.values() if queue.open is not None]
         for queue in queues:
             self.close(queue, reason)
@@ -537,7 +537,7 @@ class Accumulator:
         """The batch that a request to the partition's leader should carry, if there is one.
 
         This is the first batch to retry, or else the first closed batch, or else the open one.
-        Returns None while the partition waits for a response or for the backoff of a retry.
+        Returns None while the partition waits for a response or for a retry backoff.
         """
         if queue.restart_wanted:
             return None
@@ -564,7 +564,7 @@ class Accumulator:
             queue.refused -= 1
         batch.on_wire = True
         queue.in_flight += 1
-        # The next request begins with another partition, so that all get their turn.
+        # Start the next request with a different partition, so that each gets a turn.
         if len(self.busy) > 1:
             self.busy[queue.key] = self.busy.pop(queue.key)
 

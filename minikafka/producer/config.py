@@ -1,13 +1,13 @@
-"""The producer's configs: Kafka 4.x's names, defaults and bounds, and the rules between them.
+"""The producer's configs: Kafka 4.x's names, defaults and bounds, and their consistency rules.
 
     ProducerConfig.of({"bootstrap.servers": "localhost:9092", "linger_ms": 20})
 
 Three rules involve several configs (Kafka's `ProducerConfig.postProcessAndValidate…`):
 
 - Idempotence needs acks=all, retries and at most 5 requests in flight, because the broker remembers
-  only the last five batches of a producer. It is on by default, and is silently disabled if acks or
+  only a producer's last five batches. It is on by default, and is silently disabled if acks or
   retries conflict with it. If `enable.idempotence` was set explicitly, such a conflict is an error.
-  More than 5 requests in flight are an error in both cases (since Kafka 4.0).
+  More than 5 requests in flight is an error in either case (since Kafka 4.0).
 - One attempt can take linger.ms + request.timeout.ms, so delivery.timeout.ms must be at least their
   sum.
 - A batch reserves batch.size from buffer.memory, so buffer.memory must be at least batch.size.
@@ -42,7 +42,7 @@ MAX_IN_FLIGHT_WITH_IDEMPOTENCE = 5
 
 
 class ProducerConfig(ClientConfig, kind="producer"):
-    """The producer's own configs, in addition to those of every client."""
+    """The producer's own configs, in addition to the common client configs."""
 
     acks: int = string(
         "all",
@@ -65,12 +65,12 @@ class ProducerConfig(ClientConfig, kind="producer"):
     )
     max_block_ms: int = long(
         60_000,
-        "How long send may block for metadata or memory, and partitions_for for metadata.",
+        "How long send and partitions_for may block while waiting for metadata or memory.",
         at_least(0),
     )
     max_request_size: int = int_(
         1_048_576,
-        "The largest record that is accepted, and roughly the largest request.",
+        "The maximum record size, and roughly the maximum request size.",
         at_least(0),
     )
     delivery_timeout_ms: int = int_(
@@ -90,23 +90,23 @@ class ProducerConfig(ClientConfig, kind="producer"):
         True, "Number the batches, so that the broker drops duplicates and rejects gaps."
     )
     compression_type: str = string(
-        "none", "The codec of the batches.", one_of("none", "gzip", "snappy", "lz4", "zstd")
+        "none",
+        "The compression codec for batches.",
+        one_of("none", "gzip", "snappy", "lz4", "zstd"),
     )
     compression_gzip_level: int = int_(
         -1,
-        "The level when compression.type is gzip; -1 lets the codec choose.",
+        "The gzip compression level; -1 lets the codec choose.",
         Range(1, 9, also=(-1,)),
     )
-    compression_lz4_level: int = int_(9, "The level when compression.type is lz4.", between(1, 17))
-    compression_zstd_level: int = int_(
-        3, "The level when compression.type is zstd.", between(-131_072, 22)
-    )
+    compression_lz4_level: int = int_(9, "The lz4 compression level.", between(1, 17))
+    compression_zstd_level: int = int_(3, "The zstd compression level.", between(-131_072, 22))
     metadata_max_idle_ms: int = long(
-        300_000, "Drop the metadata of a topic that is unused for this long.", at_least(5_000)
+        300_000, "Drop a topic's metadata after it has been unused for this long.", at_least(5_000)
     )
-    partitioner_ignore_keys: bool = boolean(False, "Partition as if no record had a key.")
+    partitioner_ignore_keys: bool = boolean(False, "Ignore keys when choosing a partition.")
     partitioner_adaptive_partitioning_enable: bool = boolean(
-        True, "Give fewer keyless records to partitions for which batches are waiting."
+        True, "Send fewer keyless records to partitions that have a backlog."
     )
     partitioner_availability_timeout_ms: int = long(
         0,
@@ -114,9 +114,7 @@ class ProducerConfig(ClientConfig, kind="producer"):
         "long. 0 disables this. It has no effect without adaptive partitioning.",
         at_least(0),
     )
-    metrics_sample_window_ms: int = long(
-        30_000, "How much time one window of the metrics covers.", at_least(0)
-    )
+    metrics_sample_window_ms: int = long(30_000, "The length of each metrics window.", at_least(0))
     metrics_num_samples: int = int_(
         2, "The number of windows for averages, maxima and rates.", at_least(1)
     )
@@ -141,13 +139,13 @@ class ProducerConfig(ClientConfig, kind="producer"):
             if "delivery_timeout_ms" in explicit:
                 raise ConfigError(
                     f"delivery.timeout.ms = {values['delivery_timeout_ms']}: must be at least "
-                    f"linger.ms + request.timeout.ms, here {least}"
+                    f"linger.ms + request.timeout.ms ({least})"
                 )
             values["delivery_timeout_ms"] = least
         if values["buffer_memory"] < values["batch_size"]:
             raise ConfigError(
-                f"buffer.memory = {values['buffer_memory']}: must be at least batch.size, "
-                f"here {values['batch_size']}, or no batch could ever be opened"
+                f"buffer.memory = {values['buffer_memory']}: must be at least batch.size "
+                f"({values['batch_size']}), or no batch could ever be opened"
             )
 
 
@@ -155,11 +153,11 @@ def _conflict(values: Mapping[str, Any]) -> str | None:
     """The reason why these values rule out idempotence, or None."""
     if _too_many_in_flight(values):
         in_flight = values["max_in_flight_requests_per_connection"]
-        return f"needs max.in.flight.requests.per.connection of at most 5, not {in_flight}"
+        return f"requires max.in.flight.requests.per.connection <= 5, not {in_flight}"
     if values["acks"] != -1:
-        return f"needs acks = all, not {values['acks']}"
+        return f"requires acks = all, not {values['acks']}"
     if values["retries"] == 0:
-        return "needs retries, not retries = 0"
+        return "requires retries > 0"
     return None
 
 

@@ -9,24 +9,24 @@
 
       ┌────────────────┬─────────┐
       │ 8,000 records  │ 1,000   │ now      averages and maxima: over both windows
-      └────────────────┴─────────┘          rates: 9,000 records in 40 s, 225 a second
+      └────────────────┴─────────┘          rates: 9,000 records in 40 s, 225 per second
       0 s              30 s      40 s       totals: since the producer started
 
-Counting happens per batch and per request, never per record, and takes a few additions in the
+Counting happens per batch and per request, never per record, and costs a few additions in the
 current window. Averages and rates are computed on demand.
 
 The producer, each topic and each broker have their own windows, which begin with their first event.
 Still, a batch is counted only once: its counters are shared by the topic's window and the
 producer's window, until one of the two ends (`Meters.counts`).
 
-As in Kafka, whole windows are added to the time of a rate until it covers metrics.num.samples - 1
-of them. So a producer that sends 1,000 records a second has a rate of 143 after its first 5 seconds
-(5,000 in 35 s). For an earlier figure, take the difference of two totals.
+As in Kafka, a rate's time span is padded with whole windows until it covers metrics.num.samples - 1
+of them. A producer that sends 1,000 records per second therefore reports 143 after its first 5
+seconds (5,000 in 35 s). To get an accurate rate sooner, subtract two totals.
 
 Sources: `SenderMetricsRegistry`, `SenderMetrics`, `BufferPool`, `Rate`, `SampledStat`.
 
 Not done: Kafka's socket metrics (requests and bytes, in total and per broker), record sizes,
-throttle times, and the age of metadata.
+throttle times, and metadata age.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class ProducerMetrics:
     """Rates are per second, and times are in ms. None means no data yet (NaN in Kafka)."""
 
     record_send_rate: float
-    record_send_total: int  # a record that is sent again counts again
+    record_send_total: int  # includes retries
     record_retry_rate: float
     record_retry_total: int
     record_error_rate: float
@@ -55,13 +55,13 @@ class ProducerMetrics:
     batch_size_avg: float | None  # as sent: compressed, with its header
     batch_size_max: int | None
     records_per_request_avg: float | None
-    record_queue_time_avg: float | None  # from the opening of a batch until it is sent
+    record_queue_time_avg: float | None  # from opening a batch to sending it
     record_queue_time_max: float | None
     request_latency_avg: float | None
     request_latency_max: float | None
-    compression_rate_avg: float | None  # size after compression / before: lower is better
+    compression_rate_avg: float | None  # compressed / uncompressed size; lower is better
     requests_in_flight: int
-    waiting_threads: int  # for memory
+    waiting_threads: int  # waiting for memory
     buffer_total_bytes: int
     buffer_available_bytes: int
     bufferpool_wait_ratio: float  # the fraction of time that sends waited for memory
@@ -97,17 +97,17 @@ class Counts:
     """The counters of one window, or the sum of several."""
 
     __slots__ = (
-        "answers", "batches", "exhausted", "failed", "latency_max_us", "latency_us", "queue_max_us",
-        "queue_us", "ratios", "records", "requests", "retried", "size_bytes", "size_max_bytes",
-        "splits", "waited_us",
+        "batches", "exhausted", "failed", "latency_max_us", "latency_us", "queue_max_us",
+        "queue_us", "ratios", "records", "requests", "responses", "retried", "size_bytes",
+        "size_max_bytes", "splits", "waited_us",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self.requests = self.batches = self.records = 0  # sent
-        self.size_bytes = self.size_max_bytes = 0  # of batches
-        self.ratios = 0.0  # the sum over batches of size after / before compression
-        self.queue_us = self.queue_max_us = 0  # of batches
-        self.answers = self.latency_us = self.latency_max_us = 0  # of requests
+        self.size_bytes = self.size_max_bytes = 0  # batch sizes
+        self.ratios = 0.0  # the sum of the batches' compression ratios
+        self.queue_us = self.queue_max_us = 0  # batch queue times
+        self.responses = self.latency_us = self.latency_max_us = 0  # request latencies
         self.retried = self.failed = 0  # records
         self.splits = 0
         self.waited_us = self.exhausted = 0  # time spent waiting for memory; timeouts
@@ -125,7 +125,7 @@ class Counts:
             self.queue_max_us = queue_us
 
     def answer(self, latency_us: int) -> None:
-        self.answers += 1
+        self.responses += 1
         self.latency_us += latency_us
         if latency_us > self.latency_max_us:
             self.latency_max_us = latency_us
@@ -149,7 +149,7 @@ class Meter:
         self._before = Counts()
 
     def at(self, now: int) -> Counts:
-        """The counters of the current window that belong only to this meter."""
+        """The current window's counters that belong only to this meter."""
         return self._window(now)[0]
 
     def share(self, now: int, counts: Counts) -> int:
@@ -191,8 +191,8 @@ class Meter:
             records_per_request_avg=_per(recent.records, recent.requests),
             record_queue_time_avg=_per(recent.queue_us / MS, recent.batches),
             record_queue_time_max=recent.queue_max_us / MS if recent.batches else None,
-            request_latency_avg=_per(recent.latency_us / MS, recent.answers),
-            request_latency_max=recent.latency_max_us / MS if recent.answers else None,
+            request_latency_avg=_per(recent.latency_us / MS, recent.responses),
+            request_latency_max=recent.latency_max_us / MS if recent.responses else None,
             compression_rate_avg=_per(recent.ratios, recent.batches),
             requests_in_flight=in_flight,
             waiting_threads=waiting,
@@ -222,8 +222,8 @@ class Meter:
     def of_node(self, now: int) -> NodeMetrics:
         recent, _, _ = self._sums(now)
         return NodeMetrics(
-            request_latency_avg=_per(recent.latency_us / MS, recent.answers),
-            request_latency_max=recent.latency_max_us / MS if recent.answers else None,
+            request_latency_avg=_per(recent.latency_us / MS, recent.responses),
+            request_latency_max=recent.latency_max_us / MS if recent.responses else None,
         )
 
     def _sums(self, now: int) -> tuple[Counts, Counts, int]:
@@ -244,7 +244,7 @@ class Meter:
 
 
 class Meters:
-    """The meter of a producer, and one for each topic (by name) and each broker (by id)."""
+    """One meter for the producer, and one for each topic (by name) and each broker (by id)."""
 
     __slots__ = ("_shared", "parts", "total")
 
@@ -254,7 +254,7 @@ class Meters:
         self._shared: dict[str | int, tuple[int, Counts]] = {}  # each with its end time
 
     def counts(self, now: int, part: str | int) -> Counts:
-        """The counters of a topic or a broker. They also count towards the producer's totals."""
+        """The counters for a topic or a broker. They also count towards the producer's totals."""
         shared = self._shared.get(part)
         if shared is None or now >= shared[0]:
             counts = Counts()

@@ -1,11 +1,11 @@
 """Chooses the partition for each record.
 
       a partition was given  ──►  that one
-      Producer(partitioner=…) ─►  what the function returns
-      the record has a key   ──►  toPositive(murmur2(key)) % partitions: the same key, the
-                                  same partition, as long as their number stays the same
+      Producer(partitioner=…) ─►  the function's result
+      the record has a key   ──►  toPositive(murmur2(key)) % partitions: a key keeps its
+                                  partition as long as the partition count is unchanged
       neither                ──►  sticky: stay with one partition for batch.size bytes,
-                                  then draw another
+                                  then pick another
 
       records   a b c d e f g h i j k l           round robin     sticky
       p0        a . . d . . g . . j . .           4 small         two full batches: ab cd
@@ -14,17 +14,16 @@
 
 Each partition gets two batches because a full batch is slightly smaller than batch.size.
 
-A naive producer spreads keyless records round robin. With many partitions, every batch then leaves
+A naive producer spreads keyless records round robin. With many partitions, every batch is then sent
 nearly empty, so there are many requests with a few records each. Sticking to one partition until a
-batch is full gives the same spread over time, and full batches (KIP-480). KIP-794 made this fair:
-the switch comes after batch.size *bytes*, not after each batch. So a slow broker, whose batches
-grow while they wait, no longer gets more of the records. With
+batch is full gives the same spread over time, but with full batches (KIP-480). KIP-794 made this
+fair: the switch comes after batch.size *bytes*, not after each batch, so a slow broker, whose
+batches grow while they wait, no longer gets more of the records. With
 `partitioner.adaptive.partitioning.enable`, it gets fewer: a partition with fewer waiting batches is
-more likely to be drawn. With `partitioner.availability.timeout.ms`, a broker gets none once it has
+more likely to be chosen. With `partitioner.availability.timeout.ms`, a broker gets none once it has
 accepted no request for that long.
 
-**Custom partitioners.** A partitioner is a function, and it decides for records with and without a
-key:
+**Custom partitioners.** A partitioner is a function that handles both keyed and keyless records:
 
     def by_length(topic, key, value, partitions):
         return len(value) % len(partitions)
@@ -33,12 +32,12 @@ key:
 
 `partitions` is the topic's metadata by partition number; for example, `partitions[2].leader` is a
 broker id. `send` calls the function once for each record without a partition, while it holds the
-producer's lock. So the function must be quick, and must not use a client. Its exceptions propagate
-from `send`. (Kafka names a class in `partitioner.class`, and passes it `cluster` instead of
-`partitions`.)
+producer's lock. The function must therefore be quick, and must not use a client. Its exceptions
+propagate from `send`. (Kafka names a class in `partitioner.class`, and passes it `cluster` instead
+of `partitions`.)
 
 The hash is Kafka's 32-bit murmur2 with Kafka's seed, so that all clients put a key into the same
-partition. With different hashes, the records of a key would be split up and lose their order.
+partition. With different hashes, records with the same key would be split up and lose their order.
 
 Sources: `Utils.murmur2`, `BuiltInPartitioner`, KIP-480, KIP-794.
 
@@ -97,7 +96,7 @@ def ask(partitioner: Partitioner, topic: TopicInfo, key: bytes | None, value: by
 
 
 class StickyPartition:
-    """The partition that one topic's keyless records go to at the moment."""
+    """The current partition for one topic's keyless records."""
 
     __slots__ = ("_batch_size", "_bytes", "_random", "current")
 
@@ -108,9 +107,9 @@ class StickyPartition:
         self._random = random
 
     def draw(self, choices: Sequence[int], waiting: Sequence[int] | None = None) -> int:
-        """Draw a new partition from `choices`.
+        """Pick a new partition at random from `choices`.
 
-        `waiting` holds how many batches wait for each; None draws all with equal chance.
+        `waiting` holds each partition's backlog. If it is None, all are equally likely.
         """
         self._bytes = 0
         self.current = _draw(choices, waiting, self._random.random)
@@ -125,7 +124,7 @@ class StickyPartition:
         return self._bytes >= self._batch_size
 
     def count(self, size_bytes: float) -> None:
-        """Count appended bytes. After twice batch.size, switch partitions in any case."""
+        """Count appended bytes. Always switch partitions after twice batch.size."""
         self._bytes += size_bytes
         if self._bytes >= 2 * self._batch_size:
             self.current = NONE_DRAWN

@@ -1,4 +1,4 @@
-"""The public API of the producer.
+"""The producer's public API.
 
     with Producer("localhost:9092", linger_ms=5) as producer:
         future = producer.send("greetings", b"hello", key=b"en")
@@ -54,9 +54,9 @@ Serializer = Callable[[Any], Bytes]
 
 
 class RecordMetadata(NamedTuple):
-    """Where an acknowledged record is.
+    """The location of an acknowledged record.
 
-    `offset` is -1 with acks=0, where there is no response. `timestamp_ms` is the broker's for
+    `offset` is -1 with acks=0, where there is no response. `timestamp_ms` is set by the broker for
     topics with message.timestamp.type=LogAppendTime.
     """
 
@@ -81,7 +81,7 @@ class DeliveryFuture:
         return f"DeliveryFuture({topic}-{partition}: {state})"
 
     def _locate(self) -> tuple[ProducerBatch, int]:
-        """The batch that the record is in now, and its index there."""
+        """The record's current batch and its index in that batch."""
         return self._batch.find(self._index)
 
     def done(self) -> bool:
@@ -89,7 +89,7 @@ class DeliveryFuture:
         return self._locate()[0].done
 
     def error(self) -> KafkaError | None:
-        """The error of a failed record. None if it has succeeded or is still pending."""
+        """The record's error, or None if it succeeded or is still pending."""
         batch, index = self._locate()
         return batch.error_of(index)
 
@@ -109,10 +109,10 @@ class DeliveryFuture:
     def add_callback(self, callback: Callable[[DeliveryFuture], Any]) -> None:
         """Call `callback(self)` when the record is done, or soon if it already is.
 
-        Callbacks run one at a time in the producer's thread, and delay the next response. So they
-        must be quick, and blocking calls are rejected in them. `send` is allowed unless it would
-        block. Exceptions from a callback are only traced. After the producer is closed, the
-        callback runs at once in the caller's thread.
+        Callbacks run one at a time in the producer's thread and delay the next response, so they
+        must be quick and cannot make blocking calls. `send` is allowed unless it would block.
+        Exceptions from a callback are only traced. After the producer is closed, the callback runs
+        immediately in the caller's thread.
         """
         if not callable(callback):
             function("callback", callback, "print")
@@ -128,7 +128,7 @@ class DeliveryFuture:
 
 
 class _Waiting:
-    """A record that could not be added to a batch at once, and its outcome."""
+    """A record that could not be added to a batch immediately, and its outcome."""
 
     __slots__ = ("error", "future", "partition", "record", "since", "topic")
 
@@ -157,7 +157,7 @@ class Producer(Facade):
     A producer is thread-safe. Unknown or invalid configs raise ConfigError.
 
     Call `close`, or use a `with` block. Otherwise, the program waits at exit for up to 10 seconds
-    until all records are delivered, and reports on standard error how many may be lost. A producer
+    for all records to be delivered, and reports on standard error how many may be lost. A producer
     that is no longer referenced closes once all its records are done, and warns about failed ones.
     """
 
@@ -201,9 +201,9 @@ class Producer(Facade):
         """Add a record to a batch, and return a future for its outcome.
 
         Blocks for up to max.block.ms while the topic is unknown or buffer.memory is used up, and
-        then raises KafkaError(REQUEST_TIMED_OUT). Raises KafkaError at once for an invalid topic or
-        a record that is too large (Kafka fails the future instead). Invalid arguments raise
-        TypeError or ValueError: key and value must be bytes or None, unless the producer has
+        then raises KafkaError(REQUEST_TIMED_OUT). Raises KafkaError immediately for an invalid
+        topic or a record that is too large (Kafka fails the future instead). Invalid arguments
+        raise TypeError or ValueError: key and value must be bytes or None, unless the producer has
         serializers. `timestamp_ms` defaults to the current time.
         """
         node = self._node
@@ -261,7 +261,7 @@ class Producer(Facade):
         raise pending.error or self._timeout_error(topic, pending.partition, record)
 
     def _try_to_place(self, pending: _Waiting) -> bool:
-        """Retry a waiting record. If it is queued, serve the whole queue from its front.
+        """Retry a waiting record. If it is queued, serve the whole queue in order.
 
         In the simulator, a later `send` may run inside an earlier one (`Simulator.call_later`), so
         the earlier one cannot retry by itself.
@@ -275,7 +275,7 @@ class Producer(Facade):
                 if waiting in line:
                     break
             if node.turn_wanted and not pending.is_over:
-                self._host.turn()  # for the batches that were closed to free their memory
+                self._host.turn()  # send the batches that were closed to free memory
         return pending.is_over
 
     def _place(self, now: int, waiting: _Waiting) -> None:
@@ -314,7 +314,8 @@ class Producer(Facade):
                 metadata.give_up_partition(topic, partition)
             info = metadata.topics.get(topic)
             if info is None or not info.partitions:
-                if info is not None and self.config.max_block_ms:  # else the next call needs it
+                # Keep the topic if the next call still needs its pending lookup.
+                if info is not None and self.config.max_block_ms:
                     metadata.forget(topic)
                 what = f"topic {topic} is unknown"
             elif (missing := metadata.missing(topic, partition or 0)) is not None:
@@ -324,8 +325,8 @@ class Producer(Facade):
                 if record is not None:
                     least = HEADER_BYTES + size_upper_bound(*record[1:])
                     more = (
-                        f": the record's batch takes {max(self.config.batch_size, least)} bytes, "
-                        f"{self._node.accumulator.free_bytes} are free"
+                        f": the record's batch needs {max(self.config.batch_size, least)} bytes, "
+                        f"but only {self._node.accumulator.free_bytes} are free"
                     )
                     self._node.accumulator.meters.total.at(now).exhausted += 1
         return KafkaError(
@@ -334,7 +335,7 @@ class Producer(Facade):
         )
 
     def partitions_for(self, topic: str) -> list[int]:
-        """The partitions of a topic; blocks like `send` while it is unknown."""
+        """Return a topic's partitions. Blocks like `send` while the topic is unknown."""
         topic_name(topic)
         self._require_may_wait()
         with self._entered():
@@ -365,16 +366,16 @@ class Producer(Facade):
             raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, why)
 
     def statistics(self) -> ProducerStatistics:
-        """Memory and batches at this moment, and Kafka's metrics (metrics.py)."""
+        """Return the current memory use, batches and Kafka metrics (metrics.py)."""
         with self._quietly() as now:
             return self._node.statistics(now)
 
     def close(self, timeout_ms: float | None = None) -> None:
-        """Send the remaining records, and fail those left after `timeout_ms`. Safe to repeat.
+        """Send the remaining records, and fail any left after `timeout_ms`. Safe to call twice.
 
-        Returns after all callbacks, and warns about undelivered records. If it is interrupted, the
-        remaining records fail at once. A callback must not block, so it may only use
-        `timeout_ms=0`.
+        Returns after all callbacks have run, and warns about undelivered records. If it is
+        interrupted, the remaining records fail immediately. A callback must not block, so it may
+        only use `timeout_ms=0`.
         """
         if self._closed:
             return
@@ -422,7 +423,7 @@ class Producer(Facade):
             if not self._wait(lambda: node.all_finished()(), timeout_ms):
                 with self._host.entered() as now:
                     node.stop(now)
-        except WorldStopped as stopped:  # needs no report if the user pressed Ctrl-C
+        except WorldStopped as stopped:  # not reported if the user pressed Ctrl-C
             if not isinstance(stopped.__cause__, KeyboardInterrupt):
                 raise
         finally:
@@ -493,7 +494,7 @@ class Producer(Facade):
                 pass
 
     def tell(self, future: DeliveryFuture, callback: Callable[[DeliveryFuture], Any]) -> None:
-        """Run a callback. An exception in it does not prevent the next callback."""
+        """Run a callback. If it raises, later callbacks still run."""
         try:
             callback(future)
         except KeyboardInterrupt:
@@ -530,7 +531,7 @@ def _as_headers(given: object) -> tuple[Header, ...]:
             or len(header) != 2
             or not isinstance(header[0], str)
         ):
-            raise TypeError(f"a header is a pair (str, bytes or None), not {header!r}")
+            raise TypeError(f"a header must be a pair (str, bytes or None), not {header!r}")
         name, value = header
         utf8(f"header {name!r}", name)
         headers.append((name, None if value is None else _as_bytes(f"header {name}", value)))

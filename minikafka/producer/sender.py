@@ -3,9 +3,9 @@
       append ─► accumulator ─► due? ─► leader known? ─► connection ready, fewer than
                     ▲                                    max.in.flight open on it? ─► Produce
                     │                                                                   │
-                    └── again, after a backoff ◄── retriable ── error? ◄────────────────┘
+                    └── retry, after a backoff ◄── retriable ── error? ◄────────────────┘
                                                         │ no        └─ fatal ─► the futures fail
-                                                        └─► the futures have their offsets
+                                                        └─► the futures get their offsets
 
 A request carries at most one batch per partition, and goes to a broker as soon as one of the
 broker's partitions has a batch that is due; the batches of its other partitions join the request,
@@ -51,7 +51,7 @@ from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest
 from minikafka.wire.types import ZERO_UUID
 
 LAST_EPOCH = (1 << 15) - 1
-LAST_VERSION_WITH_NAMES = 12  # from Produce 13 on, topics are named by id (KIP-516)
+LAST_VERSION_WITH_NAMES = 12  # since Produce 13, topics are identified by id (KIP-516)
 
 SEQUENCE_ERRORS = (ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID)
 """The broker lacks earlier sequence numbers, or has forgotten this producer."""
@@ -60,7 +60,7 @@ _SECOND = itemgetter(1)
 
 
 class SenderNode(ClientNode):
-    """Accumulator, partitioner and connections of one producer."""
+    """One producer's accumulator, partitioner and connections."""
 
     def __init__(self, config: ProducerConfig) -> None:
         super().__init__(config)
@@ -105,15 +105,15 @@ class SenderNode(ClientNode):
         queues = accumulator.statistics()
         return ProducerStatistics(total - free, total, queues, metrics, topics, nodes)
 
-    # --- records come in -----------------------------------------------------------------
+    # --- appending records ---------------------------------------------------------------
     def append(
         self, now: int, topic: str, partition: int | None, record: Record
     ) -> ProducerBatch | None:
         """Put a record into a batch.
 
-        Returns the batch, in which it is the last record so far; None when the topic is not
-        known yet (`knows`) or buffer.memory is used up. Raises KafkaError when the record
-        is too large, the topic has an error, or the producer cannot send any more.
+        Returns the batch, which now ends with this record, or None if the topic is not known yet
+        (`knows`) or buffer.memory is used up. Raises KafkaError when the record is too large, the
+        topic has an error, or the producer can no longer send.
         """
         timestamp, key, value, headers = record
         sticky = None
@@ -132,19 +132,19 @@ class SenderNode(ClientNode):
         # A record that fits in an open batch needs no more checks: the first record passed them.
         queue = self._queues.get((topic, partition))
         batch = queue.open if queue is not None and queue.is_known else None
-        is_tight = False
+        is_near_limit = False
         if batch is None or len(batch.body) + size_bytes > batch.room_bytes:
             batch = self._batch_for(now, topic, partition, sticky, record, size_bytes)
             if batch is None:
                 return None
-            is_tight = len(batch.body) + size_bytes > batch.room_bytes
+            is_near_limit = len(batch.body) + size_bytes > batch.room_bytes
         if sticky is None:
             batch.append(timestamp, key, value, headers)
         else:
-            before = len(batch.body) or -HEADER_BYTES  # a new batch counts with its header
+            before = len(batch.body) or -HEADER_BYTES  # include a new batch's header
             batch.append(timestamp, key, value, headers)
             sticky.count((len(batch.body) - before) * batch.expected_ratio)
-        if is_tight and self.accumulator.is_full(batch):
+        if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")
             self.turn_wanted = True
         return batch
@@ -176,7 +176,7 @@ class SenderNode(ClientNode):
             self._require_fits(record, "buffer.memory", self.config.buffer_memory)
             self.turn_wanted |= self.accumulator.close_all("memory")
         elif batch.count == 0:
-            self.turn_wanted = True  # linger.ms starts, and the previous batch may leave
+            self.turn_wanted = True  # linger.ms starts, and the previous batch can be sent
             self._used_at[topic] = now
         return batch
 
@@ -185,11 +185,11 @@ class SenderNode(ClientNode):
         if size_bytes > limit_bytes:
             raise KafkaError(
                 ErrorCode.MESSAGE_TOO_LARGE,
-                f"the record may take {size_bytes} bytes, {config} is {limit_bytes}",
+                f"the record needs up to {size_bytes} bytes, but {config} is {limit_bytes}",
             )
 
     def _info(self, topic: str, partition: int | None) -> TopicInfo | None:
-        """The metadata of a topic, or None if records cannot be sent to it yet."""
+        """A topic's metadata, or None if records cannot be sent to it yet."""
         info = self.metadata.topics.get(topic)
         if info is None or info.error is not None or self.fatal is not None:
             return self.metadata.topics[topic] if self.knows(topic, partition) else None
@@ -248,7 +248,7 @@ class SenderNode(ClientNode):
         limit_us = self.config.partitioner_availability_timeout_ms * MS
         return limit_us == 0 or now - self._stuck_since.get(partition.leader, now) <= limit_us
 
-    # --- batches go out --------------------------------------------------------------------
+    # --- sending batches -------------------------------------------------------------------
     def work(self, now: int) -> None:
         self.turn_wanted = False
         accumulator = self.accumulator
@@ -267,7 +267,7 @@ class SenderNode(ClientNode):
             self._send_due(now)
 
     def _maybe_skip_backoff(self, queue: PartitionQueue) -> None:
-        """Skip the backoff if the partition has a newer leader than at the last try (KIP-951)."""
+        """Skip the backoff if the leader has changed since the last attempt (KIP-951)."""
         first = queue.pending[0]
         if self.metadata.epoch_of(*queue.key) > first.leader_epoch:
             first.retry_at = 0
@@ -323,7 +323,7 @@ class SenderNode(ClientNode):
     def _drain(self, now: int, leader: int) -> list[ProducerBatch]:
         """Take one batch from each partition, due or not, up to max.request.size.
 
-        The first batch is taken whatever its size.
+        The first batch is taken regardless of its size.
         """
         accumulator, producer = self.accumulator, self.producer
         batches: list[ProducerBatch] = []
@@ -370,7 +370,7 @@ class SenderNode(ClientNode):
             now, connection, body, partial(self._on_produce_response, sent, leader, now), at_most
         )
 
-    # --- responses come back -------------------------------------------------------------
+    # --- handling responses --------------------------------------------------------------
     def _on_produce_response(
         self,
         sent: Mapping[tuple[str | bytes, int], ProducerBatch],
@@ -379,7 +379,7 @@ class SenderNode(ClientNode):
         now: int,
         response: Any,
     ) -> None:
-        """Handle the outcome of a request. `sent` has its batches, by topic name and topic id."""
+        """Handle the outcome of a request. `sent` holds its batches, by topic name and topic id."""
         lost = isinstance(response, KafkaError)
         if response is None:  # acks=0: the request was sent, and gets no response
             for left in sent.values():
@@ -447,7 +447,7 @@ class SenderNode(ClientNode):
         self._call_back(batch)
 
     def _refused(self, now: int, batch: ProducerBatch, error: KafkaError) -> None:
-        """Decide whether to send a batch again, whole or in halves (`Sender.canRetry`)."""
+        """Decide whether to retry a batch, whole or split (`Sender.canRetry`)."""
         queue = self._end_attempt(batch)
         if batch.done:
             return
@@ -499,7 +499,7 @@ class SenderNode(ClientNode):
         )
 
     def _call_back(self, batch: ProducerBatch) -> None:
-        """Schedule the callbacks of a batch for after the turn (`Node.calls`)."""
+        """Schedule a batch's callbacks to run after the turn (`Node.calls`)."""
         if batch.callbacks:
             self._call_later(batch, map(_SECOND, batch.callbacks))
             batch.callbacks = []
@@ -539,7 +539,7 @@ class SenderNode(ClientNode):
 
     def stop(self, now: int) -> None:
         """Fail all remaining batches."""
-        why = f"{self.name} was closed before this was acknowledged"
+        why = f"{self.name} was closed before the record was acknowledged"
         before = self.accumulator.failed_count
         self._fail_all(now, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why))
         self.accumulator.given_up_count += self.accumulator.failed_count - before
@@ -550,7 +550,7 @@ class SenderNode(ClientNode):
 
     # --- producer id (idempotence) -----------------------------------------------------------
     def _has_id(self, now: int) -> bool:
-        """Whether batches may leave; asks for a producer id once there is something to send."""
+        """Whether batches can be sent. Requests a producer id once there is something to send."""
         if not self.config.enable_idempotence:
             return True
         if self._asking_id or self.fatal is not None or not self.metadata.wanted:
@@ -597,18 +597,18 @@ class SenderNode(ClientNode):
             return
         if self.producer == queue.producer:
             if self.producer.epoch == LAST_EPOCH:
-                self.producer = None  # epochs are used up: ask for another id
+                self.producer = None  # epochs are exhausted: request a new id
                 return
             self._set_producer_id(self.producer._replace(epoch=self.producer.epoch + 1))
         queue.restart(self.producer)
 
 
 def _missing() -> KafkaError:
-    return KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "missing in the broker's response")
+    return KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "missing from the broker's response")
 
 
 def _by_record(error: KafkaError, wrong: list[Any]) -> dict[int, KafkaError]:
-    """The error of each invalid record; the broker has one code for all of them (KIP-467)."""
+    """The error for each invalid record; the broker sends one code for all of them (KIP-467)."""
     code = error.code if len(wrong) == 1 else ErrorCode.INVALID_RECORD
     return {
         each.batch_index: KafkaError(code, each.batch_index_error_message or str(error))

@@ -1,14 +1,14 @@
-"""The listening sockets of a server, and its connection limits.
+"""A server's listening sockets and connection limits.
 
       PLAINTEXT://:9092              ─►  [::]:9092        every address, IPv6 and IPv4
       PLAINTEXT://0.0.0.0:9092       ─►  0.0.0.0:9092     every IPv4 address
-      PLAINTEXT://localhost:9092     ─►  127.0.0.1:9092   the first address of that name
+      PLAINTEXT://localhost:9092     ─►  127.0.0.1:9092   the first address for that name
 
 At the connection limit, the server stops accepting: the operating system queues new connections,
 and the poller does not report them. See Kafka's `SocketServer.Acceptor`.
 
-Differs: a server always accepts OPERATOR_CONNECTIONS, both in total and from each address of its
-own machine. In Kafka, an operator who sets a limit too low may be unable to connect and undo it.
+Differs: a server always accepts OPERATOR_CONNECTIONS, both in total and from each local address. In
+Kafka, an operator who sets a limit too low may be unable to connect and undo it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from minikafka.runtime.poller import READ, Poller
 EVERY_ADDRESS = ("", "::")
 BACKLOG = 1024
 OPERATOR_CONNECTIONS = 2
-"""Enough for a client that removes a limit: the Java client opens two to the same broker."""
+"""Enough for a client to remove a limit: the Java client opens two connections per broker."""
 OUT_OF_DESCRIPTORS = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 MAPPED = "::ffff:"
 """The prefix of an IPv4 address on an IPv6 socket."""
@@ -52,11 +52,11 @@ class Accepted(NamedTuple):
     host: str
     client: str  # the client's host:port
     server: str  # the listener's host:port
-    is_local: bool  # from any address of this machine
+    is_local: bool  # from any local address
 
 
 class Acceptor:
-    """All listening sockets of one driver."""
+    """One driver's listening sockets."""
 
     def __init__(self, poller: Poller) -> None:
         self._poller = poller
@@ -81,7 +81,7 @@ class Acceptor:
         return number in self._listeners
 
     def open(self) -> None:
-        """Accept connections (again)."""
+        """Start or resume accepting connections."""
         if not self._is_open:
             for number in self._listeners:
                 self._poller.register(number, READ)
@@ -95,9 +95,9 @@ class Acceptor:
             self._is_open = False
 
     def accept(self, number: int) -> Accepted | None:
-        """Accept the next pending connection of a socket, if there is one.
+        """Accept the next pending connection on a socket, if there is one.
 
-        Raises OSError when the system has no descriptor for it.
+        Raises OSError if the system is out of file descriptors.
         """
         listener, server = self._listeners[number]
         try:
@@ -145,7 +145,7 @@ def written(host: str, port: int) -> str:
 
 @cache
 def own_name() -> str:
-    """The fully qualified name of this machine, or 127.0.0.1 if the name does not resolve."""
+    """This machine's fully qualified name, or 127.0.0.1 if the name does not resolve."""
     try:
         found = socket.getaddrinfo(socket.gethostname(), None, flags=socket.AI_CANONNAME)
     except (OSError, UnicodeError):

@@ -30,7 +30,7 @@ WAIT_US = 60_000 * MS
 
 
 class LogEnd(NamedTuple):
-    """The log end offset of a partition before and after a request."""
+    """A partition's log end offset before and after a request."""
 
     partition: str
     before: int

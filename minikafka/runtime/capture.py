@@ -49,7 +49,7 @@ class Captured(NamedTuple):
 
     @property
     def tree(self) -> Piece:
-        """The fields of the frame, as far as it can be decoded."""
+        """The frame's fields, as far as they can be decoded."""
         if self.is_answer:
             return dissect_response(self.frame, self.api_key, self.version)
         return dissect_request(self.frame)
@@ -82,7 +82,7 @@ class Capture:
 
     def close(self) -> None:
         with suppress(OSError):
-            self._server_socket.shutdown(socket.SHUT_RDWR)  # wakes the thread that waits in accept
+            self._server_socket.shutdown(socket.SHUT_RDWR)  # wakes the thread blocked in accept
         self._server_socket.close()
         with self._lock:
             for each in self._sockets:

@@ -1,4 +1,4 @@
-"""The time of a node on real sockets.
+"""The clock for a node on real sockets.
 
 Time follows the monotonic clock, so timers ignore small or backward adjustments of the wall clock.
 The wall clock is checked once a second. If it is more than a second ahead, time jumps forward, for
@@ -7,8 +7,8 @@ timers too: the machine has probably slept, and new records carry the new time.
 If the wall clock is set back, time stays ahead of it by `lead_us`. Logs subtract that when they
 compute the age of records, so they delete nothing early.
 
-Differs: after the wall clock was set back, the timestamps that a process assigns stay ahead until
-it is restarted.
+Differs: after the wall clock is set back, the timestamps that a process assigns stay ahead until it
+is restarted.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 
 CONTROLLERS = 2
-"""The endpoint type of controllers. A broker rejects a request with this type."""
+"""The endpoint type for controllers. A broker rejects a request with this type."""
 VERSION = 1
 TIMEOUT_S = 5.0
 PAUSE_S = 0.2
@@ -28,7 +28,7 @@ NOTICE_AFTER_S = 3.0
 
 
 def cluster_id_of(servers: Sequence[str], warn: Callable[[str], None]) -> str:
-    """Ask controllers for the id of their cluster. `warn` gets the reason for a long delay."""
+    """Ask controllers for the cluster id. `warn` gets the reason for a long delay."""
     began, has_warned = time.monotonic(), False
     while True:
         problems = []
@@ -42,7 +42,7 @@ def cluster_id_of(servers: Sequence[str], warn: Callable[[str], None]) -> str:
         if not has_warned and time.monotonic() > began + NOTICE_AFTER_S:
             has_warned = True
             warn(
-                "no controller responds at controller.quorum.bootstrap.servers: "
+                "no controller is responding at controller.quorum.bootstrap.servers: "
                 + ", ".join(problems)
             )
         time.sleep(PAUSE_S)

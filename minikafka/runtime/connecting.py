@@ -1,6 +1,6 @@
 """Connects to a server by name: tries all its addresses, and uses the first that accepts.
 
-      localhost:9092   127.0.0.1   refused at once
+      localhost:9092   127.0.0.1   refused immediately
                        ::1         accepts               ◄─ used
 
       kafka:9092       10.0.0.5    silent for 250 ms
@@ -32,16 +32,16 @@ NEXT_ADDRESS_AFTER_US = 250 * MS
 
 
 class Opening:
-    """A channel that is being connected, and the requests that wait for it."""
+    """A channel that is being connected, and the requests waiting for it."""
 
-    __slots__ = ("addresses", "channel", "failures", "next_at", "requests", "trying")
+    __slots__ = ("addresses", "attempts", "channel", "failures", "next_at", "requests")
 
     def __init__(self, channel: Channel) -> None:
         self.channel = channel
         self.requests: list[Request] = []
-        self.addresses: list[Any] = []  # not tried yet; in the format of getaddrinfo
-        self.next_at = NEVER  # when to try the next of them
-        self.trying: dict[int, tuple[socket.socket, str]] = {}
+        self.addresses: list[Any] = []  # not yet tried; in getaddrinfo format
+        self.next_at = NEVER  # when to try the next address
+        self.attempts: dict[int, tuple[socket.socket, str]] = {}
         self.failures: list[str] = []
 
     def failed(self, address: str, why: str) -> None:
@@ -91,7 +91,7 @@ class Connector:
         opening = self._by_number.get(number)
         if opening is None:
             return None  # another address was faster
-        sock, address = opening.trying[number]
+        sock, address = opening.attempts[number]
         problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         self._unregister(opening, number)
         if problem:
@@ -107,7 +107,7 @@ class Connector:
         """Stop connecting this channel."""
         opening = self.openings.pop(channel, None)
         if opening is not None:
-            for number, (sock, _) in list(opening.trying.items()):
+            for number, (sock, _) in list(opening.attempts.items()):
                 self._unregister(opening, number)
                 sock.close()
 
@@ -116,7 +116,7 @@ class Connector:
             self.forget(channel)
 
     def _begin(self, opening: Opening) -> None:
-        """Resolve the server's host: an IP address at once, a name in a thread."""
+        """Resolve the host. An IP address resolves immediately; a name resolves in a thread."""
         host = opening.channel.server.rpartition(":")[0]
         if ":" in host or host.replace(".", "").isdecimal():
             self._look_up(opening)
@@ -153,7 +153,7 @@ class Connector:
             problem = sock.connect_ex(address)
             if problem in (0, errno.EINPROGRESS):
                 number = sock.fileno()
-                opening.trying[number] = sock, address[0]
+                opening.attempts[number] = sock, address[0]
                 self._by_number[number] = opening
                 self._poller.register(number, WRITE)
                 opening.next_at = now + NEXT_ADDRESS_AFTER_US if opening.addresses else NEVER
@@ -161,12 +161,12 @@ class Connector:
             sock.close()
             opening.failed(address[0], os.strerror(problem))
         opening.next_at = NEVER
-        if not opening.trying:
+        if not opening.attempts:
             self.forget(opening.channel)
             reasons = "; ".join(opening.failures)
             reason = f"cannot connect to {opening.channel.server}: {reasons}"
             self._report(Closed(opening.channel, reason))
 
     def _unregister(self, opening: Opening, number: int) -> None:
-        del opening.trying[number], self._by_number[number]
+        del opening.attempts[number], self._by_number[number]
         self._poller.unregister(number)

@@ -7,12 +7,12 @@ crashes, the cache is lost:
       abc            abc|    abc|def        ab|                 abc
                         ^ everything up to here survives
 
-`crash()` returns every file to its last flush, which undoes later appends and truncations. Real
+`crash()` reverts every file to its last flush, which undoes later appends and truncations. Real
 disks are less tidy: with `torn`, a random part of the unflushed data survives, so a file may end in
 the middle of a batch. `rot` flips one byte, as an ageing disk does.
 
-Not done: losing directory changes in a crash. Creating, renaming and removing a file are durable at
-once (as on a journaling file system after the directory was synced).
+Not done: losing directory changes in a crash. Creating, renaming and removing a file are durable
+immediately (as on a journaling file system after the directory was synced).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from minikafka.runtime.hardware import Hardware
 
 
 class _Content:
-    """The bytes of a file, and what is needed to return to its last flush."""
+    """A file's bytes, and the state needed to revert to its last flush."""
 
     __slots__ = ("data", "flushed_bytes", "undo")
 
@@ -35,7 +35,7 @@ class _Content:
         self.undo: list[tuple[int, bytes]] = []  # flushed bytes truncated after the flush
 
     def forget(self, keep_bytes: int) -> None:
-        """Return to the last flush, plus `keep_bytes` of what was appended after it."""
+        """Revert to the last flush, keeping `keep_bytes` of the data appended since."""
         if self.undo:
             keep_bytes = 0
         del self.data[self.flushed_bytes + keep_bytes :]
@@ -46,7 +46,7 @@ class _Content:
 
 
 class MemoryFile:
-    """An open file of `MemoryFiles`."""
+    """An open file in `MemoryFiles`."""
 
     __slots__ = ("_content", "_disk", "path")
 
@@ -93,7 +93,7 @@ class MemoryFile:
 
 
 class MemoryFiles:
-    """A directory tree in memory. The module's docstring describes the effect of a crash.
+    """A directory tree in memory. The module docstring describes the effect of a crash.
 
     `busy_us` accumulates disk time according to the hardware model. After each turn, the simulator
     keeps the node busy for that long and resets it.
@@ -193,11 +193,11 @@ class MemoryFiles:
             MemoryFile(self, path, content).flush()
 
     def write_out(self) -> None:
-        """Do nothing: appends are visible at once here. Real files write theirs at this point."""
+        """Do nothing: appends are visible immediately. Real files write buffered appends here."""
 
     # --- faults ----------------------------------------------------------------
     def crash(self, torn: Random | None = None) -> None:
-        """Forget what was not flushed; with `torn`, keep a random part of each unflushed tail."""
+        """Discard unflushed data; with `torn`, keep a random part of each unflushed tail."""
         self._crashes += 1
         for path in sorted(self._files):
             content = self._files[path]
@@ -205,7 +205,7 @@ class MemoryFiles:
             content.forget(torn.randint(0, unflushed) if torn and unflushed > 0 else 0)
 
     def rot(self, path: str, position: int) -> None:
-        """Flip every bit of one byte of a file, flushed or not."""
+        """Invert one byte in a file, whether or not it was flushed."""
         self._files[path].data[position] ^= 0xFF
 
     def _require_directory(self, path: str) -> None:

@@ -4,13 +4,13 @@
     producer.send("greetings", b"hello")       # waits in a batch for linger.ms …
                                                # … and here the program ends
 
-At exit, Python stops the clients' threads without warning. So `_end` is registered to run first: a
+At exit, Python stops the clients' threads without warning, so `_end` is registered to run first: a
 producer sends its remaining records, and reports on standard error those that it could not deliver.
 This also happens after an exception or Ctrl-C, but not when the process is killed.
 
 A forked child has a copy of each client, but not its thread. It shares the connections with its
-parent, and two processes that write to one connection would corrupt it. So the copies reject every
-call with an error that explains this.
+parent, and two processes that write to one connection would corrupt it. The copies therefore reject
+every call with an error that explains this.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ from weakref import WeakSet
 
 from minikafka.node import WorldStopped
 
-PATIENCE_S = 10.0
-"""How long an exiting program waits for all its clients together."""
+EXIT_TIMEOUT_S = 10.0
+"""The total time that an exiting program waits for its clients."""
 
 
 class Client(Protocol):
     """The methods that this module needs from `client.facade.Facade`."""
 
     def begin_end(self) -> None:
-        """Send what is left, and do not wait for the outcome."""
+        """Start sending any remaining data without waiting for the outcome."""
 
     def end(self, timeout_ms: float) -> str | None:
         """Close within `timeout_ms`. Returns a warning for the user, if there is one."""
@@ -58,23 +58,23 @@ def watch(client: Client) -> None:
         os.register_at_fork(after_in_child=_forked)
         processes = sys.modules.get("multiprocessing.process")
         if processes is not None and processes.parent_process() is not None:
-            from multiprocessing.util import Finalize  # such a process ends without `atexit`
+            from multiprocessing.util import Finalize  # its workers exit without `atexit`
 
             Finalize(None, _end, exitpriority=1)
     _clients.add(client)
 
 
 def in_a_thread(end: Callable[[], object], name: str) -> None:
-    """Close, in the background, a client that the program no longer refers to."""
+    """Close an unreferenced client in the background."""
     with suppress(RuntimeError):  # Python is exiting, which also stops the client's thread
         threading.Thread(target=end, name=name, daemon=True).start()
 
 
 def _end() -> None:
     threading.excepthook = partial(_report, threading.excepthook)
-    deadline = monotonic() + PATIENCE_S
+    deadline = monotonic() + EXIT_TIMEOUT_S
     try:
-        # Start all of them first: one whose broker is gone may use up the whole timeout.
+        # Start closing all clients first, since one with a dead broker may use the whole timeout.
         for client in list(_clients):
             client.begin_end()
     except KeyboardInterrupt:

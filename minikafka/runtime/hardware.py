@@ -1,10 +1,10 @@
 """The simulator's cost model for processors, disks and network links.
 
-Virtual time is free, so without a model a batch of one record would be as good as a
-batch of a thousand, and every trade-off behind Kafka's settings would vanish.
-The model is the smallest that shows them:
+Virtual time is free, so without a model a batch of one record would be as good as a batch of a
+thousand, and every trade-off behind Kafka's settings would vanish. This is the simplest model that
+shows those trade-offs:
 
-      a turn of a node  =  request_us per message  +  bytes / cpu_bytes_per_us  +  disk
+      a node's turn     =  request_us per message  +  bytes / cpu_bytes_per_us  +  disk
                            +  bytes compressed / compress_bytes_per_us of the codec
       disk              =  bytes / write_bytes_per_us         (into the page cache)
                            flush_us + bytes / flush_bytes_per_us        (an fsync)
@@ -27,7 +27,7 @@ COMPRESS_BYTES_PER_US = {"gzip": 100.0, "snappy": 600.0, "lz4": 300.0, "zstd": 2
 
 @dataclass(frozen=True, slots=True)
 class Hardware:
-    """One machine. Rates are bytes per µs, which is the same number as MB per second."""
+    """One machine. Rates are bytes per µs, which equals MB per second."""
 
     request_us: float = 20.0
     cpu_bytes_per_us: float = 2_000.0
@@ -65,7 +65,7 @@ FREE = Hardware(
     flush_bytes_per_us=float("inf"),
     compress_bytes_per_us={},
 )
-"""A machine whose work takes no time: for scenarios in which only the network matters."""
+"""A machine whose work takes no time, for scenarios in which only the network matters."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Defers Ctrl-C until a client's state machine is in a consistent state.
 
 Python can raise KeyboardInterrupt between any two steps of the main thread. A node cannot recover
-from a half-finished turn. So while the main thread changes a node (`Host.entered`), the signal is
+from a half-finished turn, so while the main thread changes a node (`Host.entered`), the signal is
 only recorded. It is handled right afterwards.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import threading
 
-# The functions of the module `signal` take ten times as long.
+# The `signal` module's functions take ten times as long.
 from _signal import SIGINT, getsignal, signal  # type: ignore[import-not-found]
 from collections.abc import Callable
 from types import FrameType
@@ -36,7 +36,7 @@ class Interrupts:
             signal(SIGINT, self._record)
 
     def release(self) -> None:
-        """Raises what the program's handler raises, usually KeyboardInterrupt."""
+        """Raises whatever the program's handler raises, usually KeyboardInterrupt."""
         if not self._held or threading.get_ident() != threading.main_thread().ident:
             return
         handler = self._held.pop()

@@ -33,7 +33,7 @@ _stderr_form: list[Form] = []
 
 
 def log_event(node: str, kind: str, fields: Mapping[str, Any]) -> None:
-    """Log one event of a node. An error in the program's log handler does not harm the node."""
+    """Log a node event. An error in the program's log handler does not affect the node."""
     name, level = EVENTS.get(kind, OTHERS)
     with suppress(Exception):
         if _stderr_form:  # bypass `logging`, which would take most of the time
@@ -61,7 +61,7 @@ class _LazyFields:
 
 
 def show_on_stderr(form: Form) -> None:
-    """Print all of minikafka's log on standard error, in this format."""
+    """Print all minikafka log output on standard error, in this format."""
     _stderr_form[:] = [form]
     logger = logging.getLogger("minikafka")
     logger.setLevel(Level.TRACE)

@@ -1,8 +1,8 @@
 """A simulated machine. It runs one node, one turn at a time, and can crash.
 
 The hardware model determines how long a turn takes. Messages that arrive meanwhile wait, and the
-next turn handles them together. A `crash` loses the memory and all unflushed data. `restart` starts
-a new node on the remaining files.
+next turn handles them together. A `crash` loses in-memory state and all unflushed data. `restart`
+starts a new node on the remaining files.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class _Entered:
-    """The context manager of `entered`. It runs a turn after the block has changed the node."""
+    """The context manager for `entered`. It runs a turn after the block has changed the node."""
 
     __slots__ = ("_host",)
 
@@ -65,7 +65,7 @@ class SimulatedHost:
         self._wake = NEVER  # when the node wants the next poll
         self._armed = NEVER  # the earliest poll in the heap
         self._arrived: list[tuple[Message, int]] = []  # messages that arrived while it was busy
-        self.channels: dict[Channel, None] = {}  # the open ones; a dict keeps their order
+        self.channels: dict[Channel, None] = {}  # open channels; a dict preserves order
         self._entered = _Entered(self)
         self.node: Node
         self.boot()
@@ -138,14 +138,15 @@ class SimulatedHost:
 
     @recorded
     def restart(self) -> None:
-        """Start again after `crash` or `close`, from what is on the disk."""
+        """Start again after `crash` or `close`, using the data on disk."""
         if self.alive:
             raise ValueError(f"{self.name} is running")
         self.boot()
 
     @recorded
     def close(self) -> None:
-        """Stop cleanly: the node flushes and closes its files; peers see their connections end."""
+        """Stop cleanly: the node flushes and closes its files; peers see their connections
+        close."""
         if not self.alive:
             return
         sim = self._sim
@@ -199,7 +200,7 @@ class SimulatedHost:
         if type(message) is Closed:
             self.channels.pop(message.channel, None)
         elif message.channel not in self.channels:
-            return  # this end closed the connection while the message was on its way
+            return  # this end closed the connection while the message was in flight
         sim = self._sim
         sim.delivered += 1
         if sim.trace is not None:
@@ -281,7 +282,7 @@ class SimulatedHost:
             self._make_calls()
 
     def _make_calls(self) -> None:
-        """Run the application's callbacks. A callback may cause a turn, but they never nest.
+        """Run the application's callbacks. A callback may cause a turn, but callbacks never nest.
 
         An interrupted callback is not repeated. The remaining ones run after the next turn.
         """

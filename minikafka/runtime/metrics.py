@@ -1,4 +1,4 @@
-"""Serves a broker's metrics over HTTP, in Prometheus' text format.
+"""Serves a broker's metrics over HTTP, in the Prometheus text format.
 
       minikafka broker --metrics 127.0.0.1:9404 …
       curl 127.0.0.1:9404/metrics
@@ -51,7 +51,7 @@ PER_PARTITION: tuple[tuple[str, str, Callable[[PartitionStatistics], int]], ...]
 def serve_metrics(driver: Driver, broker: Broker, host: str, port: int) -> Callable[[], None]:
     """Serve http://host:port/metrics in a thread. Returns a stop function. Raises OSError.
 
-    While the broker starts or stops, only the metrics of the process are available.
+    While the broker starts or stops, only process metrics are available.
     """
     registry = CollectorRegistry()
     registry.register(_Collector(driver, broker))  # type: ignore[arg-type, unused-ignore]
@@ -81,8 +81,8 @@ class Meter:
             registry=registry,
             buckets=(0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5),
         )
-        self._request_bytes = counter("kafka_server_request_bytes", "Size of the requests.")
-        self._response_bytes = counter("kafka_server_response_bytes", "Size of the responses.")
+        self._request_bytes = counter("kafka_server_request_bytes", "Request size.")
+        self._response_bytes = counter("kafka_server_response_bytes", "Response size.")
         self._errors = counter("kafka_server_errors", "Error codes in responses.", "error")
         self._in_flight: dict[Channel, deque[tuple[str, float]]] = {}
 
@@ -134,15 +134,13 @@ class _Collector:
             connections = self._driver.connection_count
         finally:
             self._driver.unlock()
-        requests = CounterMetricFamily(
-            "kafka_server_requests", "Requests that were handled.", labels=["api"]
-        )
+        requests = CounterMetricFamily("kafka_server_requests", "Requests handled.", labels=["api"])
         for key, count in sorted(counts.items()):
             requests.add_metric([REQUESTS[key].NAME], count)
         yield requests
         yield GaugeMetricFamily("kafka_server_connections", "Open connections.", connections)
         yield GaugeMetricFamily(
-            "kafka_server_parked_requests", "Fetches that wait for data.", now.parked_requests
+            "kafka_server_parked_requests", "Fetches waiting for data.", now.parked_requests
         )
         yield GaugeMetricFamily(
             "kafka_server_fetch_sessions", "Fetch sessions (KIP-227).", now.fetch_sessions

@@ -8,8 +8,8 @@ and jitter, but no message overtakes another:
                           ╲       ╲
       receiver             1       2            latency + jitter, order kept
 
-Every directed pair of nodes has its own random generator, derived from the seed and the two names.
-So a new node, or an extra message on one link, does not affect other links.
+Every directed pair of nodes has its own random generator, derived from the seed and the two names,
+so a new node, or an extra message on one link, does not affect other links.
 """
 
 from __future__ import annotations
@@ -87,14 +87,14 @@ class Network:
         self._randoms: dict[tuple[str, str], Random] = {}
         self._open: dict[tuple[str, str], list[Direction]] = {}
         self.held: dict[tuple[str, str], list[Parcel]] = {}
-        """The messages that wait on each cut direction, by (source, target)."""
+        """The messages held on each cut direction, by (source, target)."""
 
     @recorded
     def set_link(self, source: str, target: str, link: Link) -> None:
         """Change one direction, including its open channels. Takes node names or addresses."""
         for name in (source, target):
             if not isinstance(name, str):
-                raise TypeError(f"a node is given by its name, such as 'broker-1', not as {name!r}")
+                raise TypeError(f"expected a node name such as 'broker-1', not {name!r}")
         if not isinstance(link, Link):
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
         source, target = source.partition(":")[0], target.partition(":")[0]
@@ -128,7 +128,7 @@ class Network:
 
 
 class Path:
-    """The simulator's state of a channel: both ends, both directions, and an optional codec."""
+    """The simulator's state for a channel: both ends, both directions, and an optional codec."""
 
     __slots__ = ("client", "codec", "server", "to_client", "to_server")
 

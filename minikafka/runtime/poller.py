@@ -1,4 +1,4 @@
-"""Waits for many sockets with Linux's `epoll`, or with `poll` on other systems.
+"""Waits on many sockets with Linux's `epoll`, or with `poll` on other systems.
 
       poller.register(number, READ)
       poller.poll(0.5)              ─►  [(number, READ), (number, READ | WRITE), …]
@@ -14,7 +14,7 @@ import math
 import sys
 
 READ, WRITE = 1, 4
-"""POLLIN and POLLOUT, which are EPOLLIN and EPOLLOUT.
+"""POLLIN and POLLOUT, which equal EPOLLIN and EPOLLOUT.
 
 Errors and hang-ups are always reported, in other bits. The next read or write gives the details.
 """
@@ -36,7 +36,7 @@ else:
     from select import poll
 
     class Poller:
-        """`poll`, with the time in seconds."""
+        """`poll`, with the timeout in seconds."""
 
         def __init__(self) -> None:
             self._poll = poll()

@@ -1,4 +1,4 @@
-"""Records a program's calls to a simulator, so that the theatre can repeat them with a fault.
+"""Records a program's calls to a simulator, so that the theatre can replay them with a fault.
 
       shop = sim.producer()                      Call(producer, sim)       ─► shop
       sim.arrivals(0.1, lambda: shop.send(…))    Call(arrivals, sim, 0.1, Callback)
@@ -7,7 +7,7 @@
       sim.run(20)                                Call(run, sim, 20)
 
 A recording holds the calls to the simulator, its machines and its clients, but not the calls that
-these make to each other. viz/playback.py repeats them. A simulator without a trace records nothing,
+these make to each other. viz/playback.py replays them. A simulator without a trace records nothing,
 and its clients are the plain classes.
 """
 
@@ -46,7 +46,7 @@ class Call:
 
 
 class Callback:
-    """A function of the program. `calls[n]` are the calls that it made on its nth invocation."""
+    """An application callback. `calls[n]` lists the calls that it made on its nth invocation."""
 
     def __init__(self, recording: Recording, function: Callable[..., Any]) -> None:
         self._recording, self._function = recording, function
@@ -83,7 +83,7 @@ class Recording:
 
     def stop(self, problem: str) -> None:
         self.problem, self.calls, self.current = problem, [], None
-        while self._clients:  # they run at full speed again
+        while self._clients:  # restore the clients to full speed
             client = self._clients.pop()
             client.__class__ = client.plain_class
 
@@ -91,7 +91,7 @@ class Recording:
         self.current = None if self.problem else calls
 
     def call(self, function: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
-        """Call a function, and record that if the caller is the program."""
+        """Call a function, and record the call if the caller is the program."""
         calls, name = self.current, function.__name__
         if calls is None:
             return function(*arguments, **keywords)
@@ -155,7 +155,7 @@ class Recording:
 
 
 def recorded(method: F) -> F:
-    """Record the calls of this method in the `recording` of its object."""
+    """Record calls to this method in its object's `recording`."""
 
     @wraps(method)
     def record(self: Any, /, *arguments: Any, **keywords: Any) -> Any:

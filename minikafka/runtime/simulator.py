@@ -3,11 +3,12 @@
       heap:  (time, number, action, message)     a machine's `deliver` with an incoming message,
                                                  its `due`, when its node asked for a poll,
                                                  or a call that the program has scheduled
-             pop the earliest ─► turn a node ─► push its messages with their arrival times
+             pop the earliest ─► run a turn ─► push its messages with their arrival times
 
 Nothing happens between two entries, so virtual time jumps from one to the next, and an hour of
 waiting costs nothing. Entries with equal times are ordered by number, and every random generator is
-derived from the seed and its user's name. So the same seed gives the same trace, byte for byte.
+derived from the seed and its user's name. The same seed therefore gives the same trace, byte for
+byte.
 
 The public clients (`Producer`, `Consumer`, `Admin`) work as they do on sockets. A blocking call
 advances virtual time until it can return:
@@ -63,11 +64,11 @@ class Simulator:
 
     `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
     which is faster). `network` is the link that all pairs use unless `sim.network.set_link` says
-    otherwise; `hardware` is the cost model of every machine.
+    otherwise; `hardware` is the cost model for every machine.
     """
 
     is_virtual = True
-    """Nothing in a simulation affects the outside world, not even how it ends."""
+    """A simulation has no effect on the outside world, even at exit."""
 
     def __init__(
         self,
@@ -83,13 +84,13 @@ class Simulator:
                 f"network must be a Link, such as Link(latency_us=500), not {network!r}"
             )
         if not isinstance(hardware, Hardware | None):
-            raise TypeError(f"hardware must be a Hardware, not {hardware!r}")
+            raise TypeError(f"hardware must be a Hardware object, not {hardware!r}")
         self.seed = seed
         self.now = 0
         self.delivered = 0
         """Messages that have arrived so far."""
         self.fired = 0
-        """Timers that have fired: those of nodes, and the program's own (`call_later`)."""
+        """Timers that have fired, including the program's own (`call_later`)."""
         self.trace: Trace | None = Trace() if trace else None
         self.network = Network(seed, network or Link())
         self.hardware = hardware or Hardware()
@@ -100,7 +101,7 @@ class Simulator:
         self._names: dict[str, int] = {}
         options = {"bytes_on_wire": bytes_on_wire, "network": network, "hardware": hardware}
         self.recording = self.network.recording = Recording(self, options)
-        """The program's calls, which `Theatre(sim)` repeats to fork this run."""
+        """The program's calls, which `Theatre(sim)` replays to fork this run."""
         if not trace or type(self) is not Simulator:
             self.recording.stop("its simulator does not record calls")
 
@@ -119,18 +120,18 @@ class Simulator:
         """Run one node (`World.host`). A node that is added this way cannot be restarted."""
         disk = files if isinstance(files, MemoryFiles) else None
         if not isinstance(node, Node):
-            raise TypeError(f"node must be a Node, not {node!r}; sim.producer() makes a client")
+            raise TypeError(f"node must be a Node, not {node!r}; sim.producer() creates a client")
         if not isinstance(listen, str | None):
             raise TypeError(f"listen must be a string such as 'server:9092', not {listen!r}")
         if files is not None and disk is None:
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
         if self.recording.current is not None:
-            self.recording.stop("its program has added a node of its own")
+            self.recording.stop("its program added a custom node")
         return self._admit(lambda: node, listen, disk)
 
     @recorded
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
-        """A broker named broker-N at "broker-N:9092"; `configs` are Kafka's, in snake case."""
+        """Start broker-N at "broker-N:9092"; `configs` use Kafka's names in snake case."""
         from minikafka.broker.broker import Broker
         from minikafka.broker.config import BrokerConfig
 
@@ -152,7 +153,7 @@ class Simulator:
 
         `racks` names the racks of brokers 1, 2, … `configs` may include quorum configs.
 
-        Returns their machines when the cluster is ready, the brokers first.
+        Returns their machines when the cluster is ready, brokers first.
         """
         from minikafka.broker.cluster_file import CONTROLLER, Membership, fixed_voters
         from minikafka.broker.config import BrokerConfig
@@ -163,7 +164,7 @@ class Simulator:
 
         for name, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
             if type(count) is not int or count < least:
-                raise ValueError(f"{name} must be a whole number, at least {least}, not {count!r}")
+                raise ValueError(f"{name} must be an integer of at least {least}, not {count!r}")
         if len(racks) > brokers:
             raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
         configs.setdefault("offsets_topic_replication_factor", min(brokers, 3))
@@ -209,7 +210,7 @@ class Simulator:
         return hosts
 
     def cluster_hosts(self) -> list[SimulatedBroker]:
-        """The machines of brokers and controllers, in the order in which they were added."""
+        """The broker and controller machines, in the order in which they were added."""
         hosts = dict.fromkeys(self._hosts.values())
         return [host for host in hosts if isinstance(host, SimulatedBroker)]
 
@@ -275,7 +276,7 @@ class Simulator:
         """
         for name in source, target:
             if not isinstance(name, str):
-                raise TypeError(f"a node is given by its name, such as 'broker-1', not as {name!r}")
+                raise TypeError(f"expected a node name such as 'broker-1', not {name!r}")
         for ends in ((source, target), (target, source))[: 1 + both_ways]:
             self.record(ends[0], "cut", {"to": ends[1]})
             self.network.cut(*ends)
@@ -293,7 +294,7 @@ class Simulator:
 
     @recorded
     def lose(self, sent: int) -> bool:
-        """Lose a message that is in flight, given by the number of its "sent" event.
+        """Drop an in-flight message, identified by the id of its "sent" event.
 
         Its connection breaks, as on a link with `loss`. Returns False if it is not in flight.
         """
@@ -357,7 +358,7 @@ class Simulator:
         self.push(at, path.server.deliver, Closed(channel, "the copy has arrived"), cause)
 
     def _find_in_flight(self, sent: int) -> tuple[Request | Response, Path, Any] | None:
-        """The message of a "sent" event, the path that it takes, and its entry in the heap."""
+        """The message for a "sent" event, the path that it takes, and its entry in the heap."""
         if self.trace is None or not 0 <= sent < len(self.trace):
             return None
         message = self.trace.events[sent].what
@@ -373,12 +374,12 @@ class Simulator:
     # --- time ------------------------------------------------------------------------
     @recorded
     def run(self, ms: float) -> None:
-        """Let `ms` milliseconds of virtual time pass."""
+        """Advance virtual time by `ms` milliseconds."""
         self.run_until(None, milliseconds(ms, "ms"))
 
     @recorded
     def call_later(self, delay_ms: float, call: Callable[[], None]) -> None:
-        """Call `call` when `delay_ms` of virtual time have passed: a program's own timer.
+        """Schedule `call` to run after `delay_ms` of virtual time.
 
         `call` may do anything, and may even block. Its exceptions propagate from the call that
         advanced the time.
@@ -427,12 +428,12 @@ class Simulator:
         return end
 
     def run_until(self, done: Callable[[], bool] | None, timeout_ms: float | None = None) -> bool:
-        """Run until `done()` is true (returns True) or `timeout_ms` of virtual time have passed.
+        """Run until `done()` is true (returns True) or `timeout_ms` of virtual time elapses.
 
         `done` may have side effects: it is not called again once it has returned True. If it is
         None, only the timeout applies.
 
-        Raises Deadlock when there is no timeout and nothing can happen any more.
+        Raises Deadlock when there is no timeout and no events remain.
         """
         if self.recording.current is not None:  # `@recorded` would slow down every blocking call
             return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))
@@ -446,7 +447,7 @@ class Simulator:
             raise ValueError(f"time cannot run backwards: {timeout_ms} ms")
         heap, trace = self._heap, self.trace
         collecting = gc.isenabled()
-        gc.disable()  # a kept trace makes each collection slower, and nothing here is garbage
+        gc.disable()  # the trace slows down every collection, and nothing here is garbage
         try:
             while done is None or not done():
                 if not heap or heap[0][0] > deadline:
@@ -493,7 +494,7 @@ class Simulator:
         heapify(self._heap)
 
     def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
-        """Trace an outside action on a machine. It has no cause, and causes the next events."""
+        """Trace an external action on a machine. It has no cause, and causes the next events."""
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)

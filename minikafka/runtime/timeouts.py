@@ -35,7 +35,7 @@ def set_timeouts(sim: Simulator, *, is_spread: bool) -> None:
 
 
 def keep_timeouts(sim: Simulator, host: SimulatedBroker) -> None:
-    """Apply the latest `set_timeouts` to a controller, for example after its restart."""
+    """Apply the latest `set_timeouts` to a controller, for example after a restart."""
     moved = [event.what for event in sim.trace or () if event.kind == "timeouts_moved"
              and event.node == host.name]  # fmt: skip
     if not moved or not host.alive:
@@ -46,14 +46,14 @@ def keep_timeouts(sim: Simulator, host: SimulatedBroker) -> None:
     def move(at: int) -> int:
         at += int((offset_us - at) % every_us)
         if is_together and raft.role is Role.FOLLOWER:
-            _wait_with(sim, raft, at)
+            _align_followers(sim, raft, at)
         return at
 
     with host.entered() as now:
         raft.move_timeouts(move, now)
 
 
-def _wait_with(sim: Simulator, raft: Raft, until: int) -> None:
+def _align_followers(sim: Simulator, raft: Raft, until: int) -> None:
     """Give this timeout to the followers that last heard from the leader at about the same time."""
     for host in sim.cluster_hosts():
         other = host.node.quorum

@@ -6,9 +6,9 @@
 
 `pytest_plugin.py` wraps it in a fixture; docs/testing.md is the user guide.
 
-The broker is a process and not a thread, because tests change the process that they run in: they
-stop its clock, replace its file system, forbid its sockets, fork it, and measure the coverage of
-its threads. So this file only sends commands to the standard input of that process:
+The broker is a process rather than a thread, because tests change the process that they run in:
+they stop its clock, replace its file system, block its sockets, fork it, and measure the coverage
+of its threads. This file only sends commands to the broker's standard input:
 
     test process (this file)                     broker process (__main__.py, faults.py)
                                            ◄──   [0, "ok", "127.0.0.1:40123"]
@@ -44,7 +44,7 @@ _with_faults: set[RunningBroker] = set()
 
 
 class Fault:
-    """A fault that was injected. A test can check that it has happened: `fault.count == 1`."""
+    """An injected fault. A test can check that it was triggered: `fault.count == 1`."""
 
     def __init__(self, name: str, get_count: Callable[[], int]) -> None:
         self._name = name
@@ -62,9 +62,9 @@ class Fault:
 class RunningBroker:
     """A broker or a cluster at `bootstrap_servers`, which is also its `str()`.
 
-    A fault affects the next `times` requests that match; with `times=None`, all until `heal`. With
-    a `client_id`, it affects only clients with that `client.id`. `api` is Kafka's name of a
-    request, such as "Produce", "Fetch" or "OffsetCommit".
+    A fault affects the next `times` matching requests, or all of them until `heal` if `times=None`.
+    With a `client_id`, it affects only clients with that `client.id`. `api` is a Kafka request
+    name, such as "Produce", "Fetch" or "OffsetCommit".
     """
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
@@ -75,7 +75,7 @@ class RunningBroker:
         self.bootstrap_servers: str = self._read_result()
 
     def topic(self, partitions: int = 1) -> str:
-        """Create a topic with a new name, and return the name."""
+        """Create a topic with a unique name, and return the name."""
         if not isinstance(partitions, int):
             raise TypeError(
                 f"partitions must be an int, not {partitions!r}; the topic gets a new name, "
@@ -86,7 +86,7 @@ class RunningBroker:
         return name
 
     def group(self) -> str:
-        """Return a new name for a consumer group."""
+        """Return a unique consumer group name."""
         return f"{NAMES}group-{next(self._numbers)}"
 
     # --- faults that wait for a request -------------------------------------------------------
@@ -98,7 +98,7 @@ class RunningBroker:
         client_id: str | None = None,
         times: int | None = 1,
     ) -> Fault:
-        """Refuse the next Produce request with this error, given by Kafka's name or number.
+        """Reject the next Produce request with this Kafka error, given by name or number.
 
         Its records are not written. With a `topic`, records for other topics are still written.
         """
@@ -107,37 +107,38 @@ class RunningBroker:
     def delay_response(
         self, api: str, ms: float, *, client_id: str | None = None, times: int | None = 1
     ) -> Fault:
-        """Handle the next such request as usual, but send its response `ms` milliseconds late."""
+        """Handle the next matching request as usual, but send its response `ms` milliseconds
+        late."""
         return self._inject("delay_response", api, ms, client_id, times)
 
     def lose_request(
         self, api: str, *, client_id: str | None = None, times: int | None = 1
     ) -> Fault:
-        """Break the connection of the next such request before the request has any effect."""
+        """Drop the next matching request unprocessed, and break its connection."""
         return self._inject("lose_request", api, client_id, times)
 
     def lose_response(
         self, api: str, *, client_id: str | None = None, times: int | None = 1
     ) -> Fault:
-        """Handle the next such request, then break its connection instead of responding."""
+        """Handle the next matching request, then break its connection instead of responding."""
         return self._inject("lose_response", api, client_id, times)
 
     def fence_producer(self, topic: str, *, client_id: str | None = None) -> Fault:
         """Fence the idempotent producers that have sent records to this topic.
 
-        All their further batches get INVALID_PRODUCER_EPOCH. New producers are not affected.
-        Raises ValueError if there is no such producer.
+        All their later batches get INVALID_PRODUCER_EPOCH. New producers are not affected. Raises
+        ValueError if there is no such producer.
         """
         return self._inject("fence_producer", topic, client_id)
 
     def heal(self) -> None:
-        """End all these faults, and send delayed responses now."""
+        """Clear all injected faults, and send delayed responses now."""
         _with_faults.discard(self)
         self._call("heal")
 
-    # --- faults that happen at once -----------------------------------------------------------
+    # --- immediate faults ---------------------------------------------------------------------
     def break_connections(self, *, client_id: str | None = None) -> int:
-        """Close the connections of clients, and return how many there were."""
+        """Close client connections, and return how many were closed."""
         return int(self._call("break_connections", client_id))
 
     def end_session(self, group: str, *, client_id: str | None = None) -> None:
@@ -148,7 +149,7 @@ class RunningBroker:
         self._call("end_session", group, client_id)
 
     def move_leader(self, topic: str, partition: int = 0) -> int:
-        """Make the next replica the leader of a partition, and return the id of its broker.
+        """Make the next replica the partition's leader, and return its broker id.
 
         Raises ValueError if there is only one replica: this fault needs a cluster.
         """
@@ -205,8 +206,8 @@ def run_broker(**configs: object) -> Iterator[RunningBroker]:
 
 @contextmanager
 def run_cluster(brokers: int = 3, **configs: object) -> Iterator[RunningBroker]:
-    """Run a cluster in the same way. Topics get 3 replicas, or fewer if there are fewer brokers."""
-    # -P: a file in the project under test must not replace a module of the same name.
+    """Like `run_broker`, for a cluster. Topics get 3 replicas if there are enough brokers."""
+    # -P: a file in the project under test must not shadow a module of the same name.
     command = [sys.executable, "-P", "-m", "minikafka.testing", json.dumps([brokers, configs])]
     owner = os.getpid()
     pipe = subprocess.PIPE
@@ -224,7 +225,7 @@ def run_cluster(brokers: int = 3, **configs: object) -> Iterator[RunningBroker]:
 
 
 def heal_all() -> None:
-    """End the faults of all running brokers. The plug-in calls this after each test."""
+    """Clear the faults on all running brokers. The plug-in calls this after each test."""
     for broker in list(_with_faults):
         with suppress(RuntimeError):  # a broker that has stopped has no faults
             broker.heal()

@@ -33,7 +33,7 @@ from minikafka.wire.messages import REQUESTS
 from minikafka.wire.messages.leave_group import MemberIdentity
 
 QUICK_GROUPS = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1}
-"""By default, a new group waits 3 s for more members, and the first one creates 50 partitions."""
+"""By default, a new group waits 3 s for more members, and the first group creates 50 partitions."""
 
 MAX_BROKERS = 9
 TIMEOUT_MS = 60_000
@@ -54,7 +54,7 @@ class Commands:
             driver.run_in_thread()
             stack.callback(driver.close)
         if count > 1:
-            self._wait("the start", lambda broker: len(broker.image.live_brokers()) == count)
+            self._wait("startup", lambda broker: len(broker.image.live_brokers()) == count)
         self.address = ",".join(str(driver.address) for driver in self.drivers)
         self.admin = stack.enter_context(Admin(self.address, client_id=OWN_CLIENT_ID))
 
@@ -90,7 +90,7 @@ class Commands:
         return self._add(Rule(api, client_id, times, loses_response=True))
 
     def fence_producer(self, topic: str, client_id: str | None) -> int:
-        """Fence the producer id and not only its epoch, which a producer can raise by itself."""
+        """Fence the producer id, not just its epoch, which a producer can bump on its own."""
         fenced = {
             batch.producer_id
             for broker, _ in self._brokers()
@@ -160,7 +160,7 @@ class Commands:
         replicas = partitions[index].replicas
         if len(replicas) == 1:
             raise ValueError(
-                f"{tp} has only one replica; use the fixture minikafka_cluster, or run_cluster()"
+                f"{tp} has only one replica; use the minikafka_cluster fixture or run_cluster()"
             )
         after = replicas.index(partitions[index].leader) + 1
         order = [*replicas[after:], *replicas[:after]]
@@ -197,7 +197,7 @@ class Commands:
 
 def _drivers(count: int, configs: Mapping[str, object], data: str) -> list[Driver]:
     if whole_number("brokers", count, MAX_BROKERS, least=1) > 1:
-        from minikafka.testing.cluster import cluster_drivers  # a single broker starts without it
+        from minikafka.testing.cluster import cluster_drivers  # not needed for a single broker
 
         return cluster_drivers(count, configs, data)
     config = BrokerConfig.of({"node.id": 1, "listeners": "PLAINTEXT://127.0.0.1:0", **configs})

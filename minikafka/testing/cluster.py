@@ -1,4 +1,4 @@
-"""Several brokers for tests, as threads of one process. Broker 1 is also the only controller.
+"""Several brokers for tests, as threads in one process. Broker 1 is also the only controller.
 
 Brokers reach each other through a separate listener, so faults can distinguish them from clients.
 """
@@ -37,7 +37,7 @@ class FaultyMember(FaultyBroker, Member):
 
 
 def cluster_drivers(count: int, configs: Mapping[str, object], data: str) -> list[Driver]:
-    """The drivers of `count` brokers. They listen, but have not started. Raises ValueError."""
+    """Create drivers for `count` brokers, listening but not started. Raises ValueError."""
     for name in configs:
         if name.replace(".", "_") in (*LISTENERS, "advertised_listeners", "node_id"):
             raise ValueError(f"{name} cannot be set for a cluster: each broker gets its own")

@@ -4,9 +4,9 @@
                                          │ refused batches           │
       response ◄─ delay_response? lose_response? ◄───────────────────┘
 
-A connection has one request in service at a time (runtime/loop.py). So the next response on a
-channel belongs to the request that a fault has matched, however long that request waits. And while
-a response is delayed, the requests behind it wait, as they do at a slow broker.
+A connection has one request in service at a time (runtime/loop.py), so the next response on a
+channel belongs to the request that a fault has matched, however long that request waits. While a
+response is delayed, the requests behind it wait, as they do at a slow broker.
 
 Faults affect clients only, never replication or the quorum.
 """
@@ -34,7 +34,7 @@ from minikafka.wire.messages.produce import (
 OWN_CLIENT_ID = "minikafka-testing"
 """The admin client that creates topics for the tests. No fault affects it."""
 
-REASON = "a test has injected this fault"
+REASON = "fault injected by a test"
 NO_PRODUCER_ID = -1
 
 
@@ -56,7 +56,7 @@ class Rule(NamedTuple):
     loses_response: bool = False
     delay_ms: float = 0
     refuses: Callable[[Batch], bool] | None = None
-    error: ErrorCode = ErrorCode.NONE  # for the batches that it refuses
+    error: ErrorCode = ErrorCode.NONE  # for rejected batches
 
     def matches(self, request: Request, batches: list[Batch]) -> bool:
         return (
@@ -67,10 +67,11 @@ class Rule(NamedTuple):
 
 
 class Rules:
-    """The faults of all brokers of a cluster. It has a lock, because each broker has a thread."""
+    """The fault rules for a whole cluster. A lock guards them, as each broker has its own
+    thread."""
 
     def __init__(self) -> None:
-        self.counts: list[int] = []  # of affected requests, by the number of the rule
+        self.counts: list[int] = []  # affected requests, by rule number
         self._active: dict[int, Rule] = {}
         self._lock = Lock()
 
@@ -82,7 +83,7 @@ class Rules:
             return len(self.counts) - 1
 
     def take(self, request: Request, batches: list[Batch]) -> Rule | None:
-        """Return the oldest rule that matches this request, and count the request for it."""
+        """Return the oldest rule that matches this request, and increment its count."""
         with self._lock:
             for number, rule in self._active.items():
                 if rule.matches(request, batches):
@@ -98,7 +99,7 @@ class Rules:
 
 
 class FaultyBroker(Broker):
-    """See the module's docstring. `rules` has to be set before the start."""
+    """See the module docstring. Set `rules` before starting the broker."""
 
     rules: Rules
 
@@ -106,7 +107,7 @@ class FaultyBroker(Broker):
         super().__init__(*arguments)
         self.clients: dict[Channel, str | None] = {}  # open connections, with their client ids
         self.seen_batches: set[Batch] = set()
-        # For requests in service: what has to happen to their responses.
+        # The faults to apply to the responses of in-progress requests.
         self._matched: dict[Channel, Rule] = {}
         self._refused: dict[Channel, list[TopicProduceResponse]] = {}
         self._delayed: dict[Channel, tuple[Timer, list[Message | Unmuted]]] = {}
@@ -168,7 +169,7 @@ class FaultyBroker(Broker):
         return batches
 
     def _refuse(self, request: Request, is_refused: list[bool], error: ErrorCode) -> Request:
-        """Return the request without the refused batches. Their errors wait for its response."""
+        """Remove rejected batches from the request, and save their errors for the response."""
         body, verdicts = request.body, iter(is_refused)
         rest = ProduceRequest(body.transactional_id, body.acks, body.timeout_ms, [])
         refused = []
@@ -207,7 +208,7 @@ class FaultyBroker(Broker):
     def _apply_faults(self, response: Response, now: int) -> Response | Closed:
         channel = response.channel
         if refused := self._refused.pop(channel, None):
-            if response.body is None:  # with acks=0, Kafka reports errors by closing
+            if response.body is None:  # with acks=0, Kafka reports errors by disconnecting
                 return Closed(channel, REASON)
             response.body.responses += refused
         if rule := self._matched.pop(channel, None):
@@ -224,6 +225,6 @@ class FaultyBroker(Broker):
 
 
 def _producer_id(records: Any) -> int:
-    with suppress(RecordError):  # the broker will refuse the batch
+    with suppress(RecordError):  # the broker will reject the batch
         return read_header(records or b"").producer_id
     return NO_PRODUCER_ID

@@ -10,7 +10,7 @@
       …
 
 The codec is generated code (compiler.py). This file reads the same declarations slowly, and notes
-where each value begins and ends, down to the varints of records. The wire explorer shows the
+where each value begins and ends, down to the varints in records. The wire explorer shows the
 result. Tests check every message in every version: each byte belongs to exactly one value.
 
 Invalid frames do not raise an error, because they are the interesting ones. The unreadable
@@ -50,7 +50,7 @@ API_VERSIONS_KEY = 18
 SIZE_BYTES = 4
 SHOWN = 60
 """The maximum length of a value's text."""
-MOST = 1_500
+MAX_VALUES = 1_500
 """The maximum number of values that get their own piece."""
 UNPACKED_LIMIT_BYTES = 1 << 24
 UNREAD = "unread"
@@ -112,7 +112,7 @@ class Piece:
 
 
 def dissect_request(frame: bytes) -> Piece:
-    """The pieces of a request, beginning with its size."""
+    """Split a request into pieces, starting with its size prefix."""
     key, version = _header(frame)
     cls = REQUESTS[key] if key in API_KEYS else None
     if cls is None or version not in cls.VERSIONS:
@@ -123,7 +123,7 @@ def dissect_request(frame: bytes) -> Piece:
 
 
 def dissect_response(frame: bytes, api_key: int, version: int) -> Piece:
-    """The pieces of a response. It does not name its request, so the caller has to."""
+    """Split a response into pieces. The caller must supply the API key and version."""
     if api_key not in API_KEYS or version not in REQUESTS[api_key].VERSIONS:
         return _Walk(frame).unknown("response", api_key, version)
     cls = REQUESTS[api_key].RESPONSE
@@ -138,10 +138,10 @@ def _header(frame: bytes) -> tuple[int, int]:
 
 
 class _Walk:
-    """Reads a frame once, from the left.
+    """Reads a frame once, from start to end.
 
-    `open` are the groups around the current position, the outermost first. If a value cannot be
-    read, they keep the pieces before it.
+    `open` holds the groups around the current position, outermost first. If a value cannot be read,
+    they keep the pieces before it.
     """
 
     def __init__(self, data: bytes) -> None:
@@ -211,7 +211,7 @@ class _Walk:
 
     @property
     def is_full(self) -> bool:
-        return self.value_count >= MOST
+        return self.value_count >= MAX_VALUES
 
     def group(self, name: str, cls: type[Message], version: int) -> Piece:
         return self.struct(name, cls, version, version in cls.FLEXIBLE)
@@ -285,7 +285,7 @@ class _Walk:
             if tag in known:
                 pieces.append(self.field(known[tag], version, flexible=True))
                 if self.at != end:
-                    raise ValueError(f"tag {tag} has {size} bytes, {name} ends elsewhere")
+                    raise ValueError(f"tag {tag} has {size} bytes, but {name} ends elsewhere")
             else:
                 pieces.append(Piece(name, begin, end, _bytes(self.take(size)), "unknown tag"))
         return Piece(name, start, self.at, pieces=pieces)
@@ -387,7 +387,7 @@ class _Walk:
             if not self.at <= batch_end <= end:
                 raise ValueError(f"a batch of {values['batch_length']} bytes does not fit")
             if values["magic"] != 2:
-                raise ValueError(f"a batch of magic {values['magic']}; only 2 is supported")
+                raise ValueError(f"the batch has magic {values['magic']}; only 2 is supported")
             _explain_header(pieces)
             count = values["record_count"]
             if codec := values["attributes"] & 7:
@@ -457,7 +457,7 @@ def _bytes_follow(count: int) -> str:
 
 
 def _rest(count: int, noun: str, start: int, end: int) -> Piece:
-    """The other elements of a long list, as one piece."""
+    """The remaining elements of a long list, as one piece."""
     words = f"{count:,} more {noun}{'s' * (count != 1)}"
     return Piece(f"and {words}", start, end, f"{end - start:,} bytes", "left out")
 
@@ -467,7 +467,7 @@ def _codec(number: int) -> str:
 
 
 def _explain_header(pieces: list[Piece]) -> None:
-    """Explain the numbers in the header of a batch."""
+    """Explain the numbers in a batch header."""
     for piece in pieces:
         if piece.name == "attributes":
             bits = int(piece.value)
@@ -478,7 +478,7 @@ def _explain_header(pieces: list[Piece]) -> None:
 
 
 def _summary(records: list[Piece], count: int) -> str:
-    """`2 records, bob: tea, null: scone`."""
+    """Summarise records, as in `2 records, bob: tea, null: scone`."""
     listed = []
     for record in records:
         values = {piece.name: piece.value for piece in record.pieces}
@@ -509,7 +509,7 @@ def _meaning(name: str, value: str) -> str:
 
 
 def _bytes(data: bytes) -> str:
-    """Bytes as text if they are text, else in hexadecimal."""
+    """Format bytes as text if possible, otherwise as hexadecimal."""
     try:
         text = data.decode()
     except UnicodeDecodeError:

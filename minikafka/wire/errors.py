@@ -1,4 +1,4 @@
-"""The error codes of Kafka's protocol, and the exceptions that carry them.
+"""Kafka's protocol error codes, and the exceptions that carry them.
 
 A response reports an error as a number:
 
@@ -8,10 +8,10 @@ A response reports an error as a number:
       ErrorCode(6).retriable  True: the same request may succeed later
       ErrorCode(6).refresh    True: but ask for fresh metadata first
 
-Numbers, names and the two properties are Kafka's (class `Errors`, and whether its
-exception is a `RetriableException` or a `RefreshRetriableException`); the
-descriptions are ours. In messages the field stays a plain int: making the enum
-member while decoding would cost more than the rest of the decoding.
+Numbers, names and the two properties are Kafka's (class `Errors`, and whether its exception is a
+`RetriableException` or a `RefreshRetriableException`); the descriptions are ours. In messages the
+field stays a plain int: creating the enum member while decoding would cost more than the rest of
+the decoding.
 
 There are three exceptions:
 
@@ -38,7 +38,7 @@ class ErrorCode(IntEnum):
     refresh: bool
     """A retry can succeed only after the client has looked up the leader or coordinator again."""
 
-    # The defaults are for the type checker alone: `ErrorCode(6)` looks a member up.
+    # The defaults exist only for the type checker: `ErrorCode(6)` looks up a member.
     def __new__(cls, code: int, description: str = "", retry: int = 0) -> ErrorCode:
         member = int.__new__(cls, code)
         member._value_ = code
@@ -49,16 +49,16 @@ class ErrorCode(IntEnum):
 
     @classmethod
     def of(cls, code: int) -> ErrorCode:
-        """The member for a number from the wire; UNKNOWN_SERVER_ERROR for one not known here."""
+        """The member for a wire error code, or UNKNOWN_SERVER_ERROR if it is not recognised."""
         try:
             return cls(code)
         except ValueError:
             return cls.UNKNOWN_SERVER_ERROR
 
-    UNKNOWN_SERVER_ERROR = -1, "The server had an unexpected error."
+    UNKNOWN_SERVER_ERROR = -1, "The server encountered an unexpected error."
     NONE = 0, "No error."
     OFFSET_OUT_OF_RANGE = 1, "The offset is outside the range of the partition's log."
-    CORRUPT_MESSAGE = 2, "A batch fails its checksum or contradicts its own header.", _LATER
+    CORRUPT_MESSAGE = 2, "A batch has a bad checksum or does not match its header.", _LATER
     UNKNOWN_TOPIC_OR_PARTITION = 3, "This broker has no such topic or partition.", _REFRESH
     INVALID_FETCH_SIZE = 4, "The fetch size is invalid."
     LEADER_NOT_AVAILABLE = 5, "The partition has no leader at the moment.", _REFRESH
@@ -70,7 +70,7 @@ class ErrorCode(IntEnum):
     STALE_CONTROLLER_EPOCH = 11, "The sender is a controller that has been replaced."
     OFFSET_METADATA_TOO_LARGE = 12, "The metadata of a committed offset is too long."
     NETWORK_EXCEPTION = 13, "The connection closed before the response arrived.", _REFRESH
-    COORDINATOR_LOAD_IN_PROGRESS = 14, "The coordinator is still reading its own log.", _LATER
+    COORDINATOR_LOAD_IN_PROGRESS = 14, "The coordinator is still loading its state.", _LATER
     COORDINATOR_NOT_AVAILABLE = 15, "There is no coordinator at the moment.", _REFRESH
     NOT_COORDINATOR = 16, "This broker does not coordinate that key.", _REFRESH
     INVALID_TOPIC_EXCEPTION = 17, "The topic name is invalid, or not allowed in this operation."
@@ -84,19 +84,19 @@ class ErrorCode(IntEnum):
     INVALID_REQUIRED_ACKS = 21, "acks must be -1, 0 or 1."
     ILLEGAL_GENERATION = 22, "The member's generation is not the group's current one."
     INCONSISTENT_GROUP_PROTOCOL = 23, "The member shares no assignor or type with the group."
-    INVALID_GROUP_ID = 24, "The group's name is not allowed."
+    INVALID_GROUP_ID = 24, "The group id is invalid."
     UNKNOWN_MEMBER_ID = 25, "The group has no such member."
     INVALID_SESSION_TIMEOUT = 26, "The session timeout is outside the broker's bounds."
-    REBALANCE_IN_PROGRESS = 27, "The group is rebalancing; join again."
+    REBALANCE_IN_PROGRESS = 27, "The group is rebalancing; rejoin it."
     INVALID_COMMIT_OFFSET_SIZE = 28, "The commit is too large."
-    TOPIC_AUTHORIZATION_FAILED = 29, "The principal may not do this to the topic."
-    GROUP_AUTHORIZATION_FAILED = 30, "The principal may not do this to the group."
-    CLUSTER_AUTHORIZATION_FAILED = 31, "The principal may not do this to the cluster."
+    TOPIC_AUTHORIZATION_FAILED = 29, "The topic operation is not authorized."
+    GROUP_AUTHORIZATION_FAILED = 30, "The group operation is not authorized."
+    CLUSTER_AUTHORIZATION_FAILED = 31, "The cluster operation is not authorized."
     INVALID_TIMESTAMP = 32, "A record's timestamp is too far from the broker's clock."
     UNSUPPORTED_SASL_MECHANISM = 33, "The broker does not support this SASL mechanism."
     ILLEGAL_SASL_STATE = 34, "The request is invalid in the current SASL state."
-    UNSUPPORTED_VERSION = 35, "The API is not served in this version."
-    TOPIC_ALREADY_EXISTS = 36, "A topic of this name exists already."
+    UNSUPPORTED_VERSION = 35, "This API version is not supported."
+    TOPIC_ALREADY_EXISTS = 36, "A topic with this name already exists."
     INVALID_PARTITIONS = 37, "The number of partitions is invalid."
     INVALID_REPLICATION_FACTOR = 38, "The replication factor is below 1 or above the broker count."
     INVALID_REPLICA_ASSIGNMENT = 39, "The list of replicas is invalid."
@@ -104,11 +104,11 @@ class ErrorCode(IntEnum):
     NOT_CONTROLLER = 41, "This node is not the active controller.", _LATER
     INVALID_REQUEST = 42, "The request is inconsistent or incomplete."
     UNSUPPORTED_FOR_MESSAGE_FORMAT = 43, "The batch format does not support this operation."
-    POLICY_VIOLATION = 44, "A policy of the cluster forbids the request."
+    POLICY_VIOLATION = 44, "A cluster policy forbids the request."
     OUT_OF_ORDER_SEQUENCE_NUMBER = 45, "The batch does not have the expected sequence number."
     DUPLICATE_SEQUENCE_NUMBER = 46, "The batch is already in the log."
     INVALID_PRODUCER_EPOCH = 47, "A newer instance of this producer has taken over."
-    INVALID_TXN_STATE = 48, "The transaction is in a state that does not allow this."
+    INVALID_TXN_STATE = 48, "The transaction's state does not allow this operation."
     INVALID_PRODUCER_ID_MAPPING = 49, "The producer id does not belong to the transactional id."
     INVALID_TRANSACTION_TIMEOUT = 50, "The timeout exceeds transaction.max.timeout.ms."
     CONCURRENT_TRANSACTIONS = 51, "The previous transaction is not finished yet.", _LATER
@@ -118,16 +118,16 @@ class ErrorCode(IntEnum):
     OPERATION_NOT_ATTEMPTED = 55, "Another part of the request failed first."
     KAFKA_STORAGE_ERROR = 56, "The disk failed.", _REFRESH
     LOG_DIR_NOT_FOUND = 57, "The broker has no such log directory."
-    SASL_AUTHENTICATION_FAILED = 58, "The credentials were refused."
+    SASL_AUTHENTICATION_FAILED = 58, "The credentials were rejected."
     UNKNOWN_PRODUCER_ID = 59, "The log has no state for this producer."
     REASSIGNMENT_IN_PROGRESS = 60, "The partition is being moved."
-    DELEGATION_TOKEN_AUTH_DISABLED = 61, "Delegation tokens are switched off."
+    DELEGATION_TOKEN_AUTH_DISABLED = 61, "Delegation tokens are disabled."
     DELEGATION_TOKEN_NOT_FOUND = 62, "There is no such delegation token."
-    DELEGATION_TOKEN_OWNER_MISMATCH = 63, "The token belongs to somebody else."
-    DELEGATION_TOKEN_REQUEST_NOT_ALLOWED = 64, "This kind of connection cannot ask for tokens."
-    DELEGATION_TOKEN_AUTHORIZATION_FAILED = 65, "The principal may not do this to the token."
+    DELEGATION_TOKEN_OWNER_MISMATCH = 63, "The token belongs to another principal."
+    DELEGATION_TOKEN_REQUEST_NOT_ALLOWED = 64, "This kind of connection cannot request tokens."
+    DELEGATION_TOKEN_AUTHORIZATION_FAILED = 65, "The token operation is not authorized."
     DELEGATION_TOKEN_EXPIRED = 66, "The token has expired."
-    INVALID_PRINCIPAL_TYPE = 67, "Principals of this type are not known."
+    INVALID_PRINCIPAL_TYPE = 67, "This principal type is not supported."
     NON_EMPTY_GROUP = 68, "The group still has members."
     GROUP_ID_NOT_FOUND = 69, "There is no such group."
     FETCH_SESSION_ID_NOT_FOUND = 70, "The broker has dropped this fetch session.", _LATER
@@ -136,20 +136,20 @@ class ErrorCode(IntEnum):
     TOPIC_DELETION_DISABLED = 73, "delete.topic.enable is false."
     FENCED_LEADER_EPOCH = 74, "The leader epoch is older than the broker's.", _REFRESH
     UNKNOWN_LEADER_EPOCH = 75, "The leader epoch is newer than the broker's.", _LATER
-    UNSUPPORTED_COMPRESSION_TYPE = 76, "This version cannot carry the batch's compression."
+    UNSUPPORTED_COMPRESSION_TYPE = 76, "This version does not support the batch's codec."
     STALE_BROKER_EPOCH = 77, "The broker has registered again with a newer epoch."
     OFFSET_NOT_AVAILABLE = 78, "A new leader does not know the high watermark yet.", _LATER
-    MEMBER_ID_REQUIRED = 79, "Join again, with the member id in this response."
+    MEMBER_ID_REQUIRED = 79, "Rejoin with the member id in this response."
     PREFERRED_LEADER_NOT_AVAILABLE = 80, "The preferred leader is not available.", _REFRESH
     GROUP_MAX_SIZE_REACHED = 81, "The group is full."
     FENCED_INSTANCE_ID = 82, "Another member uses this group.instance.id now."
-    ELIGIBLE_LEADERS_NOT_AVAILABLE = 83, "No replica may become leader.", _REFRESH
+    ELIGIBLE_LEADERS_NOT_AVAILABLE = 83, "No replica is eligible to become leader.", _REFRESH
     ELECTION_NOT_NEEDED = 84, "The partition already has the requested leader.", _REFRESH
     NO_REASSIGNMENT_IN_PROGRESS = 85, "The partition is not being moved."
-    GROUP_SUBSCRIBED_TO_TOPIC = 86, "The group still reads the topic."
-    INVALID_RECORD = 87, "A record breaks a rule of its topic."
+    GROUP_SUBSCRIBED_TO_TOPIC = 86, "The group is still subscribed to the topic."
+    INVALID_RECORD = 87, "A record failed the broker's validation."
     UNSTABLE_OFFSET_COMMIT = 88, "A transaction that commits offsets is still open.", _LATER
-    THROTTLING_QUOTA_EXCEEDED = 89, "The quota is used up for now.", _LATER
+    THROTTLING_QUOTA_EXCEEDED = 89, "The quota has been exceeded.", _LATER
     PRODUCER_FENCED = 90, "A newer producer uses the same transactional id."
     RESOURCE_NOT_FOUND = 91, "There is no such resource."
     DUPLICATE_RESOURCE = 92, "The request names a resource twice."
@@ -159,7 +159,7 @@ class ErrorCode(IntEnum):
     FEATURE_UPDATE_FAILED = 96, "The feature could not be updated."
     PRINCIPAL_DESERIALIZATION_FAILURE = 97, "A forwarded principal could not be read."
     SNAPSHOT_NOT_FOUND = 98, "There is no such snapshot."
-    POSITION_OUT_OF_RANGE = 99, "The position lies outside of the snapshot."
+    POSITION_OUT_OF_RANGE = 99, "The position is outside the snapshot."
     UNKNOWN_TOPIC_ID = 100, "This broker has no topic with this id.", _REFRESH
     DUPLICATE_BROKER_REGISTRATION = 101, "Another broker uses this id."
     BROKER_ID_NOT_REGISTERED = 102, "No broker is registered under this id."
@@ -167,7 +167,7 @@ class ErrorCode(IntEnum):
     INCONSISTENT_CLUSTER_ID = 104, "The request is meant for another cluster."
     TRANSACTIONAL_ID_NOT_FOUND = 105, "There is no such transactional id."
     FETCH_SESSION_TOPIC_ID_ERROR = 106, "A fetch session mixes topic names and ids.", _LATER
-    INELIGIBLE_REPLICA = 107, "The new ISR names a replica that may not be in it."
+    INELIGIBLE_REPLICA = 107, "The new ISR contains an ineligible replica."
     NEW_LEADER_ELECTED = 108, "The change succeeded, and the partition has a new leader."
     OFFSET_MOVED_TO_TIERED_STORAGE = 109, "The offset is in remote storage only."
     FENCED_MEMBER_EPOCH = 110, "The coordinator has fenced the member; rejoin."
@@ -179,7 +179,7 @@ class ErrorCode(IntEnum):
     UNKNOWN_CONTROLLER_ID = 116, "There is no such controller."
     UNKNOWN_SUBSCRIPTION_ID = 117, "The telemetry subscription is unknown or outdated."
     TELEMETRY_TOO_LARGE = 118, "The pushed metrics are too large."
-    INVALID_REGISTRATION = 119, "The controller refuses the broker's registration."
+    INVALID_REGISTRATION = 119, "The controller rejected the broker's registration."
     TRANSACTION_ABORTABLE = 120, "The transaction has failed; abort it and continue."
     INVALID_RECORD_STATE = 121, "The shared record is not in a state to be acknowledged."
     SHARE_SESSION_NOT_FOUND = 122, "The broker has dropped this share session.", _LATER
@@ -200,7 +200,7 @@ LONGEST_MESSAGE = 1000
 
 
 def cut(text: str) -> str:
-    """Shorten `text`, ending it with "…", if it is too long for a response."""
+    """Truncate `text` with "…" if it is too long for a response."""
     return text if len(text) <= LONGEST_MESSAGE else text[: LONGEST_MESSAGE - 1] + "…"
 
 
@@ -210,8 +210,8 @@ class KafkaError(Exception):
     Machines raise it; handlers turn it into the `error_code` (and `error_message`) of a response;
     clients raise it again on the other side.
 
-    The reason may quote a client's input, so it is cut to LONGEST_MESSAGE characters. A string on
-    the wire has at most 32,767 bytes, and an error must always fit into a response.
+    The reason may quote a client's input, so it is truncated to LONGEST_MESSAGE characters. A
+    string on the wire has at most 32,767 bytes, and an error must always fit into a response.
     """
 
     def __init__(self, code: ErrorCode | int, why: str | None = None) -> None:
@@ -231,8 +231,8 @@ class KafkaError(Exception):
 class UnsupportedVersion(KafkaError):
     """A message contains a value that the chosen version cannot represent.
 
-    Kafka's `UnsupportedVersionException`. Raised by the side that encodes, so no incorrect message
-    reaches the wire.
+    Kafka's `UnsupportedVersionException`. Raised by the encoder, so no incorrect message reaches
+    the wire.
     """
 
     def __init__(self, why: str) -> None:

@@ -13,7 +13,7 @@
       parts = encode(HeartbeatRequest(group_id="g", generation_id=3), version=4)
       request = decode(HeartbeatRequest, 4, b"".join(parts))
 
-Apache Kafka generates a Java class from each JSON schema when it is built. Here the class *is* the
+Apache Kafka generates a Java class from each JSON schema at build time. Here the class *is* the
 schema, and its encoder and decoder are generated when a version is first used. A field that does
 not exist in a version has its default, so handlers need not check versions. The sender gets
 `UnsupportedVersion` for a value that the version cannot hold.
@@ -57,10 +57,10 @@ class _Declared(type):
 
 
 # Without field specifiers, type checkers assume that every field has a default, which is true:
-# that of `int32()` is 0.
+# `int32()` defaults to 0.
 @dataclass_transform()
 class Struct(metaclass=_Declared):
-    """A group of fields in a message. Do not change it after the message was sent."""
+    """A group of fields in a message. Do not change it after the message is sent."""
 
     FIELDS: ClassVar[tuple[Field, ...]]
 
@@ -94,7 +94,7 @@ def _show(field: Field, value: Any) -> str:
 
 
 class _Compiled(dict[int, F], Generic[F]):
-    """The generated functions of a message, by version. They are generated when needed."""
+    """A message's codec functions by version, generated on demand."""
 
     def __init__(self, cls: type[Message], compiler: Any) -> None:
         self.cls = cls
@@ -115,7 +115,7 @@ class Message(Struct):
     """A request, a response, or a record with a version."""
 
     API_KEY: ClassVar[int]
-    """The number of the API, or of the record type in the metadata log; -1 if there is none."""
+    """The API key or metadata record type, or -1 if there is none."""
     NAME: ClassVar[str]
     """The API's name, `"Fetch"` for both FetchRequest and FetchResponse."""
     VERSIONS: ClassVar[Versions]
@@ -136,7 +136,7 @@ class Message(Struct):
         flexible: str = "none",
         answers: type[Message] | None = None,
     ) -> None:
-        """A response has the key and the versions of the request that it answers."""
+        """A response inherits its request's API key and versions."""
         cls.API_KEY = api_key
         cls.NAME = cls.__name__.removesuffix("Request").removesuffix("Response")
         cls.VERSIONS, compact = _range(versions), _range(flexible)
@@ -156,7 +156,7 @@ _range = versions  # `versions` is also the name of an option above
 
 
 def encode(message: Message, version: int) -> list[Part]:
-    """The message as bytes, in parts to be sent one after the other.
+    """Encode a message as a list of parts to send in order.
 
     The first part is bytes. Records of more than 4 KB are not copied: they are separate parts, as a
     buffer or as a slice of a file. Raises UnsupportedVersion if the version does not exist or

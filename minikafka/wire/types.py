@@ -10,7 +10,7 @@ with its versions, its default, and whether it may be null. The names and defaul
 Kafka's message schemas (`clients/src/main/resources/common/message/README.md`), so a declaration
 can be compared with the original.
 
-From the first *flexible* version of a message on (KIP-482), lengths are varints, and structs have
+Starting with a message's first *flexible* version (KIP-482), lengths are varints, and structs have
 tagged fields:
 
                  before                           flexible ("compact")
@@ -22,7 +22,7 @@ tagged fields:
 
       tagged fields   uvarint count, then each: uvarint tag, uvarint size, value
 
-Tagged fields with default values are omitted, and a reader skips unknown tags. So Kafka can add
+Tagged fields with default values are omitted, and a reader skips unknown tags, so Kafka can add
 fields without a new version.
 
 **UUIDs**, such as topic ids, are 16 `bytes`, which is the fastest form. `uuid_text` formats them as
@@ -57,7 +57,7 @@ Part = Buffer | Sendable
 
 
 def joined(parts: Sequence[Part]) -> bytes:
-    """An encoded message as bytes. Parts in files are read."""
+    """Join an encoded message into bytes, reading any parts that are in files."""
     if len(parts) == 1 and type(parts[0]) is bytes:
         return parts[0]
     memory = (bytes, bytearray, memoryview)
@@ -92,7 +92,7 @@ def versions(text: str | None) -> Versions:
 
 
 class _Unset:
-    """Means that no default is given; None can be a default."""
+    """Marks a missing default, since None is a valid default."""
 
 
 _UNSET: Any = _Unset()
@@ -126,14 +126,15 @@ class Field:
 
     @property
     def default(self) -> Any:
-        """The default value. Default structs are shared, so replace them and never change them."""
+        """The default value. Default structs are shared, so replace them instead of mutating
+        them."""
         if self._default is _UNSET:
             self._default = self.kind.empty()
         return self._default
 
     @property
     def is_fresh(self) -> bool:
-        """The default is a new empty list for each object."""
+        """Whether each object gets a new empty list as its default."""
         return isinstance(self.kind, ArrayKind) and self.default is not None
 
 
@@ -141,7 +142,7 @@ class Kind:
     """The encoding of a value. Calling it declares a field."""
 
     def empty(self) -> Any:
-        """The default of a field of this kind."""
+        """The default value for fields of this kind."""
         raise NotImplementedError
 
     def show(self, value: Any) -> str:
@@ -162,12 +163,12 @@ class Kind:
         """Declare a field.
 
         `exists`    the versions that have it
-        `default`   its default in all versions; without it, zero, "" or []
+        `default`   its default in all versions; if omitted, zero, "" or []
         `nullable`  the versions in which None is allowed
         `ignorable` versions without the field drop its value; otherwise they raise
                     UnsupportedVersion for any value but the default
         `tag`       the number of a tagged field, in the versions `tagged` (or in all)
-        `compact`   False keeps the old form of the length in flexible versions
+        `compact`   False keeps the old length encoding in flexible versions
         """
         field = Field(self, exists)
         field._default = default
@@ -181,7 +182,7 @@ class Kind:
 
 
 class FixedKind(Kind):
-    """A number, boolean or UUID: `code` as in the module `struct`, always `size` bytes."""
+    """A number, boolean or UUID of `size` bytes. `code` is its `struct` format."""
 
     def __init__(self, code: str, size: int, zero: Any) -> None:
         self.code = code
@@ -275,7 +276,7 @@ def uuid_text(value: bytes) -> str:
 
 @lru_cache(maxsize=1024)
 def uuid_from_text(text: str) -> bytes:
-    """Parse a UUID in Kafka's form. Raises ValueError if the text is not one."""
+    """Parse a UUID in Kafka's format. Raises ValueError if it is invalid."""
     from base64 import urlsafe_b64decode
 
     value = urlsafe_b64decode(text + "==")
@@ -285,7 +286,7 @@ def uuid_from_text(text: str) -> bytes:
 
 
 def is_uuid(text: str) -> bool:
-    """Whether this is a UUID in Kafka's form."""
+    """Whether this is a UUID in Kafka's format."""
     try:
         return uuid_text(uuid_from_text(text)) == text
     except ValueError:
@@ -293,10 +294,10 @@ def is_uuid(text: str) -> bool:
 
 
 def random_uuid(random: Random) -> bytes:
-    """A new id (`Uuid.randomUuid`): version 4, and its text does not start with a dash.
+    """A random version 4 UUID whose text does not start with a dash (`Uuid.randomUuid`).
 
     Command-line tools would mistake a leading dash for an option. Ids that Kafka reserves are not
-    of version 4, so this never returns them.
+    version 4, so this never returns them.
     """
     while True:
         value = bytearray(random.randbytes(16))

@@ -258,7 +258,7 @@ def test_a_scenario_is_the_same_again(tmp_path: Path, call: Call) -> None:
 MISTAKES = [
     (["broker", "--data", "d", "--listen", "nowhere"], "host:port"),
     (["broker", "--data", "d", "--set", "log.segment.byte=1"], "did you mean log.segment.bytes?"),
-    (["broker", "--data", "d", "--set", "log.segment.bytes=many"], "a whole number"),
+    (["broker", "--data", "d", "--set", "log.segment.bytes=many"], "a 32-bit integer"),
     (["broker"], "--data"),
     (["broker", "--data", "d", "--set", "log.dirs=elsewhere"], "use --data"),
     (["broker", "--data", "d", "--set", "listeners=PLAINTEXT://:1"], "use --listen"),

@@ -269,7 +269,7 @@ MISTAKES = [
     ("describe known zzz", 1, "there is no group zzz; `minikafka groups list` lists them"),
     ("describe knwon", 1, "there is no group knwon; did you mean known?"),
     ("delete knwon", 1, "there is no group knwon; did you mean known?"),
-    ("reset nowhere --to end", 1, "group nowhere has no committed offsets; name the topics"),
+    ("reset nowhere --to end", 1, "group nowhere has no committed offsets; specify the topics"),
     ("reset knwon --to end", 1, "group knwon has no committed offsets; did you mean known?"),
     ("reset known ordres --to end", 1, "there is no topic ordres; did you mean orders?"),
     ("reset known orders --partition 7 --to end", 1, "topic orders has no partition 7"),

@@ -68,7 +68,10 @@ SUGGESTIONS = [
     ("topics create t --partition 3", "did you mean --partitions?"),
     ("topics create t --config retention.ms=1", "did you mean --set?"),
     ("topics describe --topic t", "usage: minikafka topics describe [OPTIONS] [TOPIC...]"),
-    ("consume --topic t", "give the topic without it; usage: minikafka consume [OPTIONS] TOPIC"),
+    (
+        "consume --topic t",
+        "pass the topic as an argument; usage: minikafka consume [OPTIONS] TOPIC",
+    ),
     ("consume t --from-beginning", "did you mean --from beginning (the default)?"),
     ("consume t --max-messages 5", "did you mean --count?"),
     ("consume t --offset 5", "did you mean --from?"),

@@ -42,4 +42,4 @@ def test_without_a_similar_one_the_error_says_where_all_are(address: str, call: 
 def test_an_error_about_a_partition_stays_as_it_is(address: str, call: Call) -> None:
     done = call("topics", "trim", "orders", "--partition", "9", "--before", "1", "-b", address)
     assert done.code == 1
-    assert "no 9" in done.errors
+    assert "no partition 9" in done.errors

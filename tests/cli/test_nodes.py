@@ -63,7 +63,7 @@ def test_a_cluster_starts_tells_of_a_death_and_ends(tmp_path: Path, call: Call) 
         while "SIGKILL" not in told:
             told = running.stderr.readline()
         again = f"minikafka broker --config {data}/2/server.properties"
-        assert told == f"minikafka: broker 2 was ended by SIGKILL; start it again with `{again}`\n"
+        assert told == f"minikafka: broker 2 was killed by SIGKILL; start it again with `{again}`\n"
         running.send_signal(signal.SIGTERM)
         assert running.wait(SECONDS) == 0
     assert not any(map(is_running, pids))

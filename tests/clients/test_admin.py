@@ -212,7 +212,7 @@ def test_a_consumer_is_told_that_a_partition_is_not_there(partition: tuple[str, 
     ]
     for call in calls:
         began = sim.now
-        with pytest.raises(KafkaError, match=r"has 2 partitions, no 9|nowhere does not exist"):
+        with pytest.raises(KafkaError, match=r"has no partition 9|nowhere does not exist"):
             call()
         assert sim.now - began < 2 * SECOND_US
 
@@ -338,9 +338,9 @@ def test_members_of_another_protocol_are_no_consumers() -> None:
 @pytest.mark.parametrize(
     ("call", "why"),
     [
-        (lambda admin: admin.delete_consumer_groups([7]), "group's id must be a str"),
+        (lambda admin: admin.delete_consumer_groups([7]), "group id must be a str"),
         (lambda admin: admin.delete_consumer_groups("x" * 40_000), "at most 32767 bytes"),
-        (lambda admin: admin.list_consumer_group_offsets(["a", "b"]), "one group's id"),
+        (lambda admin: admin.list_consumer_group_offsets(["a", "b"]), "a single group id"),
         (lambda admin: admin.alter_consumer_group_offsets("g", [("t", 0)]), "must be a dict"),
         (lambda admin: admin.alter_consumer_group_offsets("g", {("t", 0): -1}), "offset of t-0"),
         (lambda admin: admin.alter_consumer_group_offsets("g", {("t", 0): "1"}), "must be an int"),

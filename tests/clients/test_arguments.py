@@ -43,8 +43,8 @@ def headers(*given: object) -> Callable[[Any], object]:
         (lambda p: p.send("t", ""), TypeError, "value must be bytes"),
         (lambda p: p.send("t", b"v", key=5), TypeError, "key must be bytes, not int"),
         (headers(("a", "b")), TypeError, "header a must be bytes, not str"),
-        (headers((b"a", b"b")), TypeError, "a header is a pair"),
-        (headers("a"), TypeError, "a header is a pair"),
+        (headers((b"a", b"b")), TypeError, "a header must be a pair"),
+        (headers("a"), TypeError, "a header must be a pair"),
         (headers(("\ud800", b"")), ValueError, "is not valid text"),
         (lambda p: p.send(b"t", b"v"), TypeError, "topic must be a str, not bytes"),
         (lambda p: p.send(None, b"v"), TypeError, "topic must be a str"),
@@ -88,7 +88,7 @@ def test_bytes_that_can_change_are_copied(sim: Simulator) -> None:
 @pytest.mark.parametrize(
     ("call", "error", "text"),
     [
-        (lambda c: c.assign("t"), TypeError, "is a pair"),
+        (lambda c: c.assign("t"), TypeError, "must be a pair"),
         (lambda c: c.assign(None), TypeError, "partitions must be a list, not None"),
         (lambda c: c.assign(["t0"]), TypeError, r"a pair \(topic, number\), not 't0'"),
         (lambda c: c.assign([("t", "0")]), TypeError, "partition must be an int, not str"),
@@ -99,7 +99,7 @@ def test_bytes_that_can_change_are_copied(sim: Simulator) -> None:
         (lambda c: c.seek(TP, 1 << 63), ValueError, "offset must be between"),
         (lambda c: c.offsets_for_times([TP]), TypeError, r"times must be a dict such as \{\("),
         (lambda c: c.close("1"), TypeError, "a timeout must be a number"),
-        (lambda c: c.pause("t"), TypeError, "is a pair"),
+        (lambda c: c.pause("t"), TypeError, "must be a pair"),
         (lambda c: c.poll(None), TypeError, "a timeout must be a number"),
         (lambda c: c.offsets_for_times({TP: 1.5}), TypeError, "the time for t-0 must be an int"),
         (lambda c: c.offsets_for_times({TP: -1}), ValueError, "the time for t-0 must be between"),
@@ -143,10 +143,10 @@ def test_a_poll_may_wait_for_ever(sim: Simulator, timeout_ms: float) -> None:
         (lambda a: NewTopic("n", 2, num_partitions=3), TypeError, "are aliases"),
         (lambda a: a.describe_topics([None]), TypeError, "topic must be a str"),
         (lambda a: a.describe_configs("t"), TypeError, r"a pair \(kind, name\)"),
-        (lambda a: a.describe_configs([("broker", "x")]), ValueError, "is its id"),
+        (lambda a: a.describe_configs([("broker", "x")]), ValueError, "must be a number"),
         (lambda a: a.describe_configs([("user", "x")]), ValueError, "user has no configs"),
-        (lambda a: a.describe_configs([("logger", "")]), ValueError, "belong to one broker"),
-        (lambda a: a.alter_quotas({"user": 1}, {}), TypeError, "types and names"),
+        (lambda a: a.describe_configs([("logger", "")]), ValueError, "are per broker"),
+        (lambda a: a.alter_quotas({"user": 1}, {}), TypeError, "type and name"),
         (lambda a: a.describe_quotas({"client-id": "\ud800"}), ValueError, "not valid text"),
     ],
 )
@@ -193,7 +193,7 @@ def test_configs_are_given_as_python_has_them(sim: Simulator) -> None:
             TypeError,
             "link must be a Link, such as .*, not 5",
         ),
-        (lambda sim, b: sim.network.set_link("a", 1, Link()), TypeError, "a node is given by its"),
+        (lambda sim, b: sim.network.set_link("a", 1, Link()), TypeError, "expected a node name"),
         (
             lambda sim, b: Consumer("t", bootstrap_servers="x:1"),
             TypeError,
@@ -224,7 +224,7 @@ def test_configs_are_given_as_python_has_them(sim: Simulator) -> None:
         (
             lambda sim, b: _member(sim).poll(),
             ValueError,
-            r"or with a group.id subscribe\('my-topic'",
+            r"group.id and call subscribe\('my-topic'",
         ),
     ],
 )

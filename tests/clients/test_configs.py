@@ -36,16 +36,16 @@ def test_the_defaults_are_those_of_kafka_4() -> None:
         (AdminConfig, {"bootstrap.servers": "localhost"}, "localhost: must be host:port"),
         (AdminConfig, {"bootstrap.servers": ""}, "at least one host:port"),
         (ProducerConfig, {"delivery_timeout_ms": 100}, "at least linger.ms + request.timeout.ms"),
-        (ProducerConfig, {"buffer_memory": 10_000}, "at least batch.size, here 16384"),
-        (ProducerConfig, {"enable_idempotence": True, "acks": 1}, "needs acks = all, not 1"),
-        (ProducerConfig, {"enable_idempotence": True, "retries": 0}, "needs retries"),
+        (ProducerConfig, {"buffer_memory": 10_000}, "at least batch.size (16384)"),
+        (ProducerConfig, {"enable_idempotence": True, "acks": 1}, "requires acks = all, not 1"),
+        (ProducerConfig, {"enable_idempotence": True, "retries": 0}, "requires retries > 0"),
         (
             ProducerConfig,
             {"enable_idempotence": True, "max_in_flight_requests_per_connection": 6},
-            "of at most 5, not 6",
+            "<= 5, not 6",
         ),
         # Since Kafka 4.0 idempotence does not give way to this one.
-        (ProducerConfig, {"max_in_flight_requests_per_connection": 6}, "of at most 5, not 6"),
+        (ProducerConfig, {"max_in_flight_requests_per_connection": 6}, "<= 5, not 6"),
         (ProducerConfig, {"compression.gzip.level": 0}, "0: must be from 1 to 9 or -1"),
         (ProducerConfig, {"compression.lz4.level": 18}, "18: must be from 1 to 17"),
         (ProducerConfig, {"compression.zstd.level": 23}, "23: must be from -131072 to 22"),
@@ -97,5 +97,5 @@ def test_a_duration_is_read_as_java_reads_it(text: str, expected: int) -> None:
 @pytest.mark.parametrize("text", NO_DURATIONS)
 def test_what_is_no_duration_is_refused(text: str) -> None:
     assert duration_ms(text) is None
-    with pytest.raises(ConfigError, match="by_duration:<how long>"):
+    with pytest.raises(ConfigError, match="by_duration:<duration>"):
         ConsumerConfig.of({**HERE, "auto.offset.reset": f"by_duration:{text}x"})

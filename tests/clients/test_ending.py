@@ -194,7 +194,7 @@ finally:
 def test_what_a_broker_that_is_gone_did_not_get_is_told(broker: Driver) -> None:
     program = f"""
 import minikafka.runtime.ending
-minikafka.runtime.ending.PATIENCE_S = 1.5
+minikafka.runtime.ending.EXIT_TIMEOUT_S = 1.5
 {SEND_FIVE}
 producer.flush()
 print("ready", flush=True)
@@ -213,7 +213,7 @@ input()
 def test_a_broker_that_is_gone_takes_nothing_from_the_others(broker: Driver) -> None:
     program = """
 import minikafka.runtime.ending
-minikafka.runtime.ending.PATIENCE_S = 1.5
+minikafka.runtime.ending.EXIT_TIMEOUT_S = 1.5
 gone = mk.local_broker()
 with gone as other:
     for client_id in "abc":
@@ -270,7 +270,8 @@ producer.send("t", b"from the parent")
     )
     done = run(program, broker.address)
     assert (
-        done.stdout.splitlines() == ["producer belongs to the parent process: make a new one"] * 3
+        done.stdout.splitlines()
+        == ["producer belongs to the parent process: create a new client"] * 3
     )
     assert (done.returncode, done.stderr, records(broker)) == (0, "", 7)
 

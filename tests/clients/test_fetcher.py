@@ -241,7 +241,7 @@ def test_without_a_policy_a_cut_log_is_an_error_until_a_seek(
         request = b.take_one(OffsetForLeaderEpochRequest)
         b.answer(request, epoch_end(request, *end))
         assert b.take(FetchRequest) == []
-        with pytest.raises(LogTruncation, match="t-0: the log of epoch 3 ends at") as error:
+        with pytest.raises(LogTruncation, match="t-0: leader epoch 3 ends at") as error:
             b.node.take(1)
         assert error.value.divergent_offset == divergent
         b.turn()

@@ -287,7 +287,7 @@ def test_joining_is_tried_again_after_a_pause(error: ErrorCode) -> None:
     ("error", "why"),
     [
         (ErrorCode.INVALID_SESSION_TIMEOUT, "session.timeout.ms = 45000 is not between"),
-        (ErrorCode.INCONSISTENT_GROUP_PROTOCOL, "strategy = range,cooperative-sticky suits"),
+        (ErrorCode.INCONSISTENT_GROUP_PROTOCOL, "no assignor in .* = range,cooperative-sticky"),
         (ErrorCode.GROUP_MAX_SIZE_REACHED, "cannot join group g"),
     ],
 )
@@ -432,7 +432,7 @@ def test_the_leader_notices_new_partitions() -> None:
     b.cluster.topics["t"] = 2
     b.wait(1_500)
     b.connect()
-    assert b.group.rejoin_reason == "the partitions of the topics have changed"
+    assert b.group.rejoin_reason == "a topic's partition count has changed"
 
 
 def test_a_pattern_finds_existing_and_new_topics() -> None:

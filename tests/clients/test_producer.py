@@ -315,7 +315,7 @@ def test_a_record_that_is_too_large_is_refused_at_once() -> None:
     # Apache Kafka's producer takes 1,914 bytes, and says of one more: 2001 when serialized.
     b = ProducerBench(max_request_size=2_000)
     b.append(b"x" * 1_914)
-    with pytest.raises(KafkaError, match=r"the record may take 2001 bytes, max\.request\.size"):
+    with pytest.raises(KafkaError, match=r"needs up to 2001 bytes, but max\.request\.size"):
         b.append(b"x" * 1_915)
     b = ProducerBench(max_request_size=10_000, buffer_memory=2_000)
     with pytest.raises(KafkaError, match=r"MESSAGE_TOO_LARGE.*buffer\.memory is 2000"):
@@ -646,7 +646,7 @@ def test_what_is_left_at_the_end_fails() -> None:
     b.node.stop(b.now)
     for batch in (waiting, opened):
         assert batch.error is not None
-        assert "was closed before this was acknowledged" in batch.error.message
+        assert "was closed before the record was acknowledged" in batch.error.message
 
 
 def test_each_batch_expires_at_its_own_time() -> None:

@@ -162,7 +162,7 @@ def test_waiting_for_memory() -> None:
     with pytest.raises(
         KafkaError,
         match=r"buffer\.memory = 1000 is used up after max\.block\.ms = 10: "
-        "the record's batch takes 1000 bytes, 0 are free",
+        "the record's batch needs 1000 bytes, but only 0 are free",
     ):
         hasty.send("t", b"v", partition=1)
     assert hasty.statistics().metrics.buffer_exhausted_total == 1

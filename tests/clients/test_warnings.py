@@ -72,8 +72,8 @@ def test_a_broker_dies_and_comes_back(tmp_path: Path, caplog: pytest.LogCaptureF
         broker = serve(tmp_path, address)
         assert meanwhile.result(120_000).offset == 1
         assert [record.value for record in consumer.poll(120_000)] == [b"meanwhile"]
-        soon(lambda: lines("writer", f"{address} responds again after"))
-        soon(lambda: lines("reader", f"{address} responds again after"))
+        soon(lambda: lines("writer", f"{address} is responding again after"))
+        soon(lambda: lines("reader", f"{address} is responding again after"))
     assert {record.name for record in caplog.records} == {"minikafka.client"}
     assert {record.levelno for record in caplog.records} == {logging.WARNING}
     broker.close()
@@ -94,13 +94,13 @@ def test_a_broker_that_hangs_is_named(tmp_path: Path, caplog: pytest.LogCaptureF
         finally:
             os.kill(broker.pid, signal.SIGCONT)
         soon(lambda: consumer.poll(100) or len(caplog.messages) > 1)
-        assert f"{broker.address} responds again after" in caplog.messages[1]
+        assert f"{broker.address} is responding again after" in caplog.messages[1]
 
 
 def test_a_topic_that_is_waited_for_is_named(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trouble, "SPREADING_US", 100 * MS)
+    monkeypatch.setattr(trouble, "PROPAGATION_US", 100 * MS)
     broker = serve(tmp_path, "127.0.0.1:0")
     with (
         Producer(broker.address or "", max_block_ms=1_500) as producer,
@@ -113,7 +113,9 @@ def test_a_topic_that_is_waited_for_is_named(
         admin.create_topics(NewTopic("t", 2))
         consumer.assign(("t", 9))
         soon(lambda: consumer.poll(100) or caplog.messages)
-    assert caplog.messages == ["consumer: topic t has 2 partitions, no 9; waiting for it"]
+    assert caplog.messages == [
+        "consumer: topic t has no partition 9 (partition count: 2); waiting for it"
+    ]
     broker.close()
 
 

@@ -333,7 +333,7 @@ def test_a_topic_that_is_not_there(world: World) -> None:
     with pytest.raises(KafkaError, match="UNKNOWN_TOPIC_OR_PARTITION: topic nowhere"):
         admin.describe_topics(["nowhere"])
     producer = world.producer(max_block_ms=300)
-    with pytest.raises(KafkaError, match="topic t has 2 partitions, no 9"):
+    with pytest.raises(KafkaError, match="topic t has no partition 9"):
         producer.send("t", b"v", partition=9)
     with pytest.raises(KafkaError, match="INVALID_TOPIC_EXCEPTION"):
         producer.send("no such topic", b"v")
@@ -394,7 +394,7 @@ def test_a_send_waits_for_a_partition_that_is_still_to_come() -> None:
     before = sim.now
     assert producer.send("t", b"v", partition=7).result().partition == 7
     assert sim.now - before < 4_000_000
-    with pytest.raises(KafkaError, match="no 9"):
+    with pytest.raises(KafkaError, match="no partition 9"):
         producer.send("t", b"v", partition=9)
     assert sim.trace is not None
     asked = len(sim.trace)
@@ -447,7 +447,7 @@ def test_configs_are_changed(world: World) -> None:
 def test_a_config_that_no_message_can_hold_is_refused_at_once() -> None:
     sim = Simulator()
     sim.broker()
-    with pytest.raises(ValueError, match="32767 at most"):
+    with pytest.raises(ValueError, match="the limit is 32767"):
         sim.admin().alter_configs({("topic", "t"): {"x": "y" * 40_000}})
 
 

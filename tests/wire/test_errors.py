@@ -40,7 +40,7 @@ def test_a_kafka_error_names_its_code_and_its_reason():
     error = KafkaError(ErrorCode.CORRUPT_MESSAGE, "crc is 1, header says 2")
     assert str(error) == "CORRUPT_MESSAGE: crc is 1, header says 2"
     assert error.retriable
-    assert str(KafkaError(36)) == "TOPIC_ALREADY_EXISTS: A topic of this name exists already."
+    assert str(KafkaError(36)) == "TOPIC_ALREADY_EXISTS: A topic with this name already exists."
 
 
 def test_a_reason_that_quotes_a_lot_is_cut():

@@ -1,6 +1,6 @@
-"""The messages of the protocol: one file per API, with its request and its response.
+"""Protocol messages: one file per API, with its request and its response.
 
-The class names are Kafka's, the fields are Kafka's in snake case. `REQUESTS` finds a request by the
+Classes and fields have Kafka's names, with fields in snake case. `REQUESTS` finds a request by the
 API key in its header, and its response is `REQUESTS[key].RESPONSE`.
 """
 
@@ -108,7 +108,7 @@ _FILES_OF_NODES = {
 
 
 class _Requests(dict[int, type[Message]]):
-    """Imports the file of an API on first use, because no program needs all of them."""
+    """Imports each API's module on first use, because no program needs all of them."""
 
     def __missing__(self, key: int) -> type[Message]:
         file = _FILES.get(key) or _FILES_OF_NODES[key]
@@ -119,17 +119,17 @@ class _Requests(dict[int, type[Message]]):
 
 
 REQUESTS: dict[int, type[Message]] = _Requests()
-"""The request of an API key. KeyError when there is no such API."""
+"""Request classes by API key. Raises KeyError for an unknown API."""
 
 API_KEYS = tuple(_FILES)
 """The APIs that clients and tools send to a broker."""
 
 NODE_API_KEYS = tuple(_FILES_OF_NODES)
-"""The APIs that only the nodes of a cluster use."""
+"""The APIs that only cluster nodes use."""
 
 
 def __getattr__(name: str) -> ModuleType:
-    """Import a file of this folder, such as `messages.vote`, on first access."""
+    """Import a submodule, such as `messages.vote`, on first access."""
     if name not in _FILES.values() and name not in _FILES_OF_NODES.values():
         raise AttributeError(name)
     return import_module(f"{__name__}.{name}")

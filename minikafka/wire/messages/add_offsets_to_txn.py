@@ -1,6 +1,6 @@
-"""AddOffsetsToTxn (25): a transaction is about to commit the offsets of a group (KIP-98).
+"""AddOffsetsToTxn (25): a transaction is about to commit a group's offsets (KIP-98).
 
-Versions 0-4. 2 has PRODUCER_FENCED (KIP-588), 3 is flexible, 4 has TRANSACTION_ABORTABLE
+Versions 0-4. v2 adds PRODUCER_FENCED (KIP-588), v3 is flexible, v4 adds TRANSACTION_ABORTABLE
 (KIP-890).
 """
 

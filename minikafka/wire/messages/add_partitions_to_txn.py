@@ -1,7 +1,7 @@
 """AddPartitionsToTxn (24): a transaction is about to write to these partitions (KIP-98).
 
-Versions 0-5. 2 has PRODUCER_FENCED (KIP-588), 3 is flexible, 4 lets brokers ask for several
-transactions (KIP-890), 5 has TRANSACTION_ABORTABLE.
+Versions 0-5. v2 adds PRODUCER_FENCED (KIP-588), v3 is flexible, v4 lets brokers batch several
+transactions (KIP-890), v5 adds TRANSACTION_ABORTABLE.
 """
 
 from __future__ import annotations

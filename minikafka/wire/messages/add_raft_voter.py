@@ -1,6 +1,6 @@
 """AddRaftVoter (80): add a voter to the metadata quorum (KIP-853).
 
-Versions 0-1. 1 may respond before the change is committed (KIP-1186).
+Versions 0-1. v1 may respond before the change is committed (KIP-1186).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """AlterClientQuotas (49): set or remove quotas (KIP-546).
 
-Versions 0-1. 1 is flexible.
+Versions 0-1. v1 is flexible.
 """
 
 from __future__ import annotations

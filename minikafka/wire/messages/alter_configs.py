@@ -1,6 +1,6 @@
 """AlterConfigs (33): set the configs of a resource, and reset all others (KIP-133).
 
-Versions 0-2. 2 is flexible. Prefer `IncrementalAlterConfigs`.
+Versions 0-2. v2 is flexible. Prefer `IncrementalAlterConfigs`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""AlterPartition (56): the leader of a partition proposes a new ISR to the controller (KIP-497).
+"""AlterPartition (56): a partition leader proposes a new ISR to the controller (KIP-497).
 
-Versions 2-3. 3 adds the epoch of each broker, so that a restarted broker is not mistaken for an
-in-sync one (KIP-903).
+Versions 2-3. v3 adds broker epochs, so that a restarted broker is not mistaken for an in-sync one
+(KIP-903).
 """
 
 from __future__ import annotations

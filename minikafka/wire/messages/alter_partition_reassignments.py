@@ -1,6 +1,6 @@
 """AlterPartitionReassignments (45): move partitions to other brokers, or cancel a move (KIP-455).
 
-Versions 0-1. 1 can forbid a change of the replication factor (KIP-860).
+Versions 0-1. v1 can forbid changing the replication factor (KIP-860).
 """
 
 from __future__ import annotations

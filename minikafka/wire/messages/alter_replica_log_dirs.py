@@ -1,6 +1,6 @@
-"""AlterReplicaLogDirs (34): move replicas to another directory of the same broker (KIP-113).
+"""AlterReplicaLogDirs (34): move replicas to another directory on the same broker (KIP-113).
 
-Versions 1-2. 2 is flexible.
+Versions 1-2. v2 is flexible.
 """
 
 from __future__ import annotations

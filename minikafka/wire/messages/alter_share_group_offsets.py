@@ -1,4 +1,4 @@
-"""AlterShareGroupOffsets (91): set the offsets of a share group (KIP-932).
+"""AlterShareGroupOffsets (91): set a share group's offsets (KIP-932).
 
 Version 0.
 """

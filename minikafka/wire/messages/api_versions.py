@@ -1,8 +1,8 @@
 """ApiVersions (18): list the supported APIs and versions. The first request on a connection.
 
-Versions 0-4. 3 is flexible, and adds the client's software name (KIP-511) and features (KIP-584); 4
-lets a feature's lowest version be 0 (KIP-1022). A broker that does not know the requested version
-returns UNSUPPORTED_VERSION in version 0, which every client can read.
+Versions 0-4. v3 is flexible, and adds the client's software name (KIP-511) and features (KIP-584);
+v4 lets a feature's lowest version be 0 (KIP-1022). A broker that does not know the requested
+version returns UNSUPPORTED_VERSION in version 0, which every client can read.
 """
 
 from __future__ import annotations

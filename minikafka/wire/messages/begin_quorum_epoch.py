@@ -1,6 +1,6 @@
 """BeginQuorumEpoch (53): a new leader of the metadata quorum announces itself (KIP-595).
 
-Versions 0-1. 1 is flexible, names the receiver and has the leader's addresses (KIP-853).
+Versions 0-1. v1 is flexible, names the receiver and adds the leader's addresses (KIP-853).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """BrokerHeartbeat (63): a broker tells the controller that it is alive (KIP-631).
 
-Versions 0-2. 1 names directories that have failed (KIP-858), 2 cordoned ones (KIP-1066).
+Versions 0-2. v1 adds failed directories (KIP-858), v2 cordoned ones (KIP-1066).
 """
 
 from __future__ import annotations

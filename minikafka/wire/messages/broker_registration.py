@@ -1,7 +1,7 @@
 """BrokerRegistration (62): a broker tells the controller that it has started (KIP-631).
 
-Versions 0-4. 2 names its directories (KIP-858), 3 reports whether it was stopped cleanly (KIP-966),
-4 lets a feature's lowest level be 0 (KIP-1022).
+Versions 0-4. v2 adds log directories (KIP-858), v3 reports whether it was stopped cleanly
+(KIP-966), v4 lets a feature's lowest level be 0 (KIP-1022).
 """
 
 from __future__ import annotations

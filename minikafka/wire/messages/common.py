@@ -34,7 +34,7 @@ class LeaderEndpoint(Struct):
 
 
 class ControllerListener(Struct):
-    """A listener of a controller, by its name (KIP-853)."""
+    """A named controller listener (KIP-853)."""
 
     name: str = string()
     host: str = string()
@@ -42,7 +42,7 @@ class ControllerListener(Struct):
 
 
 class KRaftVersionFeature(Struct):
-    """The levels of the feature `kraft.version` that a voter supports (KIP-853)."""
+    """The `kraft.version` levels that a voter supports (KIP-853)."""
 
     min_supported_version: int = int16()
     max_supported_version: int = int16()

@@ -1,6 +1,6 @@
 """ConsumerGroupDescribe (69): describe groups that use the new protocol (KIP-848).
 
-Versions 0-1. 1 adds the protocol of each member (KIP-1099).
+Versions 0-1. v1 adds the protocol of each member (KIP-1099).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""ConsumerGroupHeartbeat (68): join, stay in or leave a group of the new protocol (KIP-848).
+"""ConsumerGroupHeartbeat (68): join, stay in or leave a new-protocol group (KIP-848).
 
-Versions 0-1. 1 has topic patterns, and members choose their ids (KIP-1082).
+Versions 0-1. v1 adds topic patterns, and lets members choose their ids (KIP-1082).
 """
 
 from __future__ import annotations

@@ -1,15 +1,15 @@
-"""The messages that members of a group exchange: subscriptions and assignments.
+"""The messages that group members exchange: subscriptions and assignments.
 
 The coordinator passes both on without reading them. The subscriptions come with JoinGroup and go to
-the leader of the group. The leader's assignments come with SyncGroup and go to the members.
+the group leader. The leader's assignments come with SyncGroup and go to the members.
 
       int16 version | message            no version is flexible
 
       data = pack(ConsumerProtocolSubscription(topics=["t"]))
       unpack(ConsumerProtocolSubscription, data).topics            # ['t']
 
-Versions 0-3. 1 names the partitions that a member owns (KIP-429), 2 the generation in which it
-got them (KIP-792), 3 its rack (KIP-881).
+Versions 0-3. v1 adds the partitions that a member owns (KIP-429), v2 the generation in which it got
+them (KIP-792), v3 its rack (KIP-881).
 """
 
 from __future__ import annotations
@@ -41,24 +41,24 @@ class ConsumerProtocolSubscription(Message, versions="0-3"):
 
 
 class ConsumerProtocolAssignment(Message, versions="0-3"):
-    """The partitions of a member."""
+    """A member's assigned partitions."""
 
     assigned_partitions: list[TopicPartitions] = array(TopicPartitions)
     user_data: bytes | None = bytes_(nullable="0+", default=None)
 
 
 def pack(message: Message) -> bytes:
-    """The message in its newest version, after two bytes for the version."""
+    """Encode the message in its newest version, with a two-byte version prefix."""
     newest = message.VERSIONS[1]
     return newest.to_bytes(2, "big") + joined(encode(message, newest))
 
 
 def unpack(cls: type[M], data: bytes) -> M:
-    """Read a message of any version. Unknown fields of newer versions are skipped.
+    """Read a message of any version. Unknown fields from newer versions are skipped.
 
     Raises MalformedFrame if it cannot be read.
     """
     version = int.from_bytes(data[:2], "big", signed=True)
     if len(data) < 2 or version < 0:
-        raise MalformedFrame(f"{cls.__name__} without a version")
+        raise MalformedFrame(f"{cls.__name__} has no version prefix")
     return decode(cls, min(version, cls.VERSIONS[1]), data, 2)

@@ -31,7 +31,7 @@ class LeaderChangeMessage(Message, api_key=ControlType.LEADER_CHANGE, versions="
 class SnapshotHeaderRecord(
     Message, api_key=ControlType.SNAPSHOT_HEADER, versions="0", flexible="0+"
 ):
-    """A snapshot begins. The time is that of the last record that it covers, in ms."""
+    """Starts a snapshot. Holds the timestamp (ms) of the last record that the snapshot covers."""
 
     version: int = int16()
     last_contained_log_timestamp: int = int64()
@@ -46,7 +46,7 @@ class SnapshotFooterRecord(
 
 
 class KRaftVersionRecord(Message, api_key=ControlType.KRAFT_VERSION, versions="0", flexible="0+"):
-    """The feature `kraft.version` has this level: from 1 on, voters are in the log (KIP-853)."""
+    """Sets the `kraft.version` level. From level 1 on, voters are stored in the log (KIP-853)."""
 
     version: int = int16()
     k_raft_version: int = int16()
@@ -60,7 +60,7 @@ class RecordedVoter(Struct):
 
 
 class VotersRecord(Message, api_key=ControlType.KRAFT_VOTERS, versions="0", flexible="0+"):
-    """All voters, from this record on (KIP-853)."""
+    """The complete voter set, effective from this record on (KIP-853)."""
 
     version: int = int16()
     voters: list[RecordedVoter] = array(RecordedVoter)

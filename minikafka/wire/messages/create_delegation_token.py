@@ -1,6 +1,6 @@
 """CreateDelegationToken (38): create an authentication token (KIP-48).
 
-Versions 1-3. 2 is flexible, 3 can create it for another user (KIP-373).
+Versions 1-3. v2 is flexible, v3 can create it for another user (KIP-373).
 """
 
 from __future__ import annotations

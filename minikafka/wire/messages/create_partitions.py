@@ -1,6 +1,6 @@
-"""CreatePartitions (37): give topics more partitions (KIP-195).
+"""CreatePartitions (37): add partitions to topics (KIP-195).
 
-Versions 0-3. 2 is flexible, 3 has THROTTLING_QUOTA_EXCEEDED (KIP-599).
+Versions 0-3. v2 is flexible, v3 adds THROTTLING_QUOTA_EXCEEDED (KIP-599).
 """
 
 from __future__ import annotations

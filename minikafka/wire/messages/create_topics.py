@@ -1,7 +1,7 @@
 """CreateTopics (19): create topics.
 
-Versions 2-7. 4 lets the broker choose the number of partitions and replicas (KIP-464), 5 is
-flexible and returns the configs (KIP-525), 6 may return THROTTLING_QUOTA_EXCEEDED (KIP-599), 7
+Versions 2-7. v4 lets the broker choose the number of partitions and replicas (KIP-464), v5 is
+flexible and returns the configs (KIP-525), v6 may return THROTTLING_QUOTA_EXCEEDED (KIP-599), v7
 returns topic ids (KIP-516).
 """
 

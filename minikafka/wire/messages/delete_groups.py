@@ -1,6 +1,6 @@
 """DeleteGroups (42): delete groups that have no members (KIP-229).
 
-Versions 0-2. 2 is flexible.
+Versions 0-2. v2 is flexible.
 """
 
 from __future__ import annotations

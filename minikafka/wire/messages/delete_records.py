@@ -1,6 +1,6 @@
-"""DeleteRecords (21): delete the records of a partition before an offset (KIP-107).
+"""DeleteRecords (21): delete a partition's records before an offset (KIP-107).
 
-Versions 0-2. 2 is flexible.
+Versions 0-2. v2 is flexible.
 """
 
 from __future__ import annotations

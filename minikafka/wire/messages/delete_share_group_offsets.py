@@ -1,4 +1,4 @@
-"""DeleteShareGroupOffsets (92): delete the offsets of a share group (KIP-932).
+"""DeleteShareGroupOffsets (92): delete a share group's offsets (KIP-932).
 
 Version 0.
 """

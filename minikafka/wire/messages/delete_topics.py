@@ -1,6 +1,6 @@
 """DeleteTopics (20): remove topics, by name or by id.
 
-Versions 1-6. 4 is flexible, 5 adds error messages (KIP-599), 6 takes topic ids (KIP-516).
+Versions 1-6. v4 is flexible, v5 adds error messages (KIP-599), v6 takes topic ids (KIP-516).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """DescribeAcls (29): list the access control lists that match a filter (KIP-140).
 
-Versions 1-3. 1 has patterns (KIP-290), 2 is flexible, 3 has users as resources (KIP-373).
+Versions 1-3. v1 adds patterns (KIP-290), v2 is flexible, v3 adds users as resources (KIP-373).
 """
 
 from __future__ import annotations

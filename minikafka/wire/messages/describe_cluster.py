@@ -1,6 +1,6 @@
 """DescribeCluster (60): list the brokers (KIP-700).
 
-Versions 0-2. 1 can list controllers instead (KIP-919), 2 can include fenced brokers (KIP-1073).
+Versions 0-2. v1 can list controllers instead (KIP-919), v2 can include fenced brokers (KIP-1073).
 """
 
 from __future__ import annotations

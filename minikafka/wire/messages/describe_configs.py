@@ -1,7 +1,7 @@
-"""DescribeConfigs (32): the configs of topics and brokers, and where each comes from.
+"""DescribeConfigs (32): list topic and broker configs and their sources.
 
-Versions 1-4. 1 adds a config's source and synonyms (KIP-226), 3 its type and documentation
-(KIP-569), 4 is flexible.
+Versions 1-4. v1 adds a config's source and synonyms (KIP-226), v3 its type and documentation
+(KIP-569), v4 is flexible.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """DescribeDelegationToken (41): list delegation tokens (KIP-48).
 
-Versions 1-3. 2 is flexible, 3 adds the requester (KIP-373).
+Versions 1-3. v2 is flexible, v3 adds the requester (KIP-373).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """DescribeGroups (15): describe the members and assignments of classic groups.
 
-Versions 0-6. 3 adds the authorized operations (KIP-430), 4 static members (KIP-345), 5 is flexible,
-6 has GROUP_ID_NOT_FOUND (KIP-1043).
+Versions 0-6. v3 adds the authorized operations (KIP-430), v4 static members (KIP-345), v5 is
+flexible, v6 adds GROUP_ID_NOT_FOUND (KIP-1043).
 """
 
 from __future__ import annotations

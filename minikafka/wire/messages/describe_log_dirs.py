@@ -1,7 +1,7 @@
 """DescribeLogDirs (35): list the replicas in a broker's directories (KIP-113).
 
-Versions 1-5. 2 is flexible, 3 adds a top-level error (KIP-784), 4 the sizes of the volumes
-(KIP-827), 5 whether a directory is cordoned (KIP-1066).
+Versions 1-5. v2 is flexible, v3 adds a top-level error (KIP-784), v4 volume sizes (KIP-827), v5
+whether a directory is cordoned (KIP-1066).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """DescribeQuorum (55): describe the leader and the replicas of the metadata quorum (KIP-595).
 
-Versions 0-2. 1 reports when a replica last fetched (KIP-836), 2 has directory ids and addresses
+Versions 0-2. v1 reports when a replica last fetched (KIP-836), v2 adds directory ids and addresses
 (KIP-853).
 """
 

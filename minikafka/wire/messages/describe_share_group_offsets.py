@@ -1,6 +1,6 @@
-"""DescribeShareGroupOffsets (90): return the offsets of share groups (KIP-932).
+"""DescribeShareGroupOffsets (90): return share group offsets (KIP-932).
 
-Versions 0-1. 1 adds the lag (KIP-1226).
+Versions 0-1. v1 adds the lag (KIP-1226).
 """
 
 from __future__ import annotations

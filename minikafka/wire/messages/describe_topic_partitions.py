@@ -1,4 +1,4 @@
-"""DescribeTopicPartitions (75): the partitions of topics, a page at a time (KIP-966).
+"""DescribeTopicPartitions (75): list topic partitions, one page at a time (KIP-966).
 
 Version 0.
 """

@@ -1,4 +1,4 @@
-"""DescribeUserScramCredentials (50): list the SCRAM credentials of users (KIP-554).
+"""DescribeUserScramCredentials (50): list users' SCRAM credentials (KIP-554).
 
 Version 0.
 """

@@ -1,6 +1,6 @@
 """ElectLeaders (43): hold a preferred or an unclean leader election (KIP-183).
 
-Versions 0-2. 1 has unclean elections (KIP-460), 2 is flexible.
+Versions 0-2. v1 adds unclean elections (KIP-460), v2 is flexible.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The other voters can then start an election without waiting for a timeout.
 
-Versions 0-1. 1 is flexible, has directory ids and the leader's addresses (KIP-853).
+Versions 0-1. v1 is flexible and adds directory ids and the leader's addresses (KIP-853).
 """
 
 from __future__ import annotations

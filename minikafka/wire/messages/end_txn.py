@@ -1,7 +1,7 @@
 """EndTxn (26): commit or abort a transaction (KIP-98).
 
-Versions 0-5. 2 has PRODUCER_FENCED (KIP-588), 3 is flexible, 4 has TRANSACTION_ABORTABLE, 5 returns
-the next epoch (KIP-890).
+Versions 0-5. v2 adds PRODUCER_FENCED (KIP-588), v3 is flexible, v4 adds TRANSACTION_ABORTABLE, v5
+returns the next epoch (KIP-890).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """ExpireDelegationToken (40): make a token expire early (KIP-48).
 
-Versions 1-2. 2 is flexible.
+Versions 1-2. v2 is flexible.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """Fetch (1): read batches from partitions, as a consumer or as a follower.
 
-Versions 4-18. 4 adds transactions (KIP-98), 5 log start offsets (KIP-107), 7 fetch sessions
-(KIP-227), 9 leader epochs (KIP-320), 10 zstd (KIP-110), 11 follower fetching (KIP-392), 12 is
-flexible and finds divergence (KIP-595), 13 has topic ids (KIP-516), 14 tiered storage (KIP-405), 15
-the replica's epoch (KIP-903), 16 the new leader's address (KIP-951), 17 directory ids (KIP-853), 18
-the replica's high watermark (KIP-1166).
+Versions 4-18. v4 adds transactions (KIP-98), v5 log start offsets (KIP-107), v7 fetch sessions
+(KIP-227), v9 leader epochs (KIP-320), v10 zstd (KIP-110), v11 follower fetching (KIP-392), v12 is
+flexible and detects divergence (KIP-595), v13 adds topic ids (KIP-516), v14 tiered storage
+(KIP-405), v15 the replica's epoch (KIP-903), v16 the new leader's address (KIP-951), v17 directory
+ids (KIP-853), v18 the replica's high watermark (KIP-1166).
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class FetchPartition(Struct):
     current_leader_epoch: int = int32("9+", default=-1, ignorable=True)
     fetch_offset: int = int64()
     last_fetched_epoch: int = int32("12+", default=-1)
-    log_start_offset: int = int64("5+", default=-1, ignorable=True)  # of a follower
+    log_start_offset: int = int64("5+", default=-1, ignorable=True)  # sent by followers
     partition_max_bytes: int = int32()
     replica_directory_id: bytes = uuid("17+", tag=0, ignorable=True)
     high_watermark: int = int64("18+", default=HIGH_WATERMARK_NOT_SENT, tag=1, ignorable=True)
@@ -74,7 +74,7 @@ class FetchRequest(Message, api_key=1, versions="4-18", flexible="12+"):
 
 
 class EpochEndOffset(Struct):
-    """Where the leader's log of an epoch ends: the fetcher truncates to it."""
+    """The leader's end offset for an epoch. The fetcher truncates its log to this offset."""
 
     epoch: int = int32(default=-1)
     end_offset: int = int64(default=-1)

@@ -1,6 +1,6 @@
 """FetchSnapshot (59): read a snapshot of the metadata log from the leader, in pieces (KIP-630).
 
-Versions 0-1. 1 has the reader's directory id and the leader's address (KIP-853).
+Versions 0-1. v1 adds the reader's directory id and the leader's address (KIP-853).
 """
 
 from __future__ import annotations

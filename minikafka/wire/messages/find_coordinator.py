@@ -1,7 +1,7 @@
 """FindCoordinator (10): find the broker that coordinates a group or a transactional id.
 
-Versions 0-6. 1 adds transactions (KIP-98), 3 is flexible, 4 asks for many keys at once (KIP-699), 5
-may return TRANSACTION_ABORTABLE (KIP-890), 6 adds share groups (KIP-932).
+Versions 0-6. v1 adds transactions (KIP-98), v3 is flexible, v4 asks for many keys at once
+(KIP-699), v5 may return TRANSACTION_ABORTABLE (KIP-890), v6 adds share groups (KIP-932).
 """
 
 from __future__ import annotations

@@ -1,14 +1,14 @@
-"""The headers of requests and responses.
+"""Request and response headers.
 
       request   size | api key, version, correlation id, client id (, tags) | body
       response  size | correlation id (, tags)                              | body
 
-The version of a header follows from that of the body: flexible messages have header version 2
-(request) or 1 (response), and others have 1 and 0. Two exceptions allow the initial handshake,
-when neither side knows the other's versions yet:
+The header version depends on the body version: flexible messages have header version 2 (request) or
+1 (response), and others have 1 and 0. Two exceptions allow the initial handshake, when neither side
+knows the other's versions yet:
 
   - the client id keeps its old int16 length even in the flexible header, so that a
-    broker can find the correlation id and the client of a version it has never seen;
+    broker can find the correlation id and client id in a version it has never seen;
   - the response to ApiVersions always has header version 0 (KIP-511).
 """
 

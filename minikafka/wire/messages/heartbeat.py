@@ -1,6 +1,6 @@
 """Heartbeat (12): keep a member in its group, and learn whether the group is rebalancing.
 
-Versions 0-4. 3 has static members (KIP-345), 4 is flexible.
+Versions 0-4. v3 adds static members (KIP-345), v4 is flexible.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """IncrementalAlterConfigs (44): set, delete, append to or subtract from configs (KIP-339).
 
-Versions 0-1. 1 is flexible.
+Versions 0-1. v1 is flexible.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""InitProducerId (22): get the id of an idempotent or transactional producer.
+"""InitProducerId (22): get an id for an idempotent or transactional producer.
 
-Versions 0-5. 2 is flexible, 3 lets a producer keep its id with a higher epoch (KIP-360), 4 may
-return PRODUCER_FENCED (KIP-588), 5 TRANSACTION_ABORTABLE (KIP-890).
+Versions 0-5. v2 is flexible, v3 lets a producer keep its id with a higher epoch (KIP-360), v4 may
+return PRODUCER_FENCED (KIP-588), v5 TRANSACTION_ABORTABLE (KIP-890).
 
 Not done: version 6 (two-phase commit, KIP-939), which Kafka 4.3 marks as unstable
 and does not advertise either.

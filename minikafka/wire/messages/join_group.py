@@ -1,8 +1,8 @@
 """JoinGroup (11): become a member of a group, and learn who leads it.
 
-Versions 0-9. 1 adds a rebalance timeout (KIP-62), 4 gives a member its id first (KIP-394), 5 has
-static members (KIP-345), 6 is flexible, 7 names the protocol in the response (KIP-559), 8 has a
-reason (KIP-800), 9 lets the leader skip the assignment (KIP-814).
+Versions 0-9. v1 adds a rebalance timeout (KIP-62), v4 gives a member its id first (KIP-394), v5
+adds static members (KIP-345), v6 is flexible, v7 names the protocol in the response (KIP-559), v8
+adds a reason (KIP-800), v9 lets the leader skip the assignment (KIP-814).
 """
 
 from __future__ import annotations

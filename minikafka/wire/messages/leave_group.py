@@ -1,6 +1,6 @@
 """LeaveGroup (13): leave a group.
 
-Versions 0-5. 3 removes several members (KIP-345), 4 is flexible, 5 has a reason (KIP-800).
+Versions 0-5. v3 removes several members (KIP-345), v4 is flexible, v5 adds a reason (KIP-800).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """ListConfigResources (74): list the resources that have configs (KIP-1142).
 
-Versions 0-1. 0 lists only client metrics, and was called ListClientMetricsResources (KIP-714).
+Versions 0-1. v0 lists only client metrics, and was called ListClientMetricsResources (KIP-714).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """ListGroups (16): list the groups that this broker coordinates.
 
-Versions 0-5. 3 is flexible, 4 filters by state (KIP-518), 5 by type (KIP-848).
+Versions 0-5. v3 is flexible, v4 filters by state (KIP-518), v5 by type (KIP-848).
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """ListOffsets (2): find the offset for a time, or the start or end of a log.
 
-Versions 1-11. 2 adds isolation levels (KIP-98), 4 leader epochs (KIP-320), 6 is flexible, 7 finds
-the largest timestamp (KIP-734), 8 and 9 the local and the tiered part of a log (KIP-405, KIP-1005),
-10 has a timeout (KIP-1075), 11 finds what is not uploaded yet (KIP-1023).
+Versions 1-11. v2 adds isolation levels (KIP-98), v4 leader epochs (KIP-320), v6 is flexible, v7
+finds the largest timestamp (KIP-734), v8 and v9 the local and the tiered part of a log (KIP-405,
+KIP-1005), v10 adds a timeout (KIP-1075), v11 finds the first offset not yet uploaded (KIP-1023).
 """
 
 from __future__ import annotations

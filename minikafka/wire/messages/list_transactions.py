@@ -1,6 +1,6 @@
 """ListTransactions (66): list the transactions that this broker coordinates (KIP-664).
 
-Versions 0-2. 1 filters by age (KIP-994), 2 by a pattern (KIP-1152).
+Versions 0-2. v1 filters by age (KIP-994), v2 by a pattern (KIP-1152).
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """Metadata (3): list the brokers, and the leader of each partition.
 
-Versions 0-13. In version 0 an empty list of topics asks for all of them; from 1 on null does, and
-an empty list asks for none. 4 can forbid automatic creation, 5 adds offline replicas (KIP-112), 7
-leader epochs (KIP-320), 8 authorized operations (KIP-430), 9 is flexible, 10 returns topic ids and
-12 accepts them (KIP-516), 11 leaves the cluster's operations to DescribeCluster (KIP-700), 13 has a
-top-level error (KIP-1102).
+Versions 0-13. In version 0 an empty list of topics asks for all of them; from version 1 on, null
+asks for all, and an empty list asks for none. v4 can forbid automatic creation, v5 adds offline
+replicas (KIP-112), v7 leader epochs (KIP-320), v8 authorized operations (KIP-430), v9 is flexible,
+v10 returns topic ids and v12 accepts them (KIP-516), v11 leaves the cluster's operations to
+DescribeCluster (KIP-700), v13 adds a top-level error (KIP-1102).
 """
 
 from __future__ import annotations

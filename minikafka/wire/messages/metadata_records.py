@@ -9,8 +9,8 @@ message. All these messages are flexible:
       value = encode_record(TopicRecord(name="t", topic_id=id), 0)
       decode_record(value)          # TopicRecord(name='t', …)
 
-Every type that a log of Apache Kafka 4.3 can hold is here. The cluster's `metadata.version`
-determines the version in which a record is written: see `record_version`.
+This file covers every record type in Apache Kafka 4.3. The cluster's `metadata.version` determines
+the version in which a record is written: see `record_version`.
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ FRAME_VERSION = 1
 NO_LEADER = -1
 NO_LEADER_CHANGE = -2
 RECOVERED, RECOVERING = 0, 1
-"""States of a partition's leader: after an unclean election it is recovering (KIP-704)."""
+"""Leader recovery states. A leader is recovering after an unclean election (KIP-704)."""
 
 
 class NodeListener(Struct):
-    """A listener of a broker or controller. Its security protocol 0 is PLAINTEXT."""
+    """A broker or controller listener. Security protocol 0 is PLAINTEXT."""
 
     name: str = string()
     host: str = string()
@@ -58,7 +58,7 @@ class SupportedFeature(Struct):
 
 
 class RegisterBrokerRecord(Message, api_key=0, versions="0-4", flexible="0+"):
-    """A broker has registered. 3 names directories (KIP-858), 4 cordoned ones (KIP-1066)."""
+    """A broker has registered. v3 adds directories (KIP-858), v4 cordoned ones (KIP-1066)."""
 
     broker_id: int = int32()
     is_migrating_zk_broker: bool = boolean("2+")
@@ -81,14 +81,14 @@ class UnregisterBrokerRecord(Message, api_key=1, versions="0", flexible="0+"):
 
 
 class TopicRecord(Message, api_key=2, versions="0", flexible="0+"):
-    """A topic exists."""
+    """A topic is created."""
 
     name: str = string()
     topic_id: bytes = uuid()
 
 
 class PartitionRecord(Message, api_key=3, versions="0-2", flexible="0+"):
-    """A partition exists. 1 names directories (KIP-858), 2 eligible leaders (KIP-966)."""
+    """A partition is created. v1 adds directories (KIP-858), v2 eligible leaders (KIP-966)."""
 
     partition_id: int = int32(default=-1)
     topic_id: bytes = uuid()
@@ -292,8 +292,8 @@ class RegisterControllerRecord(Message, api_key=27, versions="0", flexible="0+")
 
 
 class ClearElrRecord(Message, api_key=28, versions="0", flexible="0+"):
-    """min.insync.replicas was changed for a topic, or for all (""): no replica is eligible outside
-    the ISR (KIP-966)."""
+    """Clears the eligible leader replicas of one topic, or of all topics (""), after
+    min.insync.replicas changes (KIP-966)."""
 
     topic_name: str = string()
 
@@ -306,7 +306,7 @@ RECORD_TYPES: dict[int, type[Message]] = {
 
 
 METADATA_VERSION = "metadata.version"
-"""The feature whose level says how the records of the metadata log are written."""
+"""The feature whose level determines the format of metadata records."""
 ELR_LEVEL, CORDONED_LEVEL = 23, 30
 """The levels of `metadata.version` that introduce newer partition and broker records."""
 
@@ -344,8 +344,8 @@ def decode_record(value: bytes) -> Message:
     except IndexError as error:
         raise MalformedFrame(f"a metadata record of {len(value)} bytes has no header") from error
     if frame_version != FRAME_VERSION:
-        raise MalformedFrame(f"a metadata record with frame version {frame_version}")
+        raise MalformedFrame(f"a metadata record has unknown frame version {frame_version}")
     cls = RECORD_TYPES.get(record_type)
     if cls is None or version not in cls.VERSIONS:
-        raise MalformedFrame(f"a metadata record of unknown type {record_type} v{version}")
+        raise MalformedFrame(f"a metadata record has unknown type {record_type} v{version}")
     return decode(cls, version, value, position, exact=True)

@@ -1,8 +1,8 @@
 """OffsetCommit (8): store how far a group has read.
 
-Versions 2-10. 5 leaves the retention time to the broker, 6 adds leader epochs (KIP-320), 7
-static members (KIP-345), 8 is flexible, 9 is for the new group protocol as well (KIP-848), 10
-has topic ids.
+Versions 2-10. v5 leaves the retention time to the broker, v6 adds leader epochs (KIP-320), v7
+static members (KIP-345), v8 is flexible, v9 supports the new group protocol (KIP-848), v10 adds
+topic ids.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""OffsetFetch (9): return the committed offsets of a group.
+"""OffsetFetch (9): return a group's committed offsets.
 
-Versions 1-10. 2 asks for all topics with null and has an error for the group, 5 adds leader epochs
-(KIP-320), 6 is flexible, 7 waits for transactions (KIP-447), 8 asks for several groups
-(KIP-709), 9 has members of the new protocol (KIP-848), 10 topic ids.
+Versions 1-10. v2 asks for all topics with null and adds a group-level error, v5 adds leader epochs
+(KIP-320), v6 is flexible, v7 waits for transactions (KIP-447), v8 asks for several groups
+(KIP-709), v9 adds members of the new protocol (KIP-848), v10 topic ids.
 """
 
 from __future__ import annotations

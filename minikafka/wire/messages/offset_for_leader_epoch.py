@@ -1,7 +1,7 @@
 """OffsetForLeaderEpoch (23): find the end offset of a leader epoch (KIP-101).
 
-Versions 2-4. 2 adds the current leader epoch for fencing (KIP-320), 3 the sender's replica id, 4 is
-flexible.
+Versions 2-4. v2 adds the current leader epoch for fencing (KIP-320), v3 the sender's replica id, v4
+is flexible.
 """
 
 from __future__ import annotations

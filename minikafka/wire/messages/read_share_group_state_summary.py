@@ -1,6 +1,6 @@
 """ReadShareGroupStateSummary (87): read a share group's start offsets (KIP-932). Sent by brokers.
 
-Versions 0-1. 1 counts delivered records (KIP-1226).
+Versions 0-1. v1 counts delivered records (KIP-1226).
 """
 
 from __future__ import annotations

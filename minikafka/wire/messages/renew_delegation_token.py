@@ -1,6 +1,6 @@
 """RenewDelegationToken (39): extend the lifetime of a token (KIP-48).
 
-Versions 1-2. 2 is flexible.
+Versions 1-2. v2 is flexible.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """SaslAuthenticate (36): authenticate a client, one token at a time (KIP-152).
 
-Versions 0-2. 1 adds the session lifetime (KIP-368), 2 is flexible.
+Versions 0-2. v1 adds the session lifetime (KIP-368), v2 is flexible.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """SaslHandshake (17): choose the authentication mechanism.
 
-Versions 0-1. 1 is followed by SaslAuthenticate instead of bare tokens (KIP-152). Never
-flexible.
+Versions 0-1. v1 is followed by SaslAuthenticate instead of bare tokens (KIP-152). Never flexible.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""ShareAcknowledge (79): acknowledge records of a share group (KIP-932).
+"""ShareAcknowledge (79): acknowledge records for a share group (KIP-932).
 
-Versions 1-2. 2 may renew locks (KIP-1222).
+Versions 1-2. v2 may renew locks (KIP-1222).
 """
 
 from __future__ import annotations

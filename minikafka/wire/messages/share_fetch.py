@@ -1,6 +1,6 @@
-"""ShareFetch (78): acquire records of a share group, and acknowledge earlier ones (KIP-932).
+"""ShareFetch (78): acquire records for a share group, and acknowledge earlier ones (KIP-932).
 
-Versions 1-2. 2 limits the records (KIP-1206) and may renew locks (KIP-1222).
+Versions 1-2. v2 limits the records (KIP-1206) and may renew locks (KIP-1222).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""StreamsGroupHeartbeat (88): join, stay in or leave a group of Kafka Streams (KIP-1071).
+"""StreamsGroupHeartbeat (88): join, stay in or leave a Kafka Streams group (KIP-1071).
 
 Version 0.
 """

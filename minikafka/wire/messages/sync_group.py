@@ -1,6 +1,6 @@
 """SyncGroup (14): the leader sends all assignments, and each member receives its own.
 
-Versions 0-5. 3 has static members (KIP-345), 4 is flexible, 5 names the protocol (KIP-559).
+Versions 0-5. v3 adds static members (KIP-345), v4 is flexible, v5 names the protocol (KIP-559).
 """
 
 from __future__ import annotations

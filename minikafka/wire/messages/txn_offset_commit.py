@@ -1,7 +1,7 @@
-"""TxnOffsetCommit (28): commit the offsets of a group within a transaction (KIP-98).
+"""TxnOffsetCommit (28): commit a group's offsets within a transaction (KIP-98).
 
-Versions 0-5. 2 has leader epochs (KIP-320), 3 is flexible and has members (KIP-447), 4
-TRANSACTION_ABORTABLE, 5 adds the group implicitly (KIP-890).
+Versions 0-5. v2 adds leader epochs (KIP-320), v3 is flexible and adds members (KIP-447), v4
+TRANSACTION_ABORTABLE, v5 adds the group implicitly (KIP-890).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""UnregisterBroker (64): forget a broker that will not come back (KIP-185, KIP-631).
+"""UnregisterBroker (64): permanently remove a broker (KIP-185, KIP-631).
 
 Version 0.
 """

@@ -1,6 +1,6 @@
 """UpdateFeatures (57): raise or lower feature levels (KIP-584).
 
-Versions 0-2. 1 adds downgrade types (KIP-778), 2 has one error for all features (KIP-1022).
+Versions 0-2. v1 adds downgrade types (KIP-778), v2 adds one error for all features (KIP-1022).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Vote (52): a voter of the metadata quorum asks another one for its vote (KIP-595).
+"""Vote (52): a metadata quorum voter asks another voter for its vote (KIP-595).
 
-Versions 0-2. 1 names the receiver and has directory ids (KIP-853), 2 can ask for a pre-vote, which
-is not binding (KIP-996).
+Versions 0-2. v1 names the receiver and adds directory ids (KIP-853), v2 can ask for a pre-vote,
+which is not binding (KIP-996).
 """
 
 from __future__ import annotations

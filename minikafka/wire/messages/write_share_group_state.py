@@ -1,6 +1,6 @@
 """WriteShareGroupState (85): write a share group's state (KIP-932). Sent by brokers.
 
-Versions 0-1. 1 counts delivered records (KIP-1226).
+Versions 0-1. v1 counts delivered records (KIP-1226).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """WriteTxnMarkers (27): write the marker that ends a transaction (KIP-98). Sent by coordinators.
 
-Versions 1-2. 1 is flexible, 2 says which transaction version it is (KIP-1228).
+Versions 1-2. v1 is flexible, v2 adds the transaction version (KIP-1228).
 """
 
 from __future__ import annotations
