@@ -71,7 +71,7 @@ def test_topics_follow_the_broker_and_the_finest_unit_wins() -> None:
     [
         ({"num.partition": 1}, r"unknown broker config num.partition; did you mean num.partitions"),
         ({"num.partitions": 0}, r"num.partitions = 0: must be at least 1"),
-        ({"num.partitions": "two"}, r"num.partitions = 'two': must be a whole number"),
+        ({"num.partitions": "two"}, r"num.partitions = 'two': must be a 32-bit integer"),
         ({"delete.topic.enable": "maybe"}, r"delete.topic.enable = 'maybe': must be true or false"),
         ({"log.dirs": ""}, r"log.dirs = : must be exactly one"),
     ],
