@@ -112,7 +112,8 @@ class Member(Broker):
         self.active: ActiveController | None = None  # while this node leads the quorum
         self.registration: Registration | None = None  # as a broker
         self.controller_registration: ControllerRegistration | None = None
-        self._deferred: list[Request] = []  # requests that arrived before the node was ready
+        self._deferred: dict[Channel, Request] = {}
+        """Requests that arrived before the node was ready. A channel delivers one at a time."""
         self._is_serving = False
         self._refused_topics: set[str] = set()
         self._enveloped: dict[Channel, Enveloped] = {}
@@ -176,9 +177,23 @@ class Member(Broker):
         elif leads and self.active is None:
             self._become_active(now)
         if leader_id >= 0:
+            self.timers.at(now, self._abandon_former_controllers)
             self._maybe_open(now)
             if self.registration is not None:
                 self.registration.advance(now)  # the new controller should hear from this broker
+
+    def _abandon_former_controllers(self, now: int) -> None:
+        """Fail the requests that wait for a former controller, so that they go to the new one.
+
+        A controller that hangs or is cut off would otherwise delay them until they time out.
+        """
+        if self.controller_id is None:
+            return
+        active = self.controller_address(self.controller_id)
+        connections = self.quorum_peers.connections
+        for (address, lane), connection in list(connections.by_address.items()):
+            if lane in (FORWARD_LANE, ISR_LANE) and address != active and connection.in_flight:
+                connections.give_up(now, connection, "another controller is active")
 
     def _become_active(self, now: int) -> None:
         """Become the active controller, starting from all earlier decisions."""
@@ -211,7 +226,7 @@ class Member(Broker):
         """Open the partitions once this node has caught up with the committed metadata."""
         if self._is_open or not self.quorum.is_caught_up:
             return
-        self._open_partitions(now)
+        self._open_partitions(now, lost_power=self._previous_epoch < 0)
         if self.replicas.has_lost_records:
             self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
             write_epoch(self.files, STOPPED, -1)
@@ -285,8 +300,8 @@ class Member(Broker):
 
     def _retry_deferred(self, now: int) -> None:
         """Handle the requests that arrived too early. They may be deferred again."""
-        deferred, self._deferred = self._deferred, []
-        for request in deferred:
+        deferred, self._deferred = self._deferred, {}
+        for request in deferred.values():
             self.receive(now, request)
 
     @property
@@ -313,7 +328,7 @@ class Member(Broker):
     def broker_address(self, node_id: int) -> str | None:
         """Where the other nodes reach a broker."""
         broker = self.image.brokers.get(node_id)
-        if broker is None:
+        if broker is None or not broker.end_points:
             return None
         name = self.membership.inter_broker_listener
         at = next((each for each in broker.end_points if each.name == name), broker.end_points[0])
@@ -338,7 +353,7 @@ class Member(Broker):
         elif type(message) is Closed:
             self.quorum_peers.receive(now, message)
             self.broker_peers.receive(now, message)
-            self._deferred = [each for each in self._deferred if each.channel != message.channel]
+            self._deferred.pop(message.channel, None)
             if self.active is not None:
                 self.active.on_closed(message.channel, now)
             if self._is_open:
@@ -347,7 +362,7 @@ class Member(Broker):
     def _on_request(self, now: int, request: Request) -> None:
         """Handle a request on a client listener."""
         if not self._is_serving:
-            self._deferred.append(request)
+            self._deferred[request.channel] = request
         else:
             self._handle_or_forward(now, request)
 
@@ -372,7 +387,7 @@ class Member(Broker):
                 error = KafkaError(ErrorCode.NOT_CONTROLLER, "another controller is active")
                 self._reply(request, refusal(request.body, error))
         elif not self._is_open:
-            self._deferred.append(request)
+            self._deferred[request.channel] = request
         else:
             self._handle_or_forward(now, request)
 

@@ -15,6 +15,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from minikafka.log.producers import LAST_SEQUENCE
+from minikafka.node import MS
 from minikafka.record.batch import read_header
 from minikafka.record.errors import RecordError
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -30,6 +32,8 @@ TEMPORARY = (
     ErrorCode.UNKNOWN_TOPIC_ID,
 )
 MAX_REFUSALS = 10_000
+RETENTION_MS = 120_000
+"""The default `delivery.timeout.ms`. By then, no batch is still in flight behind a refused one."""
 
 
 class Refusals:
@@ -37,9 +41,14 @@ class Refusals:
 
     def __init__(self) -> None:
         self.codes: dict[tuple[object, ...], ErrorCode] = {}
+        """Empty in normal operation, so that Produce can skip `check`."""
+        self._expires_at = 0  # all entries expire together, RETENTION_MS after the latest
 
-    def check(self, topic: str | bytes, partition: Partition, records: Bytes) -> None:
+    def check(self, topic: str | bytes, partition: Partition, records: Bytes, now: int) -> None:
         """Raise KafkaError for a gap that the log cannot see, because the producer is new."""
+        if now >= self._expires_at:
+            self.codes.clear()
+            return
         try:
             header = read_header(records)
         except RecordError:
@@ -50,7 +59,7 @@ class Refusals:
             raise KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
 
     def error_for(
-        self, topic: str | bytes, index: int, records: Bytes | None, error: KafkaError
+        self, topic: str | bytes, index: int, records: Bytes | None, error: KafkaError, now: int
     ) -> KafkaError:
         """The error that the producer gets for a batch that has failed with `error`."""
         if error.code not in (*TEMPORARY, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER):
@@ -67,7 +76,8 @@ class Refusals:
             if before is None:
                 return error
             error = KafkaError(before, "the batch before this one was refused")
-        self.codes[stream, header.last_sequence + 1] = error.code
+        self.codes[stream, (header.last_sequence + 1) & LAST_SEQUENCE] = error.code
+        self._expires_at = now + RETENTION_MS * MS
         if len(self.codes) > MAX_REFUSALS:
             del self.codes[next(iter(self.codes))]
         return error

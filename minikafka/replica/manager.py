@@ -15,6 +15,8 @@ A broker starts with the image of its last run, whose leaders may be out of date
 other replicas get their roles only after the broker has joined the cluster (`join`).
 
 Not done: moving a partition between directories.
+Differs: Kafka flushes a log's topic id before the first append. Here a power failure can lose the
+id. Such a log is set aside, unless it may be the last copy: then it is matched by topic name.
 """
 
 from __future__ import annotations
@@ -71,6 +73,7 @@ class ReplicaManager:
         emits_appends: bool,
         timers: Timers,
         changed: Callable[[Partition], None],
+        lost_power: bool = False,
     ) -> None:
         self.files = files
         self.config = config
@@ -79,6 +82,7 @@ class ReplicaManager:
         self.emits_appends = emits_appends  # whether to emit appends and high watermarks
         self.timers = timers
         self.changed = changed
+        self._lost_power = lost_power  # unflushed writes of the previous run may be missing
         self.node_id = config.node_id
         self.cluster: Cluster | None = None  # until this broker has joined it
         self.fetchers: dict[int, Fetcher] = {}  # by leader
@@ -112,7 +116,9 @@ class ReplicaManager:
         if absent:  # a new log with the same name must not inherit their offsets
             self.logs.checkpoint_recovery_points(now)
             self.logs.checkpoint_log_start_offsets(now)
-            self._write_high_watermarks()
+            # The old high watermarks are the only evidence of a loss until the broker records it.
+            if not self.has_lost_records:
+                self._write_high_watermarks()
 
     def _lacks_records(self, partition: Partition, found: Log | None, stored: int | None) -> bool:
         """Compare the log that was `found` on the disk with the `stored` high watermark."""
@@ -426,10 +432,17 @@ class ReplicaManager:
         topic_id = uuid_text(topic.topic_id)
         if log.topic_id not in (None, topic_id):
             return f"its topic id is {log.topic_id}, but the metadata has {topic_id}"
-        complete = topic.partitions[log.partition].complete_replicas
-        if log.topic_id is None and log.size_bytes and complete and self.node_id not in complete:
+        if log.topic_id is None and log.size_bytes and self._should_refetch(topic, log.partition):
             return "its topic id is lost, and the topic may have been recreated in the meantime"
         return None
+
+    def _should_refetch(self, topic: TopicImage, index: int) -> bool:
+        """Whether to replace a log that has no topic id with another broker's copy."""
+        image = topic.partitions[index]
+        if self.node_id in image.complete_replicas:
+            # After a power failure, this broker leaves the ISR anyway when it registers.
+            return self._lost_power and image.leader not in (self.node_id, NO_LEADER)
+        return bool(image.complete_replicas)
 
     def _set_aside(self, log: Log, now: int, reason: str) -> None:
         del self.logs.logs[log.topic, log.partition]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import minikafka as mk
-from minikafka.wire.messages.metadata_records import RegisterControllerRecord
+from minikafka.wire.messages.metadata_records import RegisterBrokerRecord, RegisterControllerRecord
 
 
 def test_brokers_with_short_sessions_are_heard_often() -> None:
@@ -41,6 +41,17 @@ def test_controllers_register_where_others_do() -> None:
     offset = nodes[0].metadata_offset
     sim.run(10_000)
     assert nodes[0].metadata_offset == offset, "once is enough"
+
+
+def test_a_new_controller_survives_a_broker_without_listeners() -> None:
+    sim = mk.Simulator(seed=3)
+    _, controller = sim.cluster(brokers=1, controllers=1)
+    controller.node.active.decide([RegisterBrokerRecord(broker_id=9, fenced=False)], sim.now)
+    sim.run(1_000)
+    controller.kill()
+    controller.restart()
+    sim.run(12_000)
+    assert controller.node.image.brokers[9].fenced
 
 
 def test_clients_are_told_which_replicas_are_offline() -> None:

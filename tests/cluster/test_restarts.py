@@ -3,6 +3,7 @@
 import pytest
 
 import minikafka as mk
+from minikafka.broker import member
 from minikafka.log import log
 from minikafka.log.checkpoint import HIGH_WATERMARKS, read_offsets
 from minikafka.quorum.follower import FETCHES
@@ -104,6 +105,56 @@ def test_a_recreated_topic_does_not_adopt_a_log_whose_topic_id_was_not_flushed()
     cluster.step(third.restart)
     cluster.elect(3, 2, 1)
     assert cluster.read() == [b"new"] * 10
+
+
+def test_a_topic_is_recreated_before_the_controller_notices_a_power_failure():
+    cluster = Cluster()
+    sim, (first, _, third) = cluster.sim, cluster.brokers
+    cluster.admin = mk.Admin(first.address, world=sim)
+
+    def recreate():  # with broker 3 as a follower in leader epoch 0
+        cluster.recreate()
+        if cluster.image.topics["t"].partitions[0].leader == 3:
+            recreate()
+
+    recreate()
+    cluster.write(b"old", 1)
+    third.files.open("t-0/00000000000000000000.log").flush()
+    sim.cut(third.name, cluster.controller.name)
+    third.crash()
+    recreate()
+    future = sim.producer().send("t", b"new")
+    cluster.step(third.restart, sim.heal, future.result)
+    cluster.elect(3, 2, 1)
+    assert cluster.read() == [b"new"]
+
+
+@pytest.mark.parametrize("ending", ["kill", "close"])
+def test_records_survive_the_loss_of_the_topic_id_on_all_brokers(ending):
+    cluster = Cluster()
+    cluster.write(b"v")
+    cluster.controller.kill()  # so the ISR stays as it is
+    for broker in cluster.brokers:
+        getattr(broker, ending)()
+        broker.files.remove("t-0/partition.metadata")
+    for host in *cluster.brokers, cluster.controller:
+        host.restart()
+    cluster.sim.run(3_000)
+    assert cluster.read() == [b"v"] * 10
+
+
+def test_a_missing_log_is_still_noticed_after_an_interrupted_start(monkeypatch):
+    cluster = Cluster()
+    first, second, third = cluster.brokers
+    cluster.write(b"v")
+    cluster.sim.run(5_000)
+    cluster.step(first.kill, second.kill, third.kill)
+    third.files.remove("t-0")
+    with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
+        patch.setattr(member, "write_epoch", lambda *_: 1 / 0)
+        cluster.step(third.restart)
+    cluster.step(third.kill, third.restart, second.restart, first.restart)
+    assert cluster.read() == [b"v"] * 10
 
 
 def test_a_closed_segment_loses_its_end_before_the_first_checkpoint(monkeypatch):
