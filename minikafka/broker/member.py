@@ -1,16 +1,16 @@
 """A node of a cluster: a broker, a controller, or both (`process.roles`).
 
       ┌ quorum       raft.py: the metadata log, the same on all nodes
-      ├ controller   active_controller.py, while this node leads the quorum: decides for all
-      └ broker       registration.py: registers as a broker, and follows the metadata log
+      ├ controller   active_controller.py, while this node leads the quorum: changes the metadata
+      └ broker       registration.py: registers as a broker, and sends heartbeats
 
 A stand-alone broker (broker.py) is the only voter of its quorum, so it knows all metadata as soon
 as it starts. A member learns from other nodes what is committed, and opens its partitions once it
 has caught up. Its clients wait until the controller unfences it. After that, it serves them like a
 stand-alone broker.
 
-A dedicated controller does not register as a broker. So it gets no partitions, and the code for
-clients stays idle. It has only controller listeners; controller_listener.py lists their APIs.
+A dedicated controller does not register as a broker, so it hosts no partitions and serves no
+clients. It has only controller listeners; controller_listener.py lists their APIs.
 """
 
 from __future__ import annotations
@@ -180,7 +180,7 @@ class Member(Broker):
             self.timers.at(now, self._abandon_former_controllers)
             self._maybe_open(now)
             if self.registration is not None:
-                self.registration.advance(now)  # the new controller should hear from this broker
+                self.registration.advance(now)  # contact the new controller at once
 
     def _abandon_former_controllers(self, now: int) -> None:
         """Fail the requests that wait for a former controller, so that they go to the new one.
@@ -200,7 +200,7 @@ class Member(Broker):
         self._take_control(self.cluster_id)
         self.controller.quorum = self.quorum
         self.active = active = ActiveController(self)
-        if self.image.features.keys() <= {METADATA_VERSION}:  # a stand-alone broker has no others
+        if self.image.features.keys() <= {METADATA_VERSION}:  # a new or converted cluster
             active.decide(bootstrap_records(self.controller.min_isr("")), now)
         active.begin(now)
 
@@ -262,14 +262,14 @@ class Member(Broker):
         self.registration.advance(now)
 
     def _on_unfenced(self, now: int) -> None:
-        """The controller lets this broker serve clients."""
+        """Start replicating and serving clients, now that this broker is unfenced."""
         self.replicas.join(_ClusterView(self), now)
         self._follow_groups(now)
         self._assign_directory(now)
         self._maybe_serve(now)
 
     def _maybe_serve(self, now: int) -> None:
-        """Serve clients once this broker can name itself in a Metadata response."""
+        """Serve clients once this broker can list itself in a Metadata response."""
         me = self.image.brokers.get(self.static.node_id)
         if not self._is_serving and self.replicas.cluster is not None and me and not me.fenced:
             self._is_serving = True
@@ -315,7 +315,7 @@ class Member(Broker):
     def endpoints(
         self, channel: Channel, include_fenced: bool = False
     ) -> dict[int, MetadataResponseBroker]:
-        """The brokers that can be reached through a listener of the same name."""
+        """The brokers' endpoints for the listener that this channel uses."""
         listener = self.listeners.get(channel.server)
         name = listener.name if listener else self.membership.inter_broker_listener
         found = {}
@@ -326,7 +326,7 @@ class Member(Broker):
         return found
 
     def broker_address(self, node_id: int) -> str | None:
-        """Where the other nodes reach a broker."""
+        """The address of a broker's inter-broker listener, if it is known."""
         broker = self.image.brokers.get(node_id)
         if broker is None or not broker.end_points:
             return None
@@ -370,7 +370,7 @@ class Member(Broker):
         """Handle a request on a controller listener."""
         key = request.body.API_KEY
         if key not in CONTROLLER_APIS:
-            reason = f"{request.body.NAME} is not for controllers"
+            reason = f"{request.body.NAME} is not served on a controller listener"
             self.outbox.append(Closed(request.channel, reason))
         elif key == FETCH or key in QUORUM_APIS:
             self.quorum.handle(
@@ -451,9 +451,9 @@ class Member(Broker):
             response = Response(request.channel, answer, request.version, request.correlation_id)
             self._reply_in_envelope(enveloped, response)
 
-    # --- what only the controller may decide ---
+    # --- requests to the active controller ---
     def _ask_active(self, now: int, body: Any, then: Answered) -> bool:
-        """Send a request to the active controller, if one is known."""
+        """Send a request to the active controller, or return False if none is known."""
         if self.controller_id is not None:
             self.quorum_peers.send(
                 now, self.controller_id, body, then, FORWARD_LANE, FORWARD_TIMEOUT_MS
@@ -477,7 +477,7 @@ class Member(Broker):
             elif now < deadline:
                 self.timers.at(now + PAUSE_MS * MS, send)
             else:
-                self.outbox.append(Closed(request.channel, "there is no controller"))
+                self.outbox.append(Closed(request.channel, "no controller responded in time"))
 
         send(now)
 
@@ -541,7 +541,7 @@ class _ClusterView:
 
 
 class _Routes:
-    """Sends ISR changes over the controller connections, and fetches over those to brokers."""
+    """Routes ISR changes to controller listeners, and fetches to broker listeners."""
 
     def __init__(self, member: Member) -> None:
         self.member = member

@@ -1,8 +1,8 @@
-"""Batches that were refused during a failover, and the batches in flight behind them.
+"""Remembers batches refused during a failover, so that the batches behind them fail the same way.
 
       sequence 5    NOT_ENOUGH_REPLICAS
                     a follower joins the ISR
-      sequence 6    NOT_ENOUGH_REPLICAS again, because the broker has caused the gap
+      sequence 6    NOT_ENOUGH_REPLICAS again, because the broker caused the gap
 
 Differs: Kafka refuses the batch after a temporarily refused one with OUT_OF_ORDER_SEQUENCE_NUMBER.
 librdkafka then sends the unacknowledged batches of all partitions under a new epoch, so those that
@@ -45,7 +45,7 @@ class Refusals:
         self._expires_at = 0  # all entries expire together, RETENTION_MS after the latest
 
     def check(self, topic: str | bytes, partition: Partition, records: Bytes, now: int) -> None:
-        """Raise KafkaError for a gap that the log cannot see, because the producer is new."""
+        """Raise KafkaError for a gap that the log cannot detect because the producer is new."""
         if now >= self._expires_at:
             self.codes.clear()
             return
@@ -61,7 +61,7 @@ class Refusals:
     def error_for(
         self, topic: str | bytes, index: int, records: Bytes | None, error: KafkaError, now: int
     ) -> KafkaError:
-        """The error that the producer gets for a batch that has failed with `error`."""
+        """The error that the producer gets for a batch that failed with `error`."""
         if error.code not in (*TEMPORARY, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER):
             return error
         try:
@@ -75,7 +75,7 @@ class Refusals:
         if error.code not in TEMPORARY:
             if before is None:
                 return error
-            error = KafkaError(before, "the batch before this one was refused")
+            error = KafkaError(before, "the previous batch was refused")
         self.codes[stream, (header.last_sequence + 1) & LAST_SEQUENCE] = error.code
         self._expires_at = now + RETENTION_MS * MS
         if len(self.codes) > MAX_REFUSALS:

@@ -2,7 +2,7 @@
 
       has read the metadata ─► BrokerRegistration ─► epoch 7 ─► BrokerHeartbeat ─► in service
                                      ▲                               │ every 2 s
-                                     └──── the controller does not know this epoch any more
+                                     └──── the controller no longer knows this epoch
 
 Its partitions get their roles only after the controller has unfenced it (`is_fenced` is false). See
 Kafka's BrokerLifecycleManager.
@@ -13,8 +13,8 @@ lead its partitions.
 A restarted broker reports its previous epoch if it cannot have lost any records. Then it stays
 eligible as a leader (KIP-966; see quorum/elections.py).
 
-Differs: Kafka assumes that every unclean stop may have lost records. minikafka does not if only the
-process died, because the machine's page cache still holds everything that was written.
+Differs: Kafka assumes that every unclean stop may have lost records. minikafka assumes so only
+after a reboot. If just the process died, the page cache still holds everything that was written.
 
 Not done: checking flushed segments at startup, which Kafka does not do either. A replica with a
 damaged or missing older segment can lead again. Consumers then get CORRUPT_MESSAGE or miss records.
@@ -40,20 +40,20 @@ from minikafka.wire.types import random_uuid
 LANE = "registration"
 RETRY_MS = 50
 LEAVE_MS = 5_000
-"""How long a broker waits for others to lead its partitions before it stops anyway."""
+"""How long a broker waits for other brokers to take over its partitions before it stops anyway."""
 ELECTION_MS = 1_000
-"""How long it waits for another controller, if the process of the active one has ended."""
+"""How long a stopping broker waits for a new controller after the active one has exited."""
 
 BOOT_ID = "boot.id"
-"""The file with the machine's boot id at the broker's last registration, and the broker's epoch."""
+"""The file that stores the machine's boot id and the broker epoch of the last registration."""
 STOPPED = "stopped"
 """Replaces the boot id after a clean stop, when even a reboot cannot lose records."""
 INCARNATION_ID = "incarnation.id"
-"""The file with the incarnation id of a registration that has no response yet."""
+"""The file that stores the incarnation id while a registration is pending."""
 
 
 class Metadata(Protocol):
-    """What the broker has read of the metadata log."""
+    """The broker's current view of the metadata."""
 
     @property
     def image(self) -> MetadataImage: ...
@@ -68,7 +68,7 @@ class Metadata(Protocol):
 def read_previous_epoch(files: Files) -> int:
     """The epoch of the last registration, or -1 if records may have been lost since then.
 
-    The metadata log has it, too, but a restarted broker may not have read that far.
+    The metadata log also holds the epoch, but a restarted broker may not have read that far.
     """
     found = files.read(BOOT_ID).decode(errors="replace") if files.exists(BOOT_ID) else ""
     run, _, epoch = found.rpartition(" ")
@@ -82,11 +82,12 @@ def write_epoch(files: Files, run: str, epoch: int) -> None:
 
 
 def choose_incarnation_id(files: Files, previous_epoch: int, random: Random) -> bytes:
-    """A new id, unless the previous process ended while it registered and no records were lost.
+    """Return a new id, or the pending one if the previous process exited while registering.
 
-    The controller may have given that process an epoch which it never learned. With a new id, this
+    The controller may have given that process an epoch that it never received. With a new id, this
     broker would report an outdated epoch, and lose its eligibility. With the same id, the request
     is a retry. That is safe, because the previous process never served clients or fetched records.
+    A broker that may have lost records always gets a new id.
     """
     incarnation_id = random_uuid(random)
     pending = files.read(INCARNATION_ID) if files.exists(INCARNATION_ID) else b""
@@ -129,7 +130,7 @@ class Registration:
         self.is_fenced = True
         self.is_leaving = False  # waiting for permission to stop
         self._was_unfenced = False
-        self._is_busy = False  # a request waits for its response
+        self._is_busy = False  # a request is in flight
         self._gone_since = 0  # µs; when the controller began to refuse connections
         self._next: Timer | None = None
 

@@ -1,8 +1,8 @@
-"""What replication needs to know about the cluster. The server provides it.
+"""The interface between replication and the rest of the cluster. broker/member.py implements it.
 
-      followers  ── Fetch ──────────────► the broker that leads       peers
+      followers  ── Fetch ──────────────► the partition's leader      peers
       leaders    ── AlterPartition ─────► the active controller       controller
-      "I am broker 1, in its epoch 94"                                broker_epoch
+      "I am broker 1, with epoch 94"                                  broker_epoch
 
 Everything else is in the metadata. A stand-alone broker has no such object, and leads all its
 partitions.

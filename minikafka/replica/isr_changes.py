@@ -36,8 +36,10 @@ Key = tuple[bytes, int]
 
 
 class IsrChanges:
-    """The pending proposals. `on_result` gets the controller's result for each partition, and
-    returns whether the proposal is settled."""
+    """The pending proposals.
+
+    `on_result` receives the result for each partition, and returns whether its proposal is settled.
+    """
 
     def __init__(
         self,
@@ -56,7 +58,7 @@ class IsrChanges:
         self._is_busy = False  # a request is in flight, or is about to be sent
 
     def propose(self, topic_id: bytes, partition: Partition, proposal: Proposal, now: int) -> None:
-        """Ask the controller, at the end of this turn or after the request that is in flight."""
+        """Queue a proposal. It is sent at the end of this turn, or after the request in flight."""
         self._waiting[topic_id, partition.index] = partition, proposal
         if not self._is_busy:
             self._is_busy = True

@@ -6,8 +6,8 @@
                                            └ high watermark: all in-sync replicas have reached it
 
 When a follower fetches from offset 8, the leader learns that it has everything up to 7. It is in
-sync as long as it was at the end of the log within the last `replica.lag.time.max.ms`. How many
-records it lacks does not matter: a burst would push out healthy followers.
+sync as long as it was at the end of the log within the last `replica.lag.time.max.ms`. Lag is
+measured in time, because a limit on records would evict healthy followers during a burst.
 
 The leader proposes an ISR, and the controller decides. Until the response arrives, either the old
 or the new ISR may be in effect. So a record is committed only when both sets have it (the *maximal*
@@ -43,7 +43,7 @@ OUTDATED = (
     ErrorCode.UNKNOWN_TOPIC_ID,
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
 )
-"""These errors mean that the partition has changed. The metadata will show how."""
+"""These errors mean that the partition has changed. The new state arrives with the metadata."""
 
 
 class Follower:
@@ -65,7 +65,7 @@ class Follower:
     def on_fetch(self, offset: int, leader_end_offset: int, now: int) -> None:
         """Record that the follower has everything below `offset`.
 
-        Under a steady load it never fetches from the very end. So it also counts as caught up, at
+        Under steady load it never fetches from the very end, so it also counts as caught up, at
         the time of its previous fetch, if it now has everything that the leader had then.
         """
         if offset >= leader_end_offset:
@@ -76,7 +76,7 @@ class Follower:
         self._fetched_at, self._leader_end_offset = now, leader_end_offset
 
     def is_caught_up(self, leader_end_offset: int, since: int) -> bool:
-        """Whether it has the whole log, or had caught up at `since` or later."""
+        """Whether the follower has the whole log, or last caught up at `since` or later."""
         return self.log_end_offset == leader_end_offset or self.caught_up_at >= since
 
     def __repr__(self) -> str:
@@ -84,7 +84,7 @@ class Follower:
 
 
 class Proposal(NamedTuple):
-    """An ISR that the leader wants, with the broker epochs in which its members were in sync."""
+    """A proposed ISR, with the broker epochs in which its members were in sync."""
 
     isr: tuple[int, ...]
     broker_epochs: tuple[int, ...]
@@ -137,7 +137,7 @@ class Leadership:
         return committed
 
     def with_joined(self, node_id: int, high_watermark: int) -> tuple[int, ...] | None:
-        """The ISR with this follower, if it is time to propose that."""
+        """The ISR with this follower added, or None if no such proposal is due."""
         follower = self.followers[node_id]
         if (
             node_id in self.isr

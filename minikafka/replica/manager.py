@@ -1,13 +1,13 @@
 """Opens the logs that the metadata image assigns to this broker, and gives them their roles.
 
       image (this is broker 1)           disk                     here
-      t-0: replicas 1 2, leader 1  ──►   t-0/                ──►  leads: waits for fetches of 2
+      t-0: replicas 1 2, leader 1  ──►   t-0/                ──►  leads: serves fetches from 2
       t-1: replicas 2 1, leader 2  ──►   t-1/                ──►  follows: a fetcher copies from 2
       t-2: replicas 2 3                                           NOT_LEADER_OR_FOLLOWER
       (nothing about u)            ──►   u-0/ → u-0.…-stray/      "stray": set aside, reported
 
-If a partition is in the image but not on the disk, it is created empty: the broker may have died
-before it could create it. If a log is on the disk but not in the image, it belongs to another
+If a partition is in the image but not on disk, it is created empty: the broker may have died
+before it could create it. If a log is on disk but not in the image, it belongs to another
 broker or its deletion was interrupted. Its records may be valuable, so it is only renamed. A
 directory without a log is left unchanged. See Kafka's ReplicaManager and LogManager.
 
@@ -54,13 +54,13 @@ TopicKey = str | bytes
 NO_LEADER = -1
 
 _uuid = lru_cache(maxsize=1000)(uuid_from_text)
-"""Cached, because each fetch of a follower needs the same ids."""
+"""Cached, because every follower fetch needs the same ids."""
 
 
 class ReplicaManager:
-    """The partitions of this broker. `changed` is called when a partition's readers must check it.
+    """The partitions of this broker. `changed` wakes the requests that wait for a partition.
 
-    Invariant: every partition that the image puts on this broker has its log open.
+    Invariant: every partition that the image assigns to this broker has its log open.
     """
 
     def __init__(
@@ -84,7 +84,7 @@ class ReplicaManager:
         self.changed = changed
         self._lost_power = lost_power  # unflushed writes of the previous run may be missing
         self.node_id = config.node_id
-        self.cluster: Cluster | None = None  # until this broker has joined it
+        self.cluster: Cluster | None = None  # None until `join`
         self.fetchers: dict[int, Fetcher] = {}  # by leader
         window_us = config.replication_quota_window_size_seconds * 1_000_000
         windows = window_us, config.replication_quota_window_num
@@ -121,7 +121,7 @@ class ReplicaManager:
                 self._write_high_watermarks()
 
     def _lacks_records(self, partition: Partition, found: Log | None, stored: int | None) -> bool:
-        """Compare the log that was `found` on the disk with the `stored` high watermark."""
+        """Compare the log that was `found` on disk with the `stored` high watermark."""
         if found is None:
             return stored is not None
         if found is not partition.log:  # the topic was recreated, or the log's topic id is damaged
@@ -161,9 +161,9 @@ class ReplicaManager:
         assert partition.log.topic_id is not None
         return _uuid(partition.log.topic_id)
 
-    # --- what the image says ---
+    # --- applying the image ---
     def update(self, topic: TopicImage, now: int) -> None:
-        """Open, lead, follow or remove the partitions of a topic, as the image says."""
+        """Open, lead, follow or remove the partitions of a topic, to match the image."""
         config: LogConfig | None = None  # needed for new partitions only
         partitions = self._topics.setdefault(topic.name, {})
         self._topics[topic.topic_id] = partitions
@@ -268,10 +268,10 @@ class ReplicaManager:
     def on_fetch(
         self, partition: Partition, sender: ReplicaState, offset: int, start_offset: int, now: int
     ) -> None:
-        """Note that a follower has all records below `offset`. Update ISR and high watermark.
+        """Record a follower's fetch offset, and update the ISR and the high watermark.
 
         Raises KafkaError UNKNOWN_LEADER_EPOCH for a broker that has no replica, and
-        NOT_LEADER_OR_FOLLOWER for a request from before the broker's last start.
+        NOT_LEADER_OR_FOLLOWER for a request sent before that broker restarted.
         """
         partition.check_leads()
         leadership, node_id = partition.leadership, sender.replica_id
@@ -280,7 +280,7 @@ class ReplicaManager:
             raise KafkaError(ErrorCode.UNKNOWN_LEADER_EPOCH, why)
         broker = self.image.brokers.get(node_id)
         if broker is not None and NO_EPOCH < sender.replica_epoch < broker.broker_epoch:
-            why = f"broker {node_id} has restarted since this request"
+            why = f"broker {node_id} has restarted since it sent this request"
             raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, why)
         follower, log_end_offset = leadership.followers[node_id], partition.log.log_end_offset
         follower.on_fetch(offset, log_end_offset, now)
@@ -301,7 +301,7 @@ class ReplicaManager:
         return self.config.replica_lag_time_max_ms * MS
 
     def _shrink_isrs(self, now: int) -> None:
-        """Propose to remove lagging followers from the ISRs, and set the next timer."""
+        """Propose removing lagging followers from the ISRs, and set the next timer."""
         for partition in self:
             leadership = partition.leadership
             if leadership is not None and leadership.followers:
@@ -323,7 +323,7 @@ class ReplicaManager:
     def _on_isr_result(
         self, now: int, partition: Partition, proposal: Proposal, result: PartitionResult
     ) -> bool:
-        """Handle the controller's response. Returns whether the proposal is decided."""
+        """Handle the controller's response. Returns whether the proposal is settled."""
         leadership = partition.leadership
         if leadership is None:
             return True
@@ -372,7 +372,7 @@ class ReplicaManager:
         return log.log_end_offset if partition is None else partition.high_watermark
 
     def _checkpoint(self, now: int) -> None:
-        """Write the high watermarks if one has moved, and set the next timer.
+        """Write the high watermarks if any has moved, and set the next timer.
 
         A partition with one replica does not cause a write, because its whole log is committed.
         """
@@ -409,7 +409,7 @@ class ReplicaManager:
         self.copying.bound = self.config.follower_replication_throttled_rate
 
     def _throttle_topic(self, name: str, config: LogConfig) -> None:
-        """Throttle those replicas of a topic that its config names."""
+        """Throttle the replicas listed in a topic's config."""
         self.sending.throttle(name, config.leader_replication_throttled_replicas)
         self.copying.throttle(name, config.follower_replication_throttled_replicas)
 
@@ -423,7 +423,7 @@ class ReplicaManager:
         self.logs.close(now)
 
     def _why_stray(self, log: Log) -> str | None:
-        """Why this log does not belong here; None if the image has a partition for it."""
+        """The reason to set this log aside, or None if it belongs to a partition in the image."""
         topic = self.image.topics.get(log.topic)
         if topic is None or log.partition not in topic.partitions:
             return "no such partition in the metadata"
@@ -433,7 +433,7 @@ class ReplicaManager:
         if log.topic_id not in (None, topic_id):
             return f"its topic id is {log.topic_id}, but the metadata has {topic_id}"
         if log.topic_id is None and log.size_bytes and self._should_refetch(topic, log.partition):
-            return "its topic id is lost, and the topic may have been recreated in the meantime"
+            return "its topic id is missing, and the topic may have been recreated in the meantime"
         return None
 
     def _should_refetch(self, topic: TopicImage, index: int) -> bool:

@@ -1,16 +1,16 @@
 """Limits the replication rate, so that moving partitions does not slow down clients (KIP-73).
 
-      topic t     leader.replication.throttled.replicas = 0:1       partition 0 as broker 1 leads it
-                  follower.replication.throttled.replicas = 0:4     … and as broker 4 copies it
-      broker 1    leader.replication.throttled.rate = 10000000      sends them at up to 10 MB/s
-      broker 4    follower.replication.throttled.rate = 10000000    copies them at up to 10 MB/s
+      topic t     leader.replication.throttled.replicas = 0:1       partition 0 on leader 1
+                  follower.replication.throttled.replicas = 0:4     partition 0 on follower 4
+      broker 1    leader.replication.throttled.rate = 10000000      sends at up to 10 MB/s
+      broker 4    follower.replication.throttled.rate = 10000000    copies at up to 10 MB/s
 
-Only out-of-sync replicas are throttled. An in-sync replica would drop out of the ISR, and would
-delay producers. But its bytes still count towards the rate. So the limit must exceed the rate at
+Only out-of-sync replicas are throttled. Throttling an in-sync replica would delay producers and
+push it out of the ISR. Its bytes still count towards the rate, so the limit must exceed the rate at
 which producers write, or a new replica never catches up.
 
 A leader sends no records of a throttled partition while its rate is too high: the follower's fetch
-waits as if there was nothing new. A follower does not ask for such a partition. See Kafka's
+waits as if there were nothing new. A follower does not fetch such a partition. See Kafka's
 ReplicationQuotaManager.
 
 Differs: Kafka's follower considers itself in sync when it has all committed records. Here, follower
@@ -31,7 +31,7 @@ MAX_DIGITS = 11
 
 
 class Throttle:
-    """The leader's or the follower's rate limit on broker `node_id`, and its current use."""
+    """The leader's or the follower's rate limit on broker `node_id`, and its measured rate."""
 
     def __init__(self, node_id: int, window_us: int, count: int) -> None:
         self.bound = UNLIMITED
@@ -65,7 +65,7 @@ class Throttle:
             self._rate.add(size_bytes, now)
 
     def excess_us(self, now: int) -> int:
-        """How long throttled partitions have to wait; 0 if they need not."""
+        """How long throttled partitions must wait, or 0 if the rate is within the limit."""
         if not self.topics or self.bound == UNLIMITED:
             return 0
         return self._rate.excess_us(self.bound, now)
