@@ -208,7 +208,7 @@ class Broker(Node):
         self.quorum = Raft(me, log, config, self)
         self.quorum.start(now)
 
-    def _open_partitions(self, now: int) -> None:
+    def _open_partitions(self, now: int, lost_power: bool = False) -> None:
         """Open the partitions assigned to this broker, so that it can serve clients."""
         self.layers, left_out = stored(self.image.configs, self.static)
         self.config = config = self.layers.effective
@@ -216,8 +216,9 @@ class Broker(Node):
             self.emit("config_left_out", **each._asdict())
         traced = self.trace is not None
         self.replicas = ReplicaManager(
-            self.files, config, self.image, now, self.emit, traced, self.timers, self.changed
-        )
+            self.files, config, self.image, now, self.emit, traced, self.timers, self.changed,
+            lost_power,
+        )  # fmt: skip
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)
         slots = config.max_incremental_fetch_session_cache_slots

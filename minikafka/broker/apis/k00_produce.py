@@ -77,11 +77,11 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
                     raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition} is internal")
                 check_records(records, version, body.transactional_id)
                 if broker.refusals.codes:
-                    broker.refusals.check(key, partition, records)
+                    broker.refusals.check(key, partition, records, now)
                 appended = partition.append(records, now, acks)
             except KafkaError as error:
                 errors += 1
-                reason = broker.refusals.error_for(key, data.index, records, error)
+                reason = broker.refusals.error_for(key, data.index, records, error, now)
                 results.append(refusal(broker, key, data.index, reason))
                 continue
             broker.changed(partition)
