@@ -326,6 +326,9 @@ def equal_lengths(buffer: Buffer, position: int, end: int) -> tuple[int, int]:
     prefix = bytes(buffer[position:body])
     if buffer[position + step : body + step] != prefix:
         return 1, step
+    probe = position + 64 * step
+    if probe < end and buffer[probe] != prefix[0]:  # a short run: do not scan the whole batch
+        end = probe
     run = end
     for at in range(position, body):
         column = bytes(buffer[at:end:step])

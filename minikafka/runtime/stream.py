@@ -33,6 +33,9 @@ After a complete frame, the next frame's buffer starts at twice that frame's siz
 this limit.
 """
 
+PROBE_BYTES = 4096
+"""The size of the first read after a large frame."""
+
 MAX_FRAMES = 32
 """The most frames that are taken from a connection at a time. The rest stays buffered."""
 
@@ -121,7 +124,7 @@ class FrameReader:
         room = max(FIRST_FRAME_BYTES, 4 * len(data), 2 * min(self._size, TRUSTED_FRAME_BYTES))
         self._size, self._filled = size, len(data)
         self._frame = frame = bytearray(min(size, room))
-        frame[: self._filled] = data
+        memoryview(frame)[: self._filled] = data  # the bytearray itself would copy twice
 
     def _complete(self) -> bytearray:
         frame, self._frame = self._frame, None
@@ -133,8 +136,8 @@ class Connection:
     """One socket and the channel it carries."""
 
     __slots__ = (
-        "active_at", "channel", "client", "ended", "events", "number", "out", "peer",
-        "queued_bytes", "reader", "sock", "unanswered", "unsent_bytes",
+        "active_at", "channel", "client", "ended", "events", "had_large_frame", "number", "out",
+        "peer", "queued_bytes", "reader", "sock", "unanswered", "unsent_bytes",
     )  # fmt: skip
 
     def __init__(self, sock: socket.socket, channel: Channel, limit_bytes: int) -> None:
@@ -151,6 +154,7 @@ class Connection:
         self.unanswered: deque[tuple[int, Response]] = deque()
         self.events = 0  # what the poller watches for us
         self.active_at = 0  # µs; the time of the last read or write
+        self.had_large_frame = False  # the last frame did not fit in the scratch buffer
         self.ended = False  # the peer sends nothing more, but may still read
 
     def receive(self, scratch: memoryview) -> Iterable[bytearray]:
@@ -163,6 +167,8 @@ class Connection:
         if reader.has_more:
             return reader.feed(scratch[:0])
         room = reader.room()
+        if self.had_large_frame:  # another is likely, so keep most of it out of the scratch buffer
+            self.had_large_frame, scratch = False, scratch[:PROBE_BYTES]
         try:
             count = self.sock.recv_into(scratch if room is None else room)
         except BlockingIOError:
@@ -176,7 +182,10 @@ class Connection:
             return reader.feed(scratch[:count])
         room.release()
         whole = reader.received(count)
-        return () if whole is None else (whole,)
+        if whole is None:
+            return ()
+        self.had_large_frame = len(whole) > len(scratch)
+        return (whole,)
 
     def queue(self, parts: list[Any]) -> None:
         for part in parts:
