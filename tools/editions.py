@@ -83,7 +83,7 @@ class Edition:
 
 
 def editions(folder: Path) -> list[Edition]:
-    """Every script of the folder, in English and in each language that it is translated into."""
+    """Every script in the folder, in English and in each language that it is translated into."""
     found = []
     for script in sorted(folder.glob("*.py")):
         languages = sorted(path.suffixes[0][1:] for path in folder.glob(f"{script.stem}.*.toml"))

@@ -3,8 +3,8 @@
     python tools/fidelity.py            writes FIDELITY.md
     python tools/fidelity.py --check    exit code 1 if FIDELITY.md is out of date
 
-The differences are the lines of the code that begin with `Not done:`. The tests are those that run
-Apache Kafka, its tools or clients of other projects.
+The differences are the source lines that begin with `Not done:`. The tests are those that run
+Apache Kafka, its tools or third-party clients.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def one_line(text: str) -> str:
 
 
 def comparisons() -> Iterator[str]:
-    """A table row for each test file with Apache Kafka or other clients."""
+    """A table row for each test file that uses Apache Kafka or other clients."""
     for path in sorted({path for pattern in JUDGES for path in ROOT.glob(pattern)}):
         yield f"| `{path.relative_to(ROOT).as_posix()}` | {first_sentence(path)} |"
 

@@ -1,7 +1,7 @@
 """Build the notebooks: scripts in notebooks/src become executed .ipynb files beside that folder.
 
     python tools/notebooks.py              build and execute all of them
-    python tools/notebooks.py 00 03        only those whose names start so
+    python tools/notebooks.py 00 03        only those whose names have these prefixes
     python tools/notebooks.py --check      write nothing; fail if a stored notebook differs
 
 The scripts (py:percent) are the source, because they are readable in a diff. The notebooks are
@@ -41,13 +41,13 @@ NOTEBOOKS = ROOT / "notebooks"
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 SVG, PLOTLY, PNG = "image/svg+xml", "application/vnd.plotly.v1+json", "image/png"
 
-Notebook = Any  # nbformat's NotebookNode: a dict that also has its keys as attributes
+Notebook = Any  # nbformat's NotebookNode: a dict with attribute access
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Returns the process's exit code: 1 when `--check` found a difference."""
     parser = argparse.ArgumentParser(description="Build and execute the notebooks.")
-    parser.add_argument("names", nargs="*", help="first letters of the notebooks to build")
+    parser.add_argument("names", nargs="*", help="name prefixes of the notebooks to build")
     parser.add_argument("--check", action="store_true", help="change nothing, report differences")
     options = parser.parse_args(arguments)
     sources = [
@@ -63,7 +63,7 @@ def main(arguments: list[str] | None = None) -> int:
         sys.exit(str(error))
     for source in stale:
         print(f"{_target(source).relative_to(ROOT)} is out of date: run `make notebooks`")
-    if not options.check:  # the animated picture of the openings (minikafka/lab/opening.py)
+    if not options.check:  # the animation in the opening cells (minikafka/lab/opening.py)
         animation = (ROOT / "figures/theatre.svg").read_text(encoding="utf-8")
         (NOTEBOOKS / "failover.svg").write_text(themed(animation), encoding="utf-8")
     return 1 if stale else 0
@@ -74,7 +74,7 @@ def _target(source: Edition) -> Path:
 
 
 def _build(source: Edition, *, check: bool) -> bool:
-    """Execute one script and store it. With `check`, return whether the stored one is equal."""
+    """Execute one script and store it. With `check`, return whether the stored one matches."""
     target = _target(source)
     notebook = execute(source)
     stored = _read(target) if target.exists() else None
@@ -113,7 +113,7 @@ def run(source: Edition) -> Notebook:
 
 
 def execute(source: Edition) -> Notebook:
-    """A script as an executed notebook, the same bytes each time."""
+    """Execute a script and return a notebook that is byte-for-byte reproducible."""
     notebook = run(source)
     notebook.metadata.pop("widgets", None)
     notebook.metadata["language_info"] = {"name": "python"}

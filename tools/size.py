@@ -27,7 +27,7 @@ _NO_CODE = {
 
 
 def docstring_lines(tree: ast.Module) -> set[int]:
-    """Numbers of the lines that belong to a string standing alone as a statement."""
+    """The line numbers of all bare string statements."""
     lines: set[int] = set()
     for node in ast.walk(tree):
         if (
@@ -40,7 +40,7 @@ def docstring_lines(tree: ast.Module) -> set[int]:
 
 
 def code_line_count(source: str) -> int:
-    """How many lines of a Python source carry code."""
+    """The number of lines in a Python file that contain code."""
     lines: set[int] = set()
     for token in tokenize.generate_tokens(io.StringIO(source).readline):
         if token.type not in _NO_CODE:
@@ -49,7 +49,7 @@ def code_line_count(source: str) -> int:
 
 
 def sizes(root: Path) -> Counter[str]:
-    """Code lines of the Python files below `root`, summed by its direct children."""
+    """Code lines of the Python files below `root`, totalled per direct child."""
     counts: Counter[str] = Counter()
     for path in sorted(root.rglob("*.py")):
         inner = path.relative_to(root)

@@ -1,10 +1,10 @@
-"""Measure the chapters for the lesson plans, and print the table of docs/teaching.md.
+"""Measure the chapters for the lesson plans, and print the table for docs/teaching.md.
 
     python tools/timings.py
 
 Words and exercises are counted. The cells run in this process, which gives their CPU time. Each
 widget plays in Chromium with a simulated clock, so its play time does not depend on the machine.
-The last column adds the pace of a reader, which is an assumption.
+The last column adds an assumed reading time.
 """
 
 from __future__ import annotations

@@ -12,11 +12,11 @@ of a story is also a story:
 
 Meanwhile producers write records with keys, a group reads them and commits, topics are created and
 partitions move. At the end, all faults stop and the cluster recovers. Then four things are checked:
-acknowledged records can be read, there are no duplicates, the records of a key are in order, and
+acknowledged records can be read, there are no duplicates, each key's records are in order, and
 committed offsets are kept. invariants.py has the checks that apply at all times.
 
-Any number of processes may die at any time. Fewer than min.insync.replicas brokers lose power at a
-time, including those that are still catching up. A fault that would break this rule is skipped.
+Any number of processes may die at any time. The number of brokers that have lost power and not yet
+caught up stays below min.insync.replicas. A fault that would break this rule is skipped.
 """
 
 from __future__ import annotations
@@ -45,14 +45,14 @@ PARTITIONS = 3
 MIN_ISR = 2
 KEYS = 6
 WRITES_PER_MS = 0.005
-"""The rate of each of the two producers."""
+"""The send rate of each of the two producers."""
 READ_MS = 250
-"""How often each of two readers polls, and commits what it has read."""
-TROUBLE_MS = 30_000
+"""How often each of the two consumers polls and commits."""
+FAULT_PERIOD_MS = 30_000
 """The maximum length of a story, after which all faults end."""
 LAST_MS = 11_000
 """How long a story runs after its last fault starts. By then a silent broker is fenced (9 s)."""
-PEACE_MS = 180_000
+RECOVERY_MS = 180_000
 """How long the cluster may take to recover."""
 LONGEST_MS = 300_000
 """A story that has not finished by then is stuck."""
@@ -77,8 +77,8 @@ LINKS = {
     "duplicate": Link(duplicates=True),
     "reorder": Link(jitter_us=800_000),  # messages overtake those of other connections
 }
-WITH_ANOTHER = ("cut", "cut-one-way", *LINKS)
-OF_ADMIN = ("create", "create-delete", "move")
+LINK_FAULTS = ("cut", "cut-one-way", *LINKS)
+ADMIN_FAULTS = ("create", "create-delete", "move")
 
 
 class Fault(NamedTuple):
@@ -98,21 +98,21 @@ class Fault(NamedTuple):
     def parse(cls, line: str) -> Fault:
         """Raises ValueError."""
         words, _, lasts = line.partition(" for ")
-        at_ms, what, *whom = words.split()
-        if what not in FAULTS or len(whom) != 1 + (what in (*WITH_ANOTHER, "move")):
+        at_ms, what, *targets = words.split()
+        if what not in FAULTS or len(targets) != 1 + (what in (*LINK_FAULTS, "move")):
             raise ValueError(f"not a fault: {line.strip()}")
-        return cls(int(at_ms), what, whom[0], "".join(whom[1:]), int(lasts or 0))
+        return cls(int(at_ms), what, targets[0], "".join(targets[1:]), int(lasts or 0))
 
 
 class Story(NamedTuple):
-    """The size of a cluster, and its faults."""
+    """A cluster size and a list of faults."""
 
     brokers: int
     faults: list[Fault]
 
 
 def invent(seed: int) -> Story:
-    """The story of a seed."""
+    """Generate a story from a seed."""
     random = Simulator(seed).random_for("story")
     count = random.choice((3, 3, 4, 5))
     brokers = [f"broker-{number}" for number in range(1, count + 1)]
@@ -128,9 +128,9 @@ def invent(seed: int) -> Story:
         elif what == "move":
             target = f"{TOPIC}-{random.randrange(PARTITIONS)}"
             other, for_ms = ",".join(each[7:] for each in random.sample(brokers, 3)), 0
-        elif what not in WITH_ANOTHER:
+        elif what not in LINK_FAULTS:
             other = ""
-        faults.append(Fault(at_ms % TROUBLE_MS, what, target, other, for_ms))
+        faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, other, for_ms))
     return Story(count, sorted(faults))
 
 
@@ -191,10 +191,10 @@ class Chaos:
             sim.call_later(fault.at_ms, partial(self.begin, fault))
         ends_ms = max((each.at_ms + each.for_ms for each in self.faults), default=0)
         begins_ms = max((each.at_ms for each in self.faults), default=0)
-        sim.run(min(ends_ms + 2_000, begins_ms + LAST_MS, TROUBLE_MS))
+        sim.run(min(ends_ms + 2_000, begins_ms + LAST_MS, FAULT_PERIOD_MS))
         for end in ends:
             end()
-        self.make_peace()
+        self.heal_and_wait()
         self.is_over = True
         self.check_records()
 
@@ -231,7 +231,7 @@ class Chaos:
     # --- faults ---
     def begin(self, fault: Fault) -> None:
         """Start a fault and schedule its end. Skip it if it is not possible now."""
-        if fault.what in OF_ADMIN:
+        if fault.what in ADMIN_FAULTS:
             self.administrate(fault)
             return
         host, sim = self.hosts[fault.target], self.sim
@@ -287,8 +287,8 @@ class Chaos:
             pass  # the controller may be unreachable
         admin.close()
 
-    # --- the end ---
-    def make_peace(self) -> None:
+    # --- recovery ---
+    def heal_and_wait(self) -> None:
         """End all faults, and wait until the cluster has recovered."""
         sim = self.sim
         sim.heal()
@@ -297,13 +297,13 @@ class Chaos:
             self.restart(host)
             for other in self.hosts:
                 sim.network.set_link(host.name, other, Link())
-        if not sim.run_until(self.is_well, PEACE_MS):
-            raise Violation(f"Recovery: not all replicas are in sync: {self.ill()}")
+        if not sim.run_until(self.is_recovered, RECOVERY_MS):
+            raise Violation(f"Recovery: not all replicas are in sync: {self.unrecovered()}")
 
-    def is_well(self) -> bool:
-        return not self.ill()
+    def is_recovered(self) -> bool:
+        return not self.unrecovered()
 
-    def ill(self) -> list[str]:
+    def unrecovered(self) -> list[str]:
         """Describe the partitions that have not recovered, and the records still pending."""
         invariants = self.invariants
         partitions = [

@@ -11,7 +11,7 @@ A chapter counts as edited when its cells differ. Outputs are ignored, because J
 ones whenever somebody runs a notebook.
 
 JupyterLab shows stored scripts and SVG only in a trusted notebook. The opening needs scripts, and
-the dark theme needs SVG. So each new copy is signed with the reader's Jupyter key. Only text from
+the dark theme needs SVG, so each new copy is signed with the reader's Jupyter key. Only text from
 the package is signed, never a file that was found in the folder.
 """
 
@@ -40,7 +40,7 @@ def originals() -> Path:
 
 
 def copy_chapters(folder: Path, *, reset: bool = False) -> list[str]:
-    """Fill the folder with chapters. Nothing that the reader has changed is overwritten.
+    """Copy the chapters into the folder. Nothing that the reader has changed is overwritten.
 
     Returns messages for the reader. Raises OSError.
     """

@@ -4,7 +4,7 @@
     Progress()      exercises accepted, predictions made, and the next step
 
 `CHAPTERS` is the only list; the contents page, `make site` and the tests read it. Its numbers and
-titles match the notebooks, and a chapter's exercises are those that have a check.
+titles match the notebooks, and each chapter's exercises are derived from its checks.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ KEYS = (*API_KEYS, *8 * tuple(SERVED))
 
 
 class Case(NamedTuple):
-    """A frame with its size in front, and the name of its mutation."""
+    """A size-prefixed frame and the name of its mutation."""
 
     number: int
     api: str
@@ -258,7 +258,7 @@ MANGLERS: Sequence[Mangler] = (
 
 # --- in this process ------------------------------------------------------------------
 class Trial:
-    """A broker in memory that receives one case after the other."""
+    """An in-memory broker that receives the cases one by one."""
 
     def __init__(self) -> None:
         self.broker = Broker(BrokerConfig.of(auto_create_topics_enable=False))

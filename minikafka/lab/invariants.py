@@ -1,6 +1,6 @@
 """The invariants of a cluster. They are checked after every turn of every broker.
 
-      SingleLeader             an epoch has one leader: of the quorum, and of each partition
+      SingleLeader             the quorum and each partition have at most one leader per epoch
       MonotonicEpoch           epochs never decrease (for a partition: while its broker runs)
       MonotonicHighWatermark   a broker's high watermark never decreases
       ConsistentCommittedData  all brokers see the same batches committed
@@ -10,11 +10,10 @@
       WeakIsr                  a leader's ISR has all records that this leader has committed
       StrongIsr                the controller's ISR has all records that any leader has committed
 
-The last four inspect several brokers at once, which no broker can do. The names are those of the
-TLA+ specification of Kafka's replication, and of the simulation test of Kafka's quorum.
+The last four inspect several brokers at once, which no broker can do. The names come from the TLA+
+specification of Kafka replication and from Kafka's Raft simulation test.
 
-A turn changes little. So a broker's state is compared with its previous state, and only the
-differences are checked.
+Little changes in one turn, so only the differences from a broker's previous state are checked.
 """
 
 from __future__ import annotations
@@ -60,7 +59,7 @@ class Invariants:
         self._batches: dict[tuple[Key, int], int] = {}  # the checksums of committed batches
         self._leaders: dict[tuple[Key, int], str] = {}
         self._quorums: dict[Raft, tuple[Role, int, int]] = {}
-        self._epochs: dict[str, int] = {}  # of the quorum, by broker
+        self._epochs: dict[str, int] = {}  # quorum epochs, by broker
         self._views: dict[Partition, View] = {}
         self._ends: dict[Partition, int] = {}  # the log end offsets, which grow all the time
         self._newest: Member = hosts[0].node  # type: ignore[assignment]
@@ -129,7 +128,7 @@ class Invariants:
         ends = {node_id: log.flushed_end_offset for node_id, log in logs.items()}
         if sum(end >= quorum.high_watermark for end in ends.values()) < quorum.voters.majority:
             raise Violation(
-                f"MajorityReachedHighWatermark: {quorum} calls {quorum.high_watermark} records "
+                f"MajorityReachedHighWatermark: {quorum} considers {quorum.high_watermark} records "
                 f"committed, the voters have {ends} on their disks"
             )
 
@@ -194,7 +193,7 @@ class Invariants:
             if not member._is_open:
                 continue
             if node_id in self.unflushed and (name == "WeakIsr" or not is_in_service(member)):
-                continue  # the controller, or the leader, has not heard yet that records are lost
+                continue  # the controller or the leader does not know about the loss yet
             partition = member.replicas.find(key[2], key[1])
             if partition is not None and partition.log.log_end_offset < offset:
                 raise Violation(
@@ -217,7 +216,7 @@ class Invariants:
 
 
 def is_in_service(member: Any) -> bool:
-    """Whether this broker has joined the cluster since its start."""
+    """Whether this broker has joined the cluster since it started."""
     return member._is_open and member.replicas.cluster is not None
 
 

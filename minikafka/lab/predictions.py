@@ -16,7 +16,7 @@ from minikafka.lab import progress
 from minikafka.viz.widgets.course import Outcome, Prediction
 
 _asked: dict[str, str] = {}
-"""The questions of this notebook, so that an outcome can repeat its question."""
+"""This notebook's questions, so that an outcome can repeat its question."""
 
 
 def predict(name: str, question: str, choices: Iterable[object] = ()) -> Prediction:

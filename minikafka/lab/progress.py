@@ -133,7 +133,7 @@ _record = cache(_Record)
 
 
 def _parsed(text: str) -> Done:
-    """Raises ValueError for anything that `write` does not write."""
+    """Raises ValueError for anything that `write` could not have produced."""
     try:
         found = json.loads(text)
     except RecursionError as error:

@@ -36,7 +36,7 @@ class Stage(Protocol):
 
 
 def one_record(stage: Stage) -> None:
-    """One record from a producer to a broker and back to a consumer."""
+    """Send one record from a producer through a broker to a consumer."""
     stage.admin().create_topics([NewTopic("greetings")])
     with stage.producer() as producer:
         producer.send("greetings", b"hello", key=b"en", timestamp_ms=1_000).result()
@@ -144,7 +144,7 @@ def retention(sim: Simulator) -> None:
 
 
 def read_all(stage: Stage, topic: str, partition: int = 0) -> list[bytes | None]:
-    """Every value of a partition, from its start to its end as of now."""
+    """Read all values that are currently in a partition."""
     values: list[bytes | None] = []
     with stage.consumer() as consumer:
         source = TopicPartition(topic, partition)

@@ -32,7 +32,7 @@ _MESSAGES = (Request, Response, Closed)
 _VALUES = {int, float, bool, str, type(None)}
 _SHARED = {bytes, object, CodeType, Struct, Call, Callback}
 _STATELESS = {"minikafka", "builtins", "collections", "functools", "itertools", "json", "math"}
-"""The packages whose classes and functions keep no state outside of their objects."""
+"""The packages whose classes and functions keep no state outside their objects."""
 
 
 class CannotCopy(Exception):
@@ -49,7 +49,7 @@ class Checkpoint(Generic[T]):
         pickler = _Pickler(file, trace)
         try:
             pickler.dump((state, trace, pickler.traced))  # the list is complete when it is reached
-        except Exception as error:  # the objects of a program can raise anything when pickled
+        except Exception as error:  # pickling user objects can raise any exception
             raise CannotCopy(str(error)) from error
         self._data, self._shared, self._traced = file.getvalue(), pickler.used, pickler.traced
 
@@ -59,7 +59,7 @@ class Checkpoint(Generic[T]):
         state, trace, traced = _Unpickler(self._data, self._shared).load()
         copies = dict(zip(self._traced, traced, strict=True))
         trace.events = events = self._events[: self._count]
-        # Readers of a trace match a response to its request by the identity of their channel.
+        # Trace readers match a response to its request by the identity of their channel.
         for number, (time, node, kind, cause, what) in enumerate(events):
             if type(what) in _MESSAGES and what.channel in copies:
                 if what not in copies:
@@ -144,7 +144,7 @@ def _weak(target: object) -> object:
 
 
 def _constants() -> Iterator[object]:
-    """The global values of minikafka. Some are compared by identity, so a copy would differ."""
+    """minikafka's global values. Some are compared by identity, so a copy would differ."""
     for name, module in list(sys.modules.items()):
         if name.startswith("minikafka."):
             yield from vars(module).values()

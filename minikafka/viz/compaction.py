@@ -1,7 +1,7 @@
 """Turns the trace of a compacted partition into frames for the widget `Compaction`.
 
 A frame is the whole picture after one event: records, segments, the cleaner's progress, and the
-table that each consumer has built. Keys and values come from the produce requests in the trace. So
+table that each consumer has built. Keys and values come from the produce requests in the trace, so
 the frames show the broker that first leads the partition, until it becomes a follower.
 """
 
@@ -48,7 +48,7 @@ class _Replay:
         self.records: list[Record] = []  # by offset
         self.segments = [0]
         self.gone: set[int] = set()
-        self.discarded: set[int] = set()  # missing in the copy, but still in the log
+        self.discarded: set[int] = set()  # missing from the copy, but still in the log
         self.mapped: dict[bytes | None, int] = {}
         self.cleaned_to = self.cleaning_to = 0
         self.fetched: dict[str, dict[int, Record]] = {}
@@ -93,7 +93,7 @@ class _Replay:
                 return f"The broker appends {', '.join(map(_pair, added))} at offset {offset}."
             case "roll", {"base_offset": offset}:
                 self.segments.append(offset)
-                return f"The broker closes the segment, and begins a new one at offset {offset}."
+                return f"The broker closes the segment and starts a new one at offset {offset}."
             case "log_start_offset", {"offset": offset, "reason": reason}:
                 self.gone.update(range(offset))
                 return f"The log now starts at offset {offset} ({reason})."
@@ -102,7 +102,7 @@ class _Replay:
                 return f"The broker deletes the segment that begins at offset {offset}."
             case "recovered", {"offset": offset}:
                 del self.records[offset:]
-                return f"The broker starts again. Its log ends at offset {offset}."
+                return f"The broker restarts. Its log ends at offset {offset}."
         return ""
 
     def _on_cleaner(self, kind: str, fields: dict[str, Any]) -> str:

@@ -21,7 +21,7 @@ from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 
 MASKS = {"lowest bit": 0x01, "all bits": 0xFF}
-"""The smallest and the largest change of a byte."""
+"""The smallest and largest possible changes to a byte."""
 SIGNS = {"same": "=", "differs": "≠", "refused": "!", "checksum": "Σ", "closed": "×", "waits": "…"}
 """The character for each kind of result."""
 MAX_BYTES = 512
@@ -114,7 +114,7 @@ def _kind(answer: Answer, normal: Answer, has_changes: bool) -> tuple[str, str, 
         return "closed", "closes the connection", answer.closed
     if answer.missing_bytes:
         count = f"{answer.missing_bytes:,} byte{'s' * (answer.missing_bytes != 1)}"
-        return "waits", f"waits for {count} more", "the size field announces them"
+        return "waits", f"waits for {count} more", "the size field includes them"
     if answer.frame is None:
         kind = "same" if normal.frame is None else "waits"
         return kind, "does not respond", "" if kind == "same" else "no response within a minute"
@@ -133,7 +133,7 @@ def _fields(frame: bytes, answer: Answer) -> Iterator[tuple[str, str]]:
         return
     key, version = (int.from_bytes(frame[at : at + 2], "big", signed=True) for at in (4, 6))
     if key == ApiVersionsRequest.API_KEY and version not in ApiVersionsRequest.VERSIONS:
-        version = 0  # the response to an unknown version has version 0
+        version = 0  # an unknown version gets a version 0 response
     yield from _values(answer.frame, dissect_response(answer.frame, key, version), "")
 
 

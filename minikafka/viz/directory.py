@@ -9,17 +9,18 @@
       leader-epoch-checkpoint              cut        where recovery would cut, and why
 
 Files are opened only for reading, because a broker may be running. Batches get the same checks as
-in recovery (log/recovery.py): a batch must be whole, continue the previous offsets, and match its
-CRC. Unlike recovery, this reader continues after damage, so that the later headers can be shown.
+in recovery (log/recovery.py): a batch must be complete, continue the previous offsets, and match
+its CRC. Unlike recovery, this reader continues after damage, so that the later headers can be
+shown.
 
 Above a known recovery point, a gap between two valid batches also counts as damage, unless the
 topic is compacted. (Apache Kafka never treats a gap as damage.) The files do not say whether a
 topic is compacted, so we assume it for internal topics and those in the cleaner's checkpoint.
 
-At most `MAX_BATCHES` headers are read: first those of the searched file, then those of the newest
+At most `MAX_BATCHES` headers are read: first from the file being searched, then from the newest
 files. The picture marks the parts that were not read.
 
-Not done: `.txnindex` files are listed and not read.
+Not done: `.txnindex` files are listed but not read.
 """
 
 from __future__ import annotations
@@ -329,7 +330,7 @@ class _Reader:
         return topic in COMPACTED or self.topic in self._checkpoint(CLEANED)
 
     def _in_order(self, segments: list[SegmentFiles]) -> list[int]:
-        """The searched segment first, then the others from newest to oldest."""
+        """The segment being searched first, then the others from newest to oldest."""
         order = list(reversed(range(len(segments))))
         asked = self._asked(segments)
         return order if asked is None else [asked, *(at for at in order if at != asked)]
@@ -532,7 +533,7 @@ def _header(log: ReadableFile, position: int, size: int) -> tuple[str, BatchHead
     """Return ("", header) for a whole batch at `position`, or else (reason, None)."""
     left = size - position
     if left < HEADER_BYTES:
-        return f"{left} bytes are left, a batch header alone has {HEADER_BYTES}", None
+        return f"{left} bytes are left, but a batch header needs {HEADER_BYTES}", None
     head = log.read(position, HEADER_BYTES)
     try:
         header = read_header(head)
@@ -542,7 +543,7 @@ def _header(log: ReadableFile, position: int, size: int) -> tuple[str, BatchHead
         length = int.from_bytes(head[8:12], "big", signed=True)
         return f"no batch begins here: its length would be {length}", None
     if header.size_bytes > left:
-        return f"the header says {header.size_bytes} bytes, {left} are left", None
+        return f"the header says {header.size_bytes} bytes, but {left} are left", None
     return "", header
 
 

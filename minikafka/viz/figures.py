@@ -1,7 +1,7 @@
 """The committed figures: `python -m minikafka.viz.figures` redraws figures/*.svg.
 
 The theatre, the log strip and the space-time diagram show simulated runs. The charts show stored
-measurements (speed.py, libraries.py, trade.py, tuning.py). The visual language shows every sign
+measurements (speed.py, libraries.py, trade.py, tuning.py). The visual language shows every symbol
 once, for LANGUAGE.md. The files depend neither on a clock nor on fonts, so a test can draw them
 again and compare the bytes.
 """
@@ -35,7 +35,7 @@ MINUTE_MS = 60_000
 WIDTH = 860
 FRAMES = 90
 SCENE_FRAMES = 24
-"""Frames for each caption of the failover."""
+"""The number of frames per caption in the failover animation."""
 
 
 def a_day_of_orders() -> Story:
@@ -97,10 +97,10 @@ def a_lost_acknowledgement() -> Journeys:
 
 def as_it_happens(story: Journeys) -> list[Picture]:
     """FRAMES evenly spaced moments of the lost acknowledgement, each with a caption."""
-    told, pictures = story.to_json(), []
+    story_json, pictures = story.to_json(), []
     for frame in range(FRAMES + 1):
         time = round(story.end * frame / FRAMES)
-        picture = still("space_time", story=told, time=time, width=WIDTH - 2 * MARGIN)
+        picture = still("space_time", story=story_json, time=time, width=WIDTH - 2 * MARGIN)
         words = [words for since, words in sentences(story) if since <= time][-1]
         picture.text(0, picture.height + 26, words, "ink", 14, bold=1)
         picture.height += 30
@@ -120,11 +120,11 @@ def sentences(story: Journeys) -> list[tuple[int, str]]:
             produce.arrived,
             "They are written and committed, and the waiting Fetch gets them at once.",
         ),
-        (halfway, "The producer’s acknowledgement is lost. Is the batch written? It cannot know."),
-        (fetch.sent, "The consumer fetches from offset 4. The producer still waits."),
-        (again.sent, "So it sends the same batch again."),
-        (again.arrived, "The broker knows its sequence number: nothing is written twice."),
-        (known.arrived, "Acknowledged at the second try: offset 1, as the first time."),
+        (halfway, "The producer’s acknowledgement is lost. It cannot tell if the write worked."),
+        (fetch.sent, "The consumer fetches from offset 4. The producer is still waiting."),
+        (again.sent, "The producer sends the same batch again."),
+        (again.arrived, "The broker recognises the sequence number and skips the duplicate."),
+        (known.arrived, "The retry is acknowledged with the original offset, 1."),
     ]
 
 
@@ -160,8 +160,8 @@ def a_failover() -> list[Picture]:
         (killed, f"Node {node} is killed. It led both the partition and the controllers."),
         (first(roles, killed), "The other two controllers hold an election."),
         (elected, "The winner chooses a new leader for the partition."),
-        (replaced, "The clients find the new leader, and the producer sends its waiting records."),
-        (end, f"The cluster works again. Acknowledged records lost: {scene.price.lost}."),
+        (replaced, "The clients find the new leader, and the producer sends its queued records."),
+        (end, f"The cluster has recovered. Acknowledged records lost: {scene.price.lost}."),
     ]
     frames = [
         (since + (until - since) * step // SCENE_FRAMES, words)
@@ -180,8 +180,8 @@ def a_failover() -> list[Picture]:
 
 
 def group_states() -> Picture:
-    """The states of a group of the classic protocol."""
-    label = "The states of a consumer group, and what leads from one to another"
+    """The group states in the classic protocol."""
+    label = "The states of a consumer group and the transitions between them"
     return state_diagram(TRANSITIONS, WIDTH - 2 * MARGIN, label)
 
 
@@ -200,7 +200,7 @@ def consumer_group_figures() -> dict[str, str]:
 
 
 def figures() -> dict[str, str]:
-    """Every figure by its file name."""
+    """All figures, by file name."""
     lost = a_lost_acknowledgement()
     last = len(lost.messages) - 1
     story = a_day_of_orders()
@@ -210,7 +210,7 @@ def figures() -> dict[str, str]:
     faster = speed.chart(stored(speed.NAME), WIDTH - 2 * MARGIN)
     clients = libraries.chart(stored(libraries.NAME), WIDTH - 2 * MARGIN)
     tuned = tuning.chart(stored(tuning.NAME), WIDTH - 2 * MARGIN)
-    bargain = trade.chart(stored(trade.NAME), WIDTH - 2 * MARGIN)
+    trade_chart = trade.chart(stored(trade.NAME), WIDTH - 2 * MARGIN)
     states = group_states()
     failover = a_failover()
     return {
@@ -231,8 +231,8 @@ def figures() -> dict[str, str]:
         "theatre-dark.svg": moving_svg(failover, tokens=DARK),
         "theatre-still.svg": svg(failover[-1], LIGHT),
         "theatre-still-dark.svg": svg(failover[-1], DARK),
-        "trade.svg": svg(bargain, LIGHT),
-        "trade-dark.svg": svg(bargain, DARK),
+        "trade.svg": svg(trade_chart, LIGHT),
+        "trade-dark.svg": svg(trade_chart, DARK),
         "tuning.svg": svg(tuned, LIGHT),
         "tuning-dark.svg": svg(tuned, DARK),
         "visual-language.svg": svg(language, LIGHT),

@@ -6,10 +6,10 @@
 
 A fork has the same trace as a run from time 0 with the same acts (`replay.play`).
 
-Python cannot copy a function in the middle of a call. So a story has checkpoints only during a
+Python cannot copy a function in the middle of a call, so a story has checkpoints only during a
 `sim.run(…)` that is its last statement: that call returns at once, and the time passes here. A
-recorded program is a list of calls, so it has checkpoints during every `sim.run(…)` and between
-all other calls.
+recorded program is a list of calls, so it has checkpoints during every `sim.run(…)` and between all
+other calls.
 """
 
 from __future__ import annotations
@@ -40,14 +40,14 @@ Acts = tuple[Act, ...]
 
 
 class CannotFork(ValueError):
-    """The run of a simulator cannot be repeated."""
+    """This simulator's run cannot be replayed."""
 
     def __init__(self, why: str) -> None:
         super().__init__(f"This run cannot fork, because {why}; use Theatre(story) to break it.")
 
 
 class _World(Simulator):
-    """A simulator, and what its program still has to do."""
+    """A simulator and its program's remaining work."""
 
     trace: Trace
     playback: Playback
@@ -75,7 +75,7 @@ class Forks:
         """Raises CannotFork."""
         self._source, self._seed = source, seed
         self._calls: Sequence[Call] = ()
-        self._end = 0  # of a recorded program; its forks last at least as long
+        self._end = 0  # a recorded program's end time; forks run at least this long
         self.checkpoints: dict[Acts, list[Checkpoint[_World]]] = {}
         """The checkpoints of each run, from its last act on."""
         if isinstance(source, Simulator):
@@ -161,7 +161,7 @@ def _check_same(original: Simulator, repeated: Simulator) -> None:
 
 
 def _is_same(one: Event, two: Event) -> bool:
-    """Requests hold what a program has chosen: its records, partitions and offsets."""
+    """Compare requests too: they contain the program's records, partitions and offsets."""
     if type(one.what) is type(two.what) is Request and one.what.body != two.what.body:
         return False
     return one[:4] == two[:4]

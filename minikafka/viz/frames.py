@@ -5,7 +5,7 @@
 
 A dissected message (wire/anatomy.py) is forty times as large as its bytes. Most of that is field
 names, which repeat in every message of the same kind. Sharing them lets a story include the bytes
-of thousands of messages. If a message is too large, the browser says that its bytes were left out.
+of thousands of messages. If a message is too large, the widget notes that its bytes were omitted.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Frames:
         frame = joined(parts)
         if frame_size(frame) + SIZE_BYTES != len(
             frame
-        ):  # it refers to a file that was truncated since
+        ):  # it refers to a file that has since been truncated
             return size, None
         tree = (
             dissect_request(frame)

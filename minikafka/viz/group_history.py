@@ -4,9 +4,9 @@
       orders-1   B────────────┤ ░░ C───────✕▒▒▒▒▒▒▒▒▒░░ A─────      ▒ the owner is dead
                               revoked      killed    its session ends
 
-A partition is *unread* while it has no living owner. Ownership begins when the member has taken
-the partition. It ends when the member gives it up, or when the coordinator removes the member, even
-if the member does not know that yet.
+A partition is *unread* while it has no live owner. Ownership begins when the member has taken the
+partition. It ends when the member gives it up, or when the coordinator removes the member, even if
+the member does not know that yet.
 
 Everything that changes is a list of steps `(ms, value…)`. A step holds until the next one.
 """
@@ -29,10 +29,10 @@ LONG_POLL_GAP_MS = 500
 class GroupCost(NamedTuple):
     """The cost of a group's membership changes."""
 
-    unread_s: float  # added up over all partitions
+    unread_s: float  # summed over all partitions
     revoked: int  # how often a member gave up a partition
     repeated: int  # how often a record was processed again
-    lag: int  # records behind the committed offsets at the end
+    lag: int  # records beyond the committed offsets at the end of the run
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class MemberHistory:
 
     states: list[tuple[int, str]] = field(default_factory=list)
     heartbeats: list[int] = field(default_factory=list)
-    poll_gaps: list[tuple[int, int]] = field(default_factory=list)  # from, until
+    poll_gaps: list[tuple[int, int]] = field(default_factory=list)  # start, end
     polled_at: int | None = None
     is_slow: bool = False
 
@@ -97,7 +97,7 @@ class GroupHistory:
         self.generations = [(0, 0)]
         self.events: list[tuple[int, str, str]] = []  # ms, colour, sentence
         self.end_ms = round(trace.now / MS) - begin_ms
-        self._names: dict[str, str] = {}  # of nodes, by member id
+        self._names: dict[str, str] = {}  # node names, by member id
         self._processed: Counter[tuple[int, int]] = Counter()
         for event in trace:
             now = max(0, round(event.time / MS) - begin_ms)

@@ -36,7 +36,7 @@ HEARTBEAT_MS, SESSION_MS = 1_000, 6_000
 WORK_MS, SLOW_WORK_MS = 40, 1_500  # per record
 PAUSE_MS = 50  # before the next poll
 WARM_UP_MS = 4_000
-"""The first members form the group in this time. Then the records begin, and acts count from 0."""
+"""The time for the initial members to form the group. Records and act times start after it."""
 
 _CLASSIC = {"heartbeat_interval_ms": HEARTBEAT_MS, "session_timeout_ms": SESSION_MS}
 PROTOCOLS: dict[str, dict[str, Any]] = {
@@ -62,12 +62,12 @@ BROKER: dict[str, Any] = {
 LIMITS = {"members": len(NAMES), "partitions": 12, "seconds": 120, "records_per_s": 200}
 
 GroupAct = tuple[int, str, str]
-"""When (ms), what, and which member: `(9_000, "kill", "B")`."""
+"""A time (ms), an action and a member: `(9_000, "kill", "B")`."""
 
 
 @dataclass(frozen=True, slots=True)
 class GroupRun:
-    """What happens to a group that starts with `members`. `configs` are consumer configs.
+    """A scenario for a group that starts with `members`. `configs` are consumer configs.
 
     Raises ValueError for a number that is out of range, or an act that is not possible.
     """
@@ -98,7 +98,7 @@ class GroupRun:
         is_running = dict.fromkeys(NAMES[: self.members], True)
         for at_ms, what, member in sorted(self.acts, key=lambda act: act[0]):
             if what == "join" and member in is_running:
-                raise ValueError(f"{member} has joined before; a new member needs a new name")
+                raise ValueError(f"{member} has already joined; a new member needs a new name")
             if what != "join" and not is_running.get(member):
                 raise ValueError(f"{member} is not running at {at_ms} ms")
             is_running[member] = what not in ("kill", "leave")
@@ -130,7 +130,7 @@ class GroupRun:
 
 
 class _World(Simulator):
-    """A simulator that remembers the machines of its clients, so that they can be killed."""
+    """A simulator that tracks its clients' state machines, so that they can be killed."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
@@ -142,7 +142,7 @@ class _World(Simulator):
 
 
 class _Member:
-    """The program of one member. It records its work in the trace."""
+    """One member's program. It records its work in the trace."""
 
     def __init__(self, sim: _World, name: str, configs: Mapping[str, Any]) -> None:
         self.sim, self.name, self.configs = sim, name, configs

@@ -1,4 +1,4 @@
-"""A trace as a space-time story: nodes, the messages between them, waits, and what happened.
+"""A trace as a space-time story: nodes, the messages between them, waits, and events.
 
       producer   ━━▶ batch 0 filling ▶▶ in flight ━━━━━━━━━━━━━━━━━▶
                         ╲ Produce 3 records · 240 B        ╱ ack: offset 0
@@ -14,7 +14,7 @@ causes and effects of a message. Only a retried batch differs from the trace: it
 failure, not the metadata response that came before the retry.
 
 A story may be a window of a longer run. Messages and waits that began before the window have
-negative times. The roles of the nodes come from the whole run.
+negative times. Node roles come from the whole run.
 
 Built from trace events only.
 
@@ -35,10 +35,12 @@ from minikafka.viz.frames import MAX_BYTES, Frame, Frames
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 
-LOST, UNDER_WAY = -1, -2
-"""The arrival times of messages that did not arrive."""
+LOST, IN_TRANSIT = -1, -2
+"""Placeholder arrival times for messages that did not arrive."""
 
-CHATTER = frozenset(["ApiVersions", "Metadata", "InitProducerId", "FindCoordinator", "ListOffsets"])
+SETUP_APIS = frozenset(
+    ["ApiVersions", "Metadata", "InitProducerId", "FindCoordinator", "ListOffsets"]
+)
 """Requests that set up a client. They are hidden by default."""
 FOLLOWER_FETCH, QUORUM_FETCH = "Fetch by followers", "Fetch in the quorum"
 """Followers fetch to copy a partition, and quorum nodes to copy the metadata log."""
@@ -65,7 +67,7 @@ class Lane:
 
 @dataclass(slots=True)
 class Message:
-    """An arrow. Times in µs since the beginning; `arrived` may be LOST or UNDER_WAY.
+    """An arrow. Times in µs since the beginning; `arrived` may be LOST or IN_TRANSIT.
 
     A message without a `frame` (its bytes, frames.py) has a `body`: its fields as plain values.
     """
@@ -82,14 +84,14 @@ class Message:
     is_answer: bool
     exchange: int  # the same number for a request and its response
     events: list[int]
-    head: str  # its name, version and correlation id
+    head: str  # API name, version and correlation id
     frame: Frame | None
     body: Any
 
 
 @dataclass(slots=True)
 class Wait:
-    """A bar: something that waits on a node until an event or the end of the trace."""
+    """A bar that shows a wait on a node. It lasts until an event ends it, or the trace ends."""
 
     lane: int
     row: str
@@ -126,7 +128,7 @@ class Journeys:
     causes: list[int] = field(default_factory=list)
     layouts: list[list[tuple[str, int, str]]] = field(default_factory=list)
     most_bytes: int = MAX_BYTES
-    chatter: list[str] = field(default_factory=lambda: sorted(CHATTER))
+    chatter: list[str] = field(default_factory=lambda: sorted(SETUP_APIS))
     pulse: list[str] = field(default_factory=list)  # the kinds in PERIODIC that occur
 
     @property
@@ -174,7 +176,7 @@ class _StoryBuilder:
                        if e.kind == "delivered" and isinstance(e.what, Request)}  # fmt: skip
         self._traced = {event.node for event in trace}
         self._crashes = [(event.node, event.time) for event in trace.of("crashed")]
-        self._closings: dict[int, list[int]] = {}  # id of a connection -> when it was closed
+        self._closings: dict[int, list[int]] = {}  # connection id -> close times
         for event in trace.of("closed"):
             self._closings.setdefault(id(event.what.channel), []).append(event.time)
         self._exchanges: dict[tuple[int, int], int] = {}
@@ -263,10 +265,10 @@ class _StoryBuilder:
         )
 
     def _arrival(self, ident: int, event: Event, target: str) -> tuple[int, int, list[int]]:
-        """Return a message's arrival, its end in the trace's time, and its events."""
+        """Return a message's arrival, its end in trace time, and its events."""
         if ident in self._arrivals:
             number, end = self._arrivals[ident]
-            arrived = UNDER_WAY if end.time > self._stop else end.time - self._start
+            arrived = IN_TRANSIT if end.time > self._stop else end.time - self._start
             return LOST if end.kind == "dropped" else arrived, end.time, [ident, number]
         if event.kind == "delivered" or target not in self._traced:  # the trace has only one side
             return event.time - self._start, event.time, [ident]
@@ -275,7 +277,7 @@ class _StoryBuilder:
         over_at = min((time for time in ends if time >= event.time), default=self._stop + 1)
         if over_at <= self._stop:
             return LOST, over_at, [ident]
-        return UNDER_WAY, self._stop, [ident]
+        return IN_TRANSIT, self._stop, [ident]
 
     def _sent_again(self, ident: int, node: str, message: Request) -> None:
         """Record the failure of a batch as the cause of its retry."""
@@ -394,14 +396,14 @@ def arranged(lanes: list[int], traffic: Mapping[tuple[int, int], int]) -> list[i
     return best
 
 
-# --- words ---
+# --- labels ---
 def api_of(message: Request | Response) -> str:
     name = "" if message.body is None else type(message.body).__name__
     return name.removesuffix("Request").removesuffix("Response")
 
 
 def fetch_by(body: FetchRequest) -> str:
-    """What kind of Fetch this is."""
+    """Classify a Fetch request."""
     if max(body.replica_id, body.replica_state.replica_id) < 0:
         return "Fetch"
     is_metadata = any(topic.topic_id == METADATA_ID for topic in body.topics)
@@ -541,7 +543,7 @@ def _isr_changed(self: _StoryBuilder, ident: int, event: Event, what: Fields) ->
 
 def _quorum_role(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     if what["role"] in ("Candidate", "Leader"):
-        words = "leads the quorum" if what["role"] == "Leader" else "wants to lead the quorum"
+        words = "leads the quorum" if what["role"] == "Leader" else "runs for quorum leader"
         self.mark(ident, event, "life", f"{words}, term {what['epoch']}", "quorum_role", "rule")
 
 

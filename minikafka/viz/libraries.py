@@ -74,7 +74,7 @@ def chart(table: dict[str, Any], width: float) -> Picture:
     for (broker, codec), rows in groupby(table["rows"], itemgetter("broker", "codec")):
         _names(picture, y, broker, codec, lengths)
         for scale in scales.values():
-            _ground(picture, scale, y, len(lengths))
+            _background(picture, scale, y, len(lengths))
         for row in rows:
             middle = y + ROW * (lengths.index(row["length"]) + 0.5)
             _row(picture, scales[row["way"]], middle, row)
@@ -105,11 +105,11 @@ def axis(table: dict[str, Any], way: str, left: float, right: float) -> LogScale
 
 
 def _head(picture: Picture, table: dict[str, Any]) -> None:
-    """Title, setting and legend."""
+    """Title, benchmark setup and legend."""
     picture.text(0, 15, "How many records per second does each library move?", size=17, bold=1)
     versions = {OURS: "our broker", APACHE: f"Apache Kafka {KAFKA_VERSION}"}
     brokers = " and ".join(versions[name] for name in unique(table, "broker"))
-    setting = f"from Python to one topic and back, acks=all; {brokers} in one run"
+    setting = f"Python writes and reads one topic, acks=all; {brokers} in one run"
     picture.text(0, 38, f"{setting} on {table['machine']['cpus']} CPUs", "ink-2")
     x = 0.0
     for library in LIBRARIES:
@@ -142,7 +142,7 @@ def _names(picture: Picture, y: float, broker: str, codec: str, lengths: list[in
         picture.text(LABELS_WIDTH - 14, middle, size(length), "ink-2", text_anchor="end")
 
 
-def _ground(picture: Picture, scale: LogScale, y: float, count: int) -> None:
+def _background(picture: Picture, scale: LogScale, y: float, count: int) -> None:
     """Draw lines at 1, 2 and 5 times each power of ten, and shade every other row."""
     right = scale.x(scale.high)
     for number in range(0, count, 2):

@@ -13,14 +13,14 @@ That depends on the cost of the turn, so the simulator reports it.
 Between `sent` and `left`, the producer's machine compresses and sends the batch. With one
 partition, no batch closes for the reasons "request" or "memory": when memory runs out, the previous
 batch is already full, and the program blocks. A second partition would show both reasons, but the
-lanes would no longer share one order of records.
+lanes would no longer share the same record order.
 
 The picture assumes that each batch is sent once. A run raises ValueError if a batch fails, is split
 or is retried, or if it takes a minute. The sliders cannot produce such a run.
 
-A record's latency counts from its arrival, not from the call to `send`: a `send` that blocks makes
-the next records late, and a measurement that begins with the call would not show it (coordinated
-omission). Records keep their order, so a batch is a range of them.
+A record's latency is measured from its arrival, not from the call to `send`: a `send` that blocks
+delays the following records, and a measurement that begins with the call would not show it
+(coordinated omission). Records keep their order, so a batch is a range of them.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def settings_of(given: Mapping[str, Any]) -> Settings:
 
 @dataclass(frozen=True, slots=True)
 class Arrivals:
-    """Records that a program wants to send: a Poisson process, the same for every configuration.
+    """Records that a program will send: a Poisson process, the same for every configuration.
 
     From `burst_ms[0]` to `burst_ms[1]`, they arrive `burst` times as often. The program calls
     flush() at each time in `flush_ms`, and close() at the end of `window_ms`.
@@ -110,7 +110,7 @@ class Arrivals:
             found.append(int(now))
 
     def values(self, seed: int) -> list[bytes]:
-        """The records' values: lines of JSON, so that compression has an effect."""
+        """The record values: JSON lines, so that compression has an effect."""
         return list(_values(self.record_bytes, seed))
 
 
@@ -276,7 +276,7 @@ def _lateness(arrivals: Sequence[int], taken: Sequence[int]) -> list[int]:
 
 
 class _ObservedSimulator(Simulator):
-    """A simulator that also remembers when each message left its machine."""
+    """A simulator that also records when each message left its machine."""
 
     def __init__(self, seed: int, settings: Settings) -> None:
         network = Link(int(settings["latency_ms"] * MS), 50, float(settings["mb_per_s"]))
@@ -353,24 +353,24 @@ def look(settings: Mapping[str, Any], arrivals: Arrivals, seed: int = 7) -> Run:
 
     run = Run(chosen, times, taken, [], [], [], arrivals.record_bytes)
     run.polls = [(at - begun, first - base, end - base) for at, first, end in program.polls]
-    _Reading(run, sim, begun, base).read(first_event)
+    _RunBuilder(run, sim, begun, base).read(first_event)
     _name_slots(run.batches, chosen)
     return run
 
 
 def _until(sim: Simulator, at: int) -> None:
     if at > sim.now:
-        sim.run_until(None, (at - sim.now + 0.5) / MS)  # add a half, as times are cut to whole µs
+        sim.run_until(None, (at - sim.now + 0.5) / MS)  # + 0.5, as times round down to whole µs
 
 
-class _Reading:
+class _RunBuilder:
     """Builds a run from a trace by following each message from sender to receiver."""
 
     def __init__(self, run: Run, sim: _ObservedSimulator, begun: int, base: int) -> None:
         self.run, self.sim, self.begun, self.base = run, sim, begun, base
         self.unsent: list[Batch] = []
         self.without_response: list[Batch] = []
-        self.moving: dict[int, Batch | Fetch] = {}  # by the event of the message that carries it
+        self.moving: dict[int, Batch | Fetch] = {}  # keyed by the carrying message's event
         self.asked: dict[int, Fetch] = {}  # fetches without a response, by correlation id
 
     def read(self, first_event: int) -> None:

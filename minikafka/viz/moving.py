@@ -7,10 +7,10 @@
     arrow      .  █  .  .  …                <animate attributeName="visibility" …>
     arrow      .  .  █  .  …
 
-Every frame is a still picture of a real run; nothing is interpolated. The last frame stays longer.
-Viewers without animation show it, and so do systems that are set to reduced motion. Chromium does
-not pass that setting to an <img>, so a page should offer a still figure with <picture> and
-`media="(prefers-reduced-motion: reduce)"`.
+Every frame is a still picture of a real run; nothing is interpolated. The last frame is held
+longer. Viewers without animation show it, and so do systems that are set to reduced motion.
+Chromium does not pass that setting to an <img>, so a page should offer a still figure with
+<picture> and `media="(prefers-reduced-motion: reduce)"`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from minikafka.viz.theme import LIGHT
 
 FRAME_MS = 100
 # Overrides the animation. The picture still plays if a host removes this style.
-CALM = (
+REDUCED_MOTION_STYLE = (
     "<style>@media (prefers-reduced-motion:reduce){"
     ".c{visibility:hidden!important}.s{visibility:visible!important}}</style>"
 )
@@ -34,10 +34,10 @@ CALM = (
 def moving_svg(
     pictures: Sequence[Picture], *, hold_ms: int = 3_000, tokens: dict[str, str] = LIGHT
 ) -> str:
-    """Pictures of the same size, one after the other in a loop; the last one stays `hold_ms`."""
+    """Loop through pictures of the same size. The last one is held for `hold_ms`."""
     frames = [[element(shape, tokens) for shape in picture.shapes] for picture in pictures]
     total_ms = (len(frames) - 1) * FRAME_MS + hold_ms
-    lines = [CALM]
+    lines = [REDUCED_MOTION_STYLE]
     for when, shapes in groupby(_merged(frames), key=lambda shape: shape[1]):
         drawn = [text for text, _ in shapes]
         lines += drawn if all(when) else [_switched(when, total_ms), *drawn, "</g>"]

@@ -66,7 +66,7 @@ if (!customElements.get("{tag}")) customElements.define("{tag}", class extends H
 def page(
     widget: AnyWidget, *, title: str = "minikafka", scheme: str | None = None, size: str = ""
 ) -> str:
-    """The page's text. `scheme` "light" or "dark" fixes the theme; else it follows the system.
+    """The page's HTML. `scheme` "light" or "dark" fixes the theme; otherwise it follows the system.
 
     `size` "projector" makes everything larger.
     """

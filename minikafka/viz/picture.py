@@ -16,8 +16,8 @@
               broker-3  [0 1 2 3 4|      LEO 5     HW 5     log start 0  epoch 0  out of sync
                         [ log start   | high watermark
 
-The order and the terms are those of the log strip. The leader is the first of the replicas. A long
-log shows only its first and last offsets, with `…` between them.
+The order and the terms match the log strip. The leader is listed first. A long log shows only its
+first and last offsets, with `…` between them.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from minikafka.trace import Trace
 
 ROOM = 56
-"""Columns for the offsets of one log. BESIDE applies to replicas, which also show a broker."""
+"""Columns for the offsets of one log. REPLICA_ROOM is for replicas, which also show a broker."""
 
-BESIDE = 40
+REPLICA_ROOM = 40
 
 STATES = {DOWN: ["broker down"], PAUSED: ["broker paused"]}
 
@@ -54,7 +54,7 @@ class Text(str):
 def picture(thing: Trace | Story | Any) -> Text:
     """Draw a simulator, a trace, a story, or anything with `statistics()` (or its result) as text.
 
-    Statistics are those of a log, a partition, or a broker with its `partitions`.
+    Statistics can come from a log, a partition, or a broker with its `partitions`.
     """
     from minikafka.trace import Trace
 
@@ -93,7 +93,7 @@ class _Row:
     readers: dict[str, int] = field(default_factory=dict)
     note: str = ""
     high_watermark: int | None = None  # unknown for a log without a partition
-    broker: str = ""  # set if it has to be shown
+    broker: str = ""  # set only if the broker is shown
     every: range = range(0)  # the offsets to align; this log's by default
 
     def __post_init__(self) -> None:
@@ -192,7 +192,7 @@ def _offsets(row: _Row) -> tuple[str, list[tuple[int, int]]]:
     """The offsets with their marks, and where each drawn offset begins: (offset, column)."""
     every, end = row.every, row.every.stop
     width = len(str(end)) + 1
-    room = BESIDE if row.broker else ROOM
+    room = REPLICA_ROOM if row.broker else ROOM
     if len(every) * width > room:
         tail = max(HEAD, room // width - HEAD - 1)
         shown = [*every[:HEAD], -1, *every[-tail:]]

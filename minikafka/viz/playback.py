@@ -2,10 +2,10 @@
 
 The program's own code does not run again, so a fork changes none of its variables. Only the
 functions in a client's configuration, such as serializers, are called. After a fault, a blocking
-call takes as long as the cluster needs, and the later calls wait for it.
+call takes as long as necessary, and the later calls wait for it.
 
-Not done: a playback does not repeat the program's decisions. It makes the same calls whatever they
-return, and continues after a call that fails. A story (replay.py) can react to a fault.
+Not done: a playback does not repeat the program's decisions. It makes the same calls regardless of
+their results, and continues after a call that fails. A story (replay.py) can react to a fault.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from minikafka.runtime.simulator import Simulator
 
 
 class Playback:
-    """Makes calls on `sim` and its objects that were recorded on `original` and its objects."""
+    """Replays the calls recorded on `original` and its objects against `sim` and its objects."""
 
     def __init__(self, original: Simulator, sim: Simulator) -> None:
         self._sim = sim
@@ -31,7 +31,7 @@ class Playback:
 
     def repeat(self, calls: Sequence[Call]) -> None:
         for call in calls:
-            with suppress(Exception):  # it has failed, or so has the call that creates its object
+            with suppress(Exception):  # this call may fail, or its object may not exist
                 self._repeat(call)
 
     def _repeat(self, call: Call) -> None:

@@ -1,9 +1,9 @@
-"""Plotly charts that have the look of the widgets and follow the notebook's theme.
+"""Plotly charts that match the widgets and follow the notebook's theme.
 
     Chart([go.Bar(y=[3, 1, 2])], layout={"title": "Records per partition"})
 
-A kernel does not know the reader's theme, and plotly does not accept CSS variables. So a chart has
-the light colours, and comes with a style sheet that replaces them in a dark theme.
+A kernel does not know the reader's theme, and plotly does not accept CSS variables. A chart
+therefore uses the light colours, and comes with a style sheet that replaces them in a dark theme.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def css() -> str:
         for light, dark in DARK_OF.items()
         for name in ("fill", "stroke")
     )
-    # JupyterLab shows the stored PNG of a chart until the pointer touches it.
+    # JupyterLab shows the stored PNG of a chart until the pointer moves over it.
     stored = ".jp-OutputArea:has(.mk-chart) .plot-img"
     inverted = when_dark(stored, "filter:invert(.91) hue-rotate(180deg)")
     return f"{when_dark(chart, rules)}{inverted}{stored}{{max-width:min(100%,720px)}}"

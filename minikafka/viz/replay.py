@@ -9,16 +9,16 @@ A *story* is a function that takes a simulator. A token names it by its key in S
 in the current notebook, or with its module: `shop.tests:rush_hour`. An *act* is a fault or a
 repair; ACTS lists them.
 
-The same seed gives the same run. So a run with one more act is identical up to that act, and then
-continues differently. The theatre forks its runs in this way (viz/forks.py).
+The same seed gives the same run, so a run with one more act is identical up to that act, and then
+diverges. The theatre forks its runs in this way (viz/forks.py).
 
       from minikafka.viz.replay import replay
       sim = replay("failover.7.12352.11000k3")      the simulator, stopped at that moment
 
       minikafka sim --at failover.7.12352.11000k3
 
-A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A token of two theatres has two
-groups of them: `shop~acks=1~acks=all.7.5000.4000i3`.
+A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A TwoTheatres token has two groups
+of them: `shop~acks=1~acks=all.7.5000.4000i3`.
 """
 
 from __future__ import annotations
@@ -165,7 +165,7 @@ class Take(NamedTuple):
     @classmethod
     def parse(cls, token: str) -> Take:
         """Raises ValueError."""
-        # The name of a module has dots, too.
+        # Module names contain dots too.
         found = re.fullmatch(r"(.+?)\.(-?\d+)\.(\d*)((?:\.\d+[a-z][\d-]*)*)", token.strip())
         if found is None:
             raise ValueError(f"{token!r} is not a token, such as failover.7.12352.11000k3")
@@ -175,13 +175,13 @@ class Take(NamedTuple):
 
     @property
     def sides(self) -> list[Take]:
-        """The two runs in a token of two theatres. Any other token has one."""
+        """The two runs in a TwoTheatres token. Any other token has one."""
         name, *groups = self.story.split("~")
         return [self._replace(story=f"{name}~{group}") for group in groups] or [self]
 
 
 def settings_text(settings: Mapping[str, Any]) -> str:
-    """Settings as a part of a token, such as "~acks=all,unclean=true"."""
+    """Settings as part of a token, such as "~acks=all,unclean=true"."""
 
     def text(value: Any) -> str:
         is_word = isinstance(value, str) and _value(value) == value
@@ -264,9 +264,9 @@ def play(story: Story, seed: int, acts: Iterable[Act] = (), at_ms: int | None = 
 def replay(token: str, story: Story | Simulator | None = None) -> Simulator:
     """Run a token up to its moment.
 
-    `story` replaces the story that the token names. For a token of `Theatre(sim)`, pass `sim`.
+    `story` replaces the story that the token names. For a token from `Theatre(sim)`, pass `sim`.
     """
-    from minikafka.viz.forks import Forks  # which imports this module
+    from minikafka.viz.forks import Forks  # imported here to avoid a cycle
 
     take = Take.parse(token)
     if isinstance(story, Simulator):
@@ -296,7 +296,7 @@ def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
 
 
 def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
-    """Raise ValueError if none of these finished runs has an act's nodes, or reaches its time."""
+    """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
     ids = sorted({host.node.static.node_id for sim in sims for host in sim.cluster_hosts()})
     end_ms = max(sim.now for sim in sims) // 1_000
     for act in acts:
@@ -309,7 +309,7 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
 def begin(sim: Simulator, act: Act) -> None:
     """Carry out an act. It has no effect if its nodes do not exist."""
     if act.what in FOR_MESSAGES and sim.trace is not None and act.broker >= len(sim.trace):
-        # On a fast network, a message leaves and arrives within the millisecond of the act.
+        # On a fast network, a message leaves and arrives in the same millisecond as the act.
         sim.trace.listeners.append(partial(_begin_when_sent, sim, act))
         return
     if act.what == "lose":

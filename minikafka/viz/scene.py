@@ -6,7 +6,7 @@
       orders-0, broker 1  0 LEO 0        2.5 s LEO 1               3.3 s LEO 2
       messages            Vote 1→3 from 1.40 to 1.41 s, …
 
-Each value is stored once, with the time (µs) from which it is valid. So a binary search finds the
+Each value is stored once, with the time (µs) from which it is valid, so a binary search finds the
 state at any time. *Beats* are the events that the step buttons stop at, such as a fault, a vote or
 a new leader. A scene is built only from trace events.
 
@@ -24,9 +24,9 @@ from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.trace import Event, Trace
 from minikafka.viz.journeys import (
-    CHATTER,
     FOLLOWER_FETCH,
     QUORUM_FETCH,
+    SETUP_APIS,
     api_of,
     fetch_by,
     idea_of,
@@ -36,13 +36,13 @@ from minikafka.viz.story import Story, tell
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.types import uuid_text
 
-LOST, UNDER_WAY = -1, -2
+LOST, IN_TRANSIT = -1, -2
 """The arrival time of a message that does not arrive during the run."""
 
 UP, DOWN, PAUSED = 0, 1, 2
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
-"""The moments of the log strip's story that are beats, each with its colour."""
+"""The kinds of log strip moment that count as beats, with their colours."""
 NODE_BEATS = {
     "killed": "is killed", "crashed": "loses power", "paused": "is paused", "stopped": "stops",
     "started": "restarts", "resumed": "resumes",
@@ -51,7 +51,7 @@ LINK_BEATS = {
     "cut": ("lost", "is cut off from"),
     "healed": ("rule", "is reconnected to"),
     "slowed": ("lost", "has a slow link to"),
-    "quickened": ("rule", "has a fast link again to"),
+    "quickened": ("rule", "regains a fast link to"),
 }
 
 Row = list[Any]
@@ -99,7 +99,7 @@ class Scene:
     replicas: list[Replica] = field(default_factory=list)
     life: dict[str, list[Row]] = field(default_factory=dict)
     cuts: list[Row] = field(default_factory=list)  # [since, until, from, to]
-    slow: list[Row] = field(default_factory=list)  # the same
+    slow: list[Row] = field(default_factory=list)  # same format as `cuts`
     quorum: dict[str, list[Row]] = field(default_factory=dict)  # [time, role, term, leader]
     heard: dict[str, list[int]] = field(default_factory=dict)  # when a voter heard from its leader
     messages: list[Row] = field(default_factory=list)
@@ -115,11 +115,11 @@ class Scene:
     lost: list[Row] = field(default_factory=list)
     leaderless: list[Row] = field(default_factory=list)  # [since, until], without overlap
     duplicates: list[Row] = field(default_factory=list)
-    unread: list[Row] = field(default_factory=list)  # [since, until, partition], each longer
+    unread: list[Row] = field(default_factory=list)  # [since, until, partition], by length
     timeouts: dict[str, list[Row]] = field(default_factory=dict)  # [time, every_us, offset_us]
     beats: list[Row] = field(default_factory=list)  # [time, idea, text]
     end: int = 0
-    fetch_timeout_us: int = 2_000_000  # of the quorum; a trace does not contain it
+    fetch_timeout_us: int = 2_000_000  # the quorum's timeout; not in the trace
 
     @property
     def price(self) -> Price:
@@ -156,15 +156,15 @@ class _SceneBuilder:
             self._closings.setdefault(id(event.what.channel), event.time)
         self._topics: dict[str, str] = {}  # id -> name, without internal topics
         self._safe: dict[str, list[Row]] = {}  # [offset, epoch] of acknowledged records
-        self._dead: dict[str, int] = {}  # partition -> since when its leader is down or paused
-        self._isolated: dict[str, int] = {}  # partition -> since when its leader is isolated
+        self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
+        self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
         self._leaders: dict[str, str] = {}
         self._epochs: dict[str, int] = {}
         self._logs: dict[tuple[str, str], dict[int, int]] = {}  # the epoch at each offset
         self._trace = trace
         self._counts = dict.fromkeys(("acknowledged", "lost", "duplicates"), 0)
-        self._written: dict[str, list[Row]] = {}  # [end, time] of batches that nobody has read
-        self._read: dict[str, int] = {}  # partition -> the highest position of a consumer
+        self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
+        self._read: dict[str, int] = {}  # partition -> the highest consumer position
         self._places: dict[tuple[str, int], int] = {}  # partition and batch -> its offset
         nodes = {event.node for event in trace.of("quorum_role", "append", "topic_created")}
         for name in sorted(nodes, key=lambda name: (len(name), name)):
@@ -339,7 +339,7 @@ class _SceneBuilder:
     def on_quorum_role(self, event: Event, what: dict[str, Any]) -> None:
         role, term = what["role"], what["epoch"]
         if role == "Observer" and event.node not in self.scene.quorum:
-            return  # a broker without a vote
+            return  # not a voter
         rows = self.scene.quorum.setdefault(event.node, [])
         if rows and rows[-1][1:] == [role, term, what["leader"]]:
             return
@@ -349,7 +349,7 @@ class _SceneBuilder:
             "Prospective": "asks for pre-votes",
             "Candidate": f"asks for votes in term {term}",
             "Leader": f"leads the quorum in term {term}",
-            "Resigned": "resigns as the leader of the quorum",
+            "Resigned": "resigns as quorum leader",
         }.get(role)
         if words:
             self._beat(event.time, "rule", f"{event.node} {words}")
@@ -427,7 +427,7 @@ class _SceneBuilder:
         waiting = self._batches(event, what)
         if not waiting:  # the open batch has failed
             self._batches(event, what, is_open=False)
-        elif waiting[0] > what["records"]:  # a part of a batch that was split
+        elif waiting[0] > what["records"]:  # part of a split batch
             waiting[0] -= what["records"]
         else:
             del waiting[:1]
@@ -485,9 +485,9 @@ class _SceneBuilder:
             self._fetches[key] = api
         if api == QUORUM_FETCH:
             if arrival is not None and arrival.kind == "delivered":
-                self._hears(arrival, is_response)
+                self._record_contact(arrival, is_response)
             return
-        if api in CHATTER or not api:
+        if api in SETUP_APIS or not api:
             return
         if api in ("Produce", "Fetch") and not is_response:
             self._set_targets(event.time, message)
@@ -497,7 +497,7 @@ class _SceneBuilder:
             return
         if arrival is None:
             closed = self._closings.get(id(message.channel), self.scene.end + 1)
-            arrived = LOST if closed <= self.scene.end else UNDER_WAY
+            arrived = LOST if closed <= self.scene.end else IN_TRANSIT
         else:
             arrived = LOST if arrival.kind == "dropped" else arrival.time
         if arrival is not None and arrival.kind == "dropped":
@@ -507,7 +507,7 @@ class _SceneBuilder:
         )
 
     def _set_targets(self, time: int, request: Request) -> None:
-        """A client does not always use the leader: it may use a former one, or a near replica."""
+        """A client does not always use the leader: it may use a former one, or a nearby replica."""
         body, broker = request.body, self._server(request)
         if isinstance(body, ProduceRequest):
             parts = [(t.name, p.index) for t in body.topic_data for p in t.partition_data]
@@ -534,8 +534,8 @@ class _SceneBuilder:
         count = sum(head.record_count for part in parts for _, head in batches(part.records or b""))
         return _records(count) if count else "", ""
 
-    def _hears(self, event: Event, is_response: bool) -> None:
-        """A follower hears from the leader of the quorum, or the leader from a follower."""
+    def _record_contact(self, event: Event, is_response: bool) -> None:
+        """Record contact between the quorum leader and a follower."""
         name = event.node if is_response else f"{event.node}<{event.what.channel.client}"
         self.scene.heard.setdefault(name, []).append(event.time)
 

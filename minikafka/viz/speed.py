@@ -70,7 +70,7 @@ def chart(table: dict[str, Any], width: float) -> Picture:
     *rows, (_, _, bottom) = places()
     picture = Picture(width, bottom, in_words(ratios))
     _head(picture, table)
-    _ground(picture, scale, bottom)
+    _background(picture, scale, bottom)
     for measure, colour, y in rows:  # from back to front
         _bar(picture, scale, y, ratios[measure]["best"], colour)
     picture.line(scale.x(1), TOP - 4, scale.x(1), bottom, stroke="ink", stroke_width=1.5)
@@ -101,12 +101,12 @@ def places() -> list[tuple[str, str, float]]:
 
 
 def _head(picture: Picture, table: dict[str, Any]) -> None:
-    """Title, setting and legend."""
+    """Title, benchmark setup and legend."""
     plan, cpus = table["plan"], table["machine"]["cpus"]
     title = f"How many times better than Apache Kafka {KAFKA_VERSION}?"
     picture.text(0, 15, title, size=17, bold=1)
     size = f"{plan['size_bytes'] / 1e6:,.0f} MB"
-    setting = f"one broker each in one run on {cpus} CPUs, under librdkafka, {size} a round"
+    setting = f"one broker each in one run on {cpus} CPUs, with librdkafka, {size} per round"
     picture.text(0, 38, setting, "ink-2")
     _best(picture, MARK / 2, 60, "ink-2")
     picture.text(17, 64, f"best of {plan['rounds']} rounds", "ink-2")
@@ -117,7 +117,7 @@ def _head(picture: Picture, table: dict[str, Any]) -> None:
     picture.text(259, 64, f"Apache Kafka against itself: {low} to {high}", "ink-2")
 
 
-def _ground(picture: Picture, scale: LogScale, bottom: float) -> None:
+def _background(picture: Picture, scale: LogScale, bottom: float) -> None:
     """Draw the no-difference band, the ticks, and the column names."""
     left, right = (scale.x(ratio) for ratio in NOISE_RANGE)
     picture.rect(left, TOP, right - left, bottom - TOP, fill="cell")

@@ -23,10 +23,10 @@ S = TypeVar("S", bound=Enum)
 
 BOX_HEIGHT, LEVEL = 34, 24
 LETTER = 6.4
-"""The width of a letter of a state's name."""
+"""The width of one character in a state name."""
 
 LINE = 19
-"""The height of a line of the list."""
+"""The line height of the list."""
 
 
 def state_diagram(transitions: Mapping[tuple[S, S], str], width: float, label: str) -> Picture:

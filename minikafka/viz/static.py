@@ -1,7 +1,7 @@
 """Writes shapes as SVG that survives any sanitizer.
 
-Code hosts strip styles, classes, ids, patterns, markers, clips, masks, scripts and links from SVG.
-So these pictures use only presentation attributes, hex colours and an opaque background. The first
+Code hosts strip styles, classes, ids, patterns, markers, clips, masks, scripts and links from SVG,
+so these pictures use only presentation attributes, hex colours and an opaque background. The first
 element is a title that describes the picture. `themed` adds an optional dark theme.
 """
 
@@ -38,7 +38,7 @@ def log_strip_svg(
 ) -> str:
     """The log strip at a moment (the last one by default), byte-stable.
 
-    `numbered` names the anchors that carry the numbers of a look-for list, in its order.
+    `numbered` names the anchors that carry the numbers of a look-for list, in order.
     """
     what = {
         "story": story.to_json(),
@@ -94,7 +94,7 @@ def document(picture: Picture, elements: Sequence[str], tokens: dict[str, str]) 
 
 
 def with_line_below(drawing: str, words: str) -> str:
-    """Add a play sign and a line of text below a picture that `document` wrote."""
+    """Add a play symbol and a line of text below a picture that `document` wrote."""
     size = re.search(r'width="(\S+)" height="(\S+)" viewBox="(\S+) (\S+) ', drawing)
     assert size is not None, "not written by `document`"
     _, height, left, top = map(float, size.groups())

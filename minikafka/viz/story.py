@@ -16,11 +16,11 @@ kernel afterwards; the static picture and the text picture read the same ones.
 In a cluster, each replica has a lane. Roles and the ISR are `Steps` too. They show each broker's
 own view: a deposed leader leads until it learns of its successor.
 
-Built from trace events only. Keys and values of records come from the produce requests
-in the trace, found through the cause of the append.
+Built from trace events only. Record keys and values come from the produce requests in the trace,
+found through the cause of the append.
 
-Not done: entries of the time index. Most are written along with those of the offset index, the
-others when a file is closed, and no event reports them.
+Not done: time index entries. Most are written along with offset index entries, the others when a
+file is closed, and no event reports them.
 Not done: records appended without a produce request in the trace show their offset only.
 """
 
@@ -46,7 +46,7 @@ NEVER_ENDED = -1
 """In an `end` column: the item still exists when the trace ends."""
 
 ABSENT = -1
-"""As an offset, the log no longer exists. As an epoch, the role has ended."""
+"""As an offset, this means that the log no longer exists; as an epoch, that the role has ended."""
 
 UP, DOWN, PAUSED = 0, 1, 2
 """The values of `Lane.down`."""
@@ -54,8 +54,8 @@ UP, DOWN, PAUSED = 0, 1, 2
 MAX_HASHED_KEYS = 4
 """The table of keys is shown only if each key can have its own shape."""
 
-MOST_BYTES_A_CHARACTER = 4
-"""The longest character in UTF-8."""
+MAX_BYTES_PER_CHARACTER = 4
+"""The maximum size of a UTF-8 character."""
 
 PREVIEW_CHARACTERS = 24
 """Keys and values are shortened to this length."""
@@ -118,7 +118,7 @@ class Lane:
     log_end: Steps = field(default_factory=Steps)
     # The epochs in which this broker leads; empty until the trace reports one.
     epoch: Steps = field(default_factory=Steps)
-    # The epochs in which it follows, and whether it is in sync (1 or 0); empty outside of clusters.
+    # The epochs in which it follows, and whether it is in sync (1 or 0); empty outside clusters.
     follows: Steps = field(default_factory=Steps)
     in_sync: Steps = field(default_factory=Steps)
     batches: Batches = field(default_factory=Batches)
@@ -149,11 +149,11 @@ class Flights:
     """Produce requests, with the moments when they were sent, ended and were acknowledged."""
 
     lane: list[int] = field(default_factory=list)
-    label: list[list[str]] = field(default_factory=list)  # wordings, longest first
+    label: list[list[str]] = field(default_factory=list)  # alternative labels, longest first
     sent: list[int] = field(default_factory=list)
     end: list[int] = field(default_factory=list)
     lost: list[bool] = field(default_factory=list)
-    base: list[int] = field(default_factory=list)  # offset of the first record; -1: none landed
+    base: list[int] = field(default_factory=list)  # offset of the first record; -1: not written
     acknowledged: list[int] = field(default_factory=list)  # when the producer got the ack
 
 
@@ -237,7 +237,7 @@ class _StoryBuilder:
         self.key_partitions: dict[bytes, set[int]] = {}
         # id of the "sent" event -> the request's records, by partition
         self.produced: dict[int, dict[tuple[str, int], _Produced]] = {}
-        self.under_way: dict[int, Channel] = {}  # requests in transit, by the same id
+        self.in_transit: dict[int, Channel] = {}  # requests in transit, by the same id
         self.appending = {(e.cause, e.what["topic"], e.what["partition"])
                           for e in trace.of("append")}  # fmt: skip
         # server address -> broker name
@@ -245,7 +245,7 @@ class _StoryBuilder:
                         if e.kind == "delivered" and isinstance(e.what, Request)}  # fmt: skip
         # (topic, partition) of a cluster -> the brokers that have it
         self.replicas = self._find_replicas()
-        # (broker, partition's name, base offset) -> which of the lane's batches that is
+        # (broker, partition's name, base offset) -> index into the lane's batches
         self.places: dict[tuple[str, str, int], int] = {}
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
@@ -314,7 +314,7 @@ class _StoryBuilder:
     def lane_for(self, client: str, topic: str, partition: int) -> tuple[int, Lane] | None:
         """The lane on the broker that the client last used for a partition, or else the first.
 
-        The events of clients do not name a broker.
+        Client events do not name a broker.
         """
         found = [
             (index, lane)
@@ -336,7 +336,7 @@ class _StoryBuilder:
                 self.asked[client, *place] = broker or ""
 
     def _places(self, body: FetchRequest | ProduceRequest) -> Iterator[tuple[str, int]]:
-        """The partitions that a request is about."""
+        """The partitions that a request refers to."""
         if isinstance(body, FetchRequest):
             for asked in body.topics:
                 name = self._name(asked.topic, asked.topic_id)
@@ -372,13 +372,13 @@ class _StoryBuilder:
         self._set_state(event, "stops cleanly", DOWN)
 
     def on_crashed(self, _: int, event: Event) -> None:
-        self._set_state(event, "crashes: what it had flushed stays on its disk", DOWN)
+        self._set_state(event, "crashes: only flushed data is sure to survive", DOWN)
 
     def on_killed(self, _: int, event: Event) -> None:
-        self._set_state(event, "is killed: what it had written stays on its disk", DOWN)
+        self._set_state(event, "is killed: all written data stays on its disk", DOWN)
 
     def on_paused(self, _: int, event: Event) -> None:
-        self._set_state(event, "is paused: it stops working without notice", PAUSED)
+        self._set_state(event, "is paused: it stops working without warning", PAUSED)
 
     def on_resumed(self, _: int, event: Event) -> None:
         self._set_state(event, "resumes", UP)
@@ -425,7 +425,7 @@ class _StoryBuilder:
         if lane is None:
             return
         leader, epoch = event.what["leader"], event.what["leader_epoch"]
-        words = f"follows {broker_name(leader)}" if leader >= 0 else "knows of no leader"
+        words = f"follows {broker_name(leader)}" if leader >= 0 else "has no leader"
         text = f"{event.node} {words} for {lane.name} in epoch {epoch}"
         self._follow(lane, self.moment(event, index, text), epoch)
 
@@ -497,7 +497,7 @@ class _StoryBuilder:
     def on_replica_removed(self, _: int, event: Event) -> None:
         _, lane = self.lane_of(event)
         if lane is not None:
-            self._remove([lane], self.moment(event, -1, f"{lane.name} has left {event.node}"))
+            self._remove([lane], self.moment(event, -1, f"{lane.name} moves off {event.node}"))
 
     def _remove(self, lanes: list[Lane], moment: int) -> None:
         for lane in lanes:
@@ -597,7 +597,7 @@ class _StoryBuilder:
     def on_truncate(self, _: int, event: Event) -> None:
         index, lane = self.lane_of(event)
         if lane is None or event.what["offset"] <= lane.log_end.last:
-            self._cut(event, "is cut back to")
+            self._cut(event, "is truncated to")
             return
         offset = event.what["offset"]  # its leader's log begins there
         moment = self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
@@ -660,7 +660,7 @@ class _StoryBuilder:
         flights.lost.append(False)
         flights.base.append(-1)
         flights.acknowledged.append(NEVER_ENDED)
-        self.under_way[ident] = event.what.channel
+        self.in_transit[ident] = event.what.channel
         of_request = self.produced.setdefault(ident, {})
         of_request[topic, partition] = _Produced(
             event.node, topic, partition, records, len(flights.lane) - 1
@@ -672,7 +672,7 @@ class _StoryBuilder:
                 self.key_partitions.setdefault(bytes(record.key), set()).add(partition)
 
     def on_delivered(self, ident: int, event: Event) -> None:
-        if self.under_way.pop(event.cause, None):
+        if self.in_transit.pop(event.cause, None):
             for each in self.produced[event.cause].values():
                 if (ident, each.topic, each.partition) not in self.appending:
                     self._end_flight(event, each, "{name}: nothing is appended")
@@ -682,12 +682,12 @@ class _StoryBuilder:
 
     def on_closed(self, _: int, event: Event) -> None:
         """Requests in transit on this connection are lost."""
-        for ident, channel in list(self.under_way.items()):
+        for ident, channel in list(self.in_transit.items()):
             if channel is event.what.channel:
                 self._lose(event, ident)
 
     def _lose(self, event: Event, ident: int) -> None:
-        if self.under_way.pop(ident, None):
+        if self.in_transit.pop(ident, None):
             for each in self.produced[ident].values():
                 self._end_flight(event, each, "the records for {name} are lost in transit")
                 self.story.flights.lost[each.flight] = True
@@ -735,13 +735,13 @@ class _StoryBuilder:
             text = f"{event.node} will read {offset} of {lane.name} next"
         moment = self.moment(event, index, text)
         steps.set(moment, offset)
-        if lane.is_replica:  # it may have read from another broker until now
+        if lane.is_replica:  # previously it may have read from another broker
             for other in self.story.lanes:
                 if other is not lane and other.name == lane.name and event.node in other.readers:
                     other.readers[event.node].set(moment, ABSENT)
 
 
-# -- words --------------------------------------------------------------------------
+# -- labels -------------------------------------------------------------------------
 
 
 def broker_name(node_id: int) -> str:
@@ -795,7 +795,7 @@ def _open(lane: Lane, moment: int, base: int, *, roll: bool = False) -> None:
 
 
 def _lead(lane: Lane, moment: int, event: Event) -> None:
-    """Only a leader stamps an epoch on what it appends."""
+    """Only a leader stamps an epoch on the batches that it appends."""
     epoch = event.what.get("leader_epoch")
     if epoch is not None:
         lane.epoch.set(moment, epoch)
@@ -826,7 +826,7 @@ def _decoded(buffer: Any) -> list[Record]:
 def _text(data: bytes | None) -> str | None:
     if data is None:
         return None
-    head = bytes(data[: MOST_BYTES_A_CHARACTER * (PREVIEW_CHARACTERS + 1)])
+    head = bytes(data[: MAX_BYTES_PER_CHARACTER * (PREVIEW_CHARACTERS + 1)])
     text = head.decode("utf-8", errors="replace")
     if not text.isprintable() or "\ufffd" in text[: PREVIEW_CHARACTERS + 1]:
         text = head[: PREVIEW_CHARACTERS + 1].hex(" ", 1)

@@ -1,4 +1,4 @@
-"""The tokens of the drawing language: one table, read by CSS, SVG and plotly.
+"""The design tokens: one table, read by CSS, SVG and plotly.
 
 Five ideas have a colour. Each also has a shape, so that no reader depends on colour:
 
@@ -8,7 +8,7 @@ Five ideas have a colour. Each also has a shape, so that no reader depends on co
     rule     leader, epoch, vote                 crown, ribbon, circle
     lost     crash, cut, drop                    cross, crack, dashes
 
-Waiting is a hatch of `edge`, and a selection uses `ink`. Each idea has three tokens: the plain one
+Waiting is hatched in `edge`, and a selection uses `ink`. Each idea has three tokens: the plain one
 for marks and lines, `-text` for text, and `-soft` for backgrounds. tests/viz/test_theme.py checks
 that text has a contrast of 4.5 : 1 and marks 3 : 1, and that readers without red or green cones can
 tell any two marks apart (Viénot et al. 1999, OKLab).

@@ -36,7 +36,7 @@ Theatre("failover", acts=["5000k3"], at_ms=4_000, title="A broker dies. Are orde
 #
 # - explain why systems exchange data through a log,
 # - write records to Kafka and read them back,
-# - see in a picture how far a reader is behind, and which records were deleted.
+# - see in a picture how far behind a reader is, and which records were deleted.
 #
 # The cells build on each other. To begin in the middle of the notebook, select a cell and choose
 # **Run ▸ Run All Above Selected Cell** first.
@@ -79,14 +79,14 @@ Pipelines(caption="A simplified model, not Kafka yet")
 # 1. **Add** a source and a target. With pipelines, the new target gets only new records. From the
 #    log, it also gets all earlier records.
 # 2. **Swap the database** of `search`. With pipelines, every source has to change a program. With
-#    the log, only the program of `search` changes.
-# 3. **Break** `search`. The buffers of its pipelines are full after five seconds. Then `shop` and
+#    the log, only the `search` program changes.
+# 3. **Break** `search`. Its pipelines' buffers are full after five seconds. Then `shop` and
 #    `payments` have to wait, so *no other system gets their records either*, and `sensors` and
 #    `clicks` lose records. With the log, only `search` falls behind. **Repair** it, and it catches
 #    up.
 #
-# The log has three advantages. Sources and targets *do not know each other*. Records are *kept*
-# after they have been read. And each reader has *its own position*.
+# The log has three advantages. Sources and targets *do not know about each other*. Records are
+# *kept* after they have been read. And each reader has *its own position*.
 #
 # This picture is only a model: its log never fails and never fills up. The rest of the course runs
 # a working server, with files and network messages.
@@ -124,11 +124,11 @@ alice = producer.send("orders", b"coffee", key=b"alice").result()
 
 # %% [markdown]
 # `send` only queues the record. `result()` waits until the broker has written it, and returns its
-# permanent address: a partition and an **offset**. The offset is the number of the record in that
+# permanent address: a partition and an **offset**. The offset is the record's number in that
 # partition, counted from 0.
 #
-# The producer chooses the partition from a hash of the key. So **the orders of one customer stay in
-# one log, in order**.
+# The producer chooses the partition from a hash of the key, so **each customer's orders stay in one
+# log, in order**.
 #
 # Now Bob orders a scone, and then Carol orders water. Her key also belongs to partition 0.
 
@@ -183,8 +183,7 @@ reveal("00.audit", len(read_again))
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# It gets the same four. Reading does not remove a record. It only moves the position of that
-# consumer.
+# It gets the same four. Reading does not remove a record. It only moves that consumer's position.
 # </details>
 #
 # Here are both logs as the broker sees them. The picture uses three new terms:
@@ -193,7 +192,7 @@ reveal("00.audit", len(read_again))
 # |---|---|---|
 # | log end offset (LEO) | the offset that the next record will get | `log_end_offset` |
 # | high watermark (HW) | consumers may read the records before it | `high_watermark` |
-# | epoch | grows when another broker takes over the partition | `leader_epoch` |
+# | epoch | increases when another broker takes over the partition | `leader_epoch` |
 
 # %%
 from minikafka.viz import LogStrip, picture
@@ -234,9 +233,9 @@ LogStrip(
 #    watermark passes it. Then it is **committed**, and consumers may read it. With one broker, this
 #    happens immediately. In a cluster, other brokers have to copy it first.
 # 3. `audit` does not read, so its **lag** grows. The lag is the high watermark minus the position.
-# 4. When the newest record of a segment is an hour old (`retention.ms`), the broker **deletes the
-#    whole segment**. In the end, the logs start at offsets 8 and 5. `audit` is still at 3 and 1, so
-#    it has missed records. Kafka does not wait for slow consumers.
+# 4. When a segment's newest record is an hour old (`retention.ms`), the broker **deletes the whole
+#    segment**. In the end, the logs start at offsets 8 and 5. `audit` is still at 3 and 1, so it
+#    has missed records. Kafka does not wait for slow consumers.
 #
 # You can print the same picture as text, for a terminal or a test:
 
@@ -271,7 +270,7 @@ simulated = play(world.admin(), world.producer(), world.consumer(**earliest))
 simulated
 
 # %% [markdown]
-# Now we run the same function against a broker that listens on a port of this machine. It stores
+# Now we run the same function against a broker that listens on a port on this machine. It stores
 # its files in a temporary directory, in Kafka's format.
 
 # %%
@@ -285,13 +284,13 @@ on_socket
 # %% [markdown]
 # ## A standard Kafka client, in a group
 #
-# Our clients and our broker could share a mistake. So we also read the orders with
+# Our clients and our broker could share the same bug, so we also read the orders with
 # `confluent-kafka`. It is based on **librdkafka**, a C library that many companies use in
 # production.
 #
 # Like most applications, this consumer does not choose its partitions. It **subscribes** to a topic
 # as a member of a **group**. The members share the partitions, and the broker remembers how far the
-# group has read. So one kitchen shift can stop, and the next shift continues from there.
+# group has read. This way, one kitchen shift can stop, and the next shift continues from there.
 
 # %%
 import confluent_kafka
@@ -325,7 +324,7 @@ sorted(first + second)
 # ## Exercises
 #
 # Each exercise checks your solution and tells you what is missing. The exercises need only this
-# cell, even after a restart of the kernel.
+# cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -349,20 +348,20 @@ check("00.1", (log_end, position, lag))
 # log_end, position, lag = 10, 4, 6
 # ```
 #
-# Ten records have the offsets 0 to 9, so the log end offset is 10. The consumer has read 0 to 3, so
-# its position is 4. The high watermark is 10, so the lag is 10 − 4 = 6.
+# Ten records have offsets 0 to 9, so the log end offset is 10. The consumer has read 0 to 3, so its
+# position is 4. The high watermark is 10, so the lag is 10 − 4 = 6.
 # </details>
 #
 # ### 2 · Read again
 #
 # A new auditor wants to read everything from the beginning. Write `reread` so that the consumer
-# reads all its partitions again from their first record. (`help(mk.Consumer)` lists the methods of
-# a consumer.)
+# reads all its partitions again from their first record. (`help(mk.Consumer)` lists a consumer's
+# methods.)
 
 
 # %%
 def reread(consumer: mk.Consumer) -> None:
-    """Let the next poll return the first records again."""
+    """Make the next poll return the first records again."""
 
 
 check("00.2", reread)
@@ -380,7 +379,7 @@ check("00.2", reread)
 #
 # ### 3 · Three files
 #
-# `write` gets a simulator and a producer. The topic `logbook` exists already, and its `segment.ms`
+# `write` gets a simulator and a producer. The topic `logbook` already exists, and its `segment.ms`
 # is 10 minutes. Write at least three records, so that the log has exactly three segments and no
 # record is deleted.
 
@@ -402,8 +401,8 @@ check("00.3", write)
 #         sim.run(11 * 60_000)
 # ```
 #
-# Kafka checks the age of a segment when the next record arrives. So three records that are more
-# than ten minutes apart create three segments. Ten records at the same time create only one.
+# Kafka checks a segment's age when the next record arrives, so three records that are more than ten
+# minutes apart create three segments. Ten records at the same time create only one.
 # </details>
 
 # %% [markdown]
@@ -412,7 +411,7 @@ check("00.3", write)
 # A production cluster has several brokers, and each partition has copies on some of them. The
 # messages and the files have the same format as here.
 #
-# Both Kafka and minikafka acknowledge a record before it is on the disk, because they rely on those
+# Both Kafka and minikafka acknowledge a record before it is on disk, because they rely on those
 # copies. With only one broker, a power failure can lose acknowledged records. [Chapter
 # 02](02_segments_and_indexes.ipynb) shows this.
 #
@@ -428,7 +427,7 @@ check("00.3", write)
 #
 # - How do brokers copy a log? [06 · Replication](06_replication.ipynb)
 # - Who decides which broker takes over? [07 · Raft and KRaft](07_who_leads.ipynb)
-# - Why did the crash in the first picture lose no order? [08 · Failover](08_failover.ipynb)
+# - Why were no orders lost in the first picture's crash? [08 · Failover](08_failover.ipynb)
 # - How do consumers share the partitions? [09 · Groups](09_groups.ipynb)
 # - How can a log keep only the latest value of each key? [10 · Compaction](10_compaction.ipynb)
 #

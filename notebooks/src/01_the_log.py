@@ -21,11 +21,11 @@
 #
 # - say which records stay in order, and show a run that proves it,
 # - choose a key that keeps related records in order,
-# - compute the partition of a key by hand, and name a client that computes it differently,
+# - compute a key's partition by hand, and name a client that computes it differently,
 # - predict what happens to keys when a topic grows.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## One log, one order
@@ -100,7 +100,7 @@ LogStrip(
     title="Which of these came first?",
     settings="Topic two; writer sends a to h, to 0 and 1 in turn",
     look_for=[
-        ("two-0 open", "two-0 holds a, c, e and g", "at the offsets 0 to 3."),
+        ("two-0 open", "two-0 holds a, c, e and g", "at offsets 0 to 3."),
         ("two-1 open", "two-1 holds b, d, f and h", "at the same offsets."),
     ],
     caption="seed 11",
@@ -111,7 +111,7 @@ LogStrip(
 # unrelated, because each partition counts its own offsets. Records also carry a timestamp, but the
 # clocks of two machines rarely agree to the millisecond.
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | log | a list that grows at one end; its records never change | |
 # | topic | a name for one or more logs | `mk.NewTopic("orders", partitions=2)` |
@@ -120,17 +120,18 @@ LogStrip(
 # | batch | records that are sent, stored and read together | |
 # | key | optional bytes that say which records belong together | `record.key` |
 #
-# ## What the wrong order costs
+# ## The cost of reordering
 #
-# Money moves into and out of a bank account. The balance is never negative: after each move, it is
-# 100, 30, 80, 20, 50 and 10. Every move has a number, and the developer uses it as the key.
+# Money moves into and out of a bank account. The balance is never negative: after each transfer in
+# turn, it is 100, 30, 80, 20, 50 and 10. Every transfer has a number, and the developer uses it as
+# the key.
 
 # %%
 moves = [100, -70, 50, -60, 30, -40]
 
 
 def balances(topic: str, keys: list[bytes]) -> list[int]:
-    """Write the moves under these keys, read them back, and add them up as they come."""
+    """Write the transfers under these keys, read them back, and add them up in that order."""
     admin.create_topics([mk.NewTopic(topic, partitions=2)])
     for key, amount in zip(keys, moves, strict=True):
         producer.send(topic, b"%d" % amount, key=key)
@@ -146,8 +147,8 @@ by_move = balances("by-move", [b"move-%d" % number for number in range(1000, 100
 by_move
 
 # %% [markdown]
-# The final balance of 10 is correct. But along the way, the account seemed to be 130 in debt. A
-# program that acts on each record would have blocked the card and sent a warning letter. Later
+# The final balance of 10 is correct. But along the way, the account seemed to be overdrawn by 130.
+# A program that acts on each record would have blocked the card and sent a warning letter. Later
 # records cannot undo that.
 #
 # **Give the same key to records that must stay in order.** Here, the right key is the account:
@@ -163,7 +164,7 @@ by_account
 # involved. The producer hashes the key (*murmur2*, 32 bits), clears the sign bit, and divides by
 # the number of partitions. The remainder is the partition.
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | hash | a number that is computed from all bytes of a key | `murmur2` |
 # | partitioner | the rule that picks a record's partition | `partition_of_key` |
@@ -178,9 +179,9 @@ for name in names:
     print(f"{name.decode():6} {hashed:08x} -> {positive:10} % 2 = {positive % 2}")
 
 # %% [markdown]
-# Customers share partitions: a partition holds many keys, but each key has only one partition. So
-# the load of one key cannot be spread. If one customer places half of all orders, one partition
-# gets at least half of them, however many partitions there are.
+# Customers share partitions: a partition holds many keys, but each key has only one partition, so
+# one key's load cannot be spread. If one customer places half of all orders, one partition gets at
+# least half of them, however many partitions there are.
 
 # %%
 import plotly.graph_objects as go
@@ -222,19 +223,19 @@ batches = [(e.what["partition"], e.what["last_offset"] - e.what["base_offset"] +
 batches  # (partition, records)
 
 # %% [markdown]
-# Eight records fill a batch. The batches with one record had just been opened when a full batch
-# left for the same broker, so they were sent with it. `flush` sent the last five records.
+# Eight records fill a batch. The batches with one record had just been opened when a full batch was
+# sent to the same broker, so they went with it. `flush` sent the last five records.
 #
 # ## A client that disagrees
 #
-# The producer alone chooses the partition. So what happens when a program in another language
-# writes to the same topic? We try librdkafka, the C library behind many non-Java clients, with
-# three partitions and six customers.
+# The producer alone chooses the partition. What happens when a program in another language writes
+# to the same topic? We try librdkafka, the C library behind many non-Java clients, with three
+# partitions and six customers.
 
 # %%
 predict(
     "01.b",
-    "Our producer and librdkafka, both with their defaults, write orders of the same six "
+    "Our producer and librdkafka, both with their defaults, write orders for the same six "
     "customers. For how many do they choose the same partition?",
     ["all six", "some, by chance", "none"],
 )
@@ -246,7 +247,7 @@ guests = [b"bob", b"carol", b"alice", b"frank", b"erin", b"heidi"]
 
 
 def places(address: str, **configs: str) -> list[int]:
-    """Which partitions librdkafka chooses for the guests."""
+    """Which partitions librdkafka chooses for the customers."""
     found = {}
     client = confluent_kafka.Producer({"bootstrap.servers": address, "log_level": 0, **configs})
     for guest in guests:
@@ -279,7 +280,7 @@ reveal("01.b", {6: "all six", 0: "none"}.get(same, "some, by chance"))
 # an error.
 # </details>
 #
-# The config `partitioner=murmur2_random` makes them agree. These are the partitions chosen by our
+# The `partitioner=murmur2_random` config makes them agree. These are the partitions chosen by our
 # producer, by librdkafka with its defaults, and by librdkafka with this config:
 
 # %% jupyter={"outputs_hidden": true}
@@ -306,12 +307,12 @@ reveal("01.c", f"about {moved // 10 * 10}")
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# About 650. Two out of three keys move, because dividing by 3 gives them another remainder.
+# About 650. Two out of three keys move, because dividing by 3 gives them a different remainder.
 # </details>
 #
-# **Records that are already written stay where they are.** So a key that moves has its old records
-# in one partition and its new records in another, and Kafka guarantees no order between them. In
-# the next cell, carol orders a cake, the topic grows, and she cancels the order.
+# **Records that are already written stay where they are.** A key that moves therefore has its old
+# records in one partition and its new records in another, and Kafka guarantees no order between
+# them. In the next cell, carol orders a cake, the topic grows, and she cancels the order.
 
 # %%
 admin.create_topics([mk.NewTopic("orders", partitions=2)])
@@ -353,10 +354,10 @@ LogStrip(
 )
 
 # %% [markdown]
-# The kitchen gets the cancellation first, and then bakes the cake. There are three usual remedies:
+# The kitchen gets the cancellation first, and then bakes the cake. There are three common remedies:
 #
 # - Create enough partitions from the start. A few dozen cost little.
-# - Add partitions only to topics whose records need no order.
+# - Add partitions only to topics whose records can be processed in any order.
 # - Create a new, larger topic, and switch to it at a planned time.
 #
 # So far, we have treated a log as a list. It is really stored in files, and files fill up, get
@@ -365,7 +366,7 @@ LogStrip(
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -401,8 +402,8 @@ check("01.1", partition_for)
 # ### 2 · In order, but spread out
 #
 # Many taxis report their trips to the topic `trips`, which has four partitions. Each event is a
-# dictionary with `taxi`, `trip` and `what` ("starts" or "ends"). All events of one taxi must stay
-# in order, and the load should use more than one partition. Write `send`.
+# dictionary with `taxi`, `trip` and `what` ("starts" or "ends"). All events for one taxi must stay
+# in order, and the load should be spread over more than one partition. Write `send`.
 
 
 # %%
@@ -460,8 +461,8 @@ check("01.3", place)
 # - **The hash is the same.** A test checks that keys go where Kafka's Java client sends them.
 # - **Partitions are spread over several brokers**, so that clients can read and write in parallel.
 #   In this chapter, one broker has them all.
-# - **A slow broker gets fewer records without a key.** Both Kafka's producer and ours prefer
-#   partitions with few waiting batches. You cannot see that with one broker.
+# - **A slow broker gets fewer keyless records.** Both Kafka's producer and ours prefer partitions
+#   with few waiting batches. You cannot see that with one broker.
 # - **Consumers also find a new partition late**, after up to five minutes (`metadata.max.age.ms`).
 #   With the default `auto.offset.reset=latest`, a consumer starts at the end of the new partition
 #   and misses its first records.
@@ -473,7 +474,7 @@ check("01.3", place)
 # ## Summary
 #
 # A topic consists of partitions. Records stay in order within a partition, but not across
-# partitions. So give related records the same key. The producer computes the partition: the murmur2
+# partitions, so give related records the same key. The producer computes the partition: the murmur2
 # hash of the key, without its sign bit, modulo the number of partitions. If you add partitions,
 # keys move but old records stay. Check that all your clients use the same hash.
 #

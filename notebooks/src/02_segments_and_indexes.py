@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 02 · Segments and indexes: what is on the disk
 #
-# A log keeps growing, but a disk does not. So a broker splits each log into files. It can then
-# delete the oldest file, and find a record without reading them all. In this chapter, you open the
-# folder of a partition, find a record step by step, watch old files disappear, and pull the plug.
+# A log keeps growing, but a disk does not, so a broker splits each log into files. It can then
+# delete the oldest file, and find a record without reading them all. In this chapter, you open a
+# partition's folder, find a record step by step, watch old files disappear, and pull the plug.
 #
 # **After this chapter you can**
 #
@@ -24,8 +24,8 @@
 # - say why a record outlives its `retention.ms`, and by how much,
 # - say which acknowledged records a crash can lose, and how the broker finds the damage.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## A partition is a folder
@@ -38,7 +38,7 @@ import minikafka as mk
 from minikafka.lab import predict, reveal
 from minikafka.viz import SegmentBrowser
 
-minute, hour = 60_000, 3_600_000  # in milliseconds, as Kafka's configs are
+minute, hour = 60_000, 3_600_000  # in milliseconds, like Kafka's configs
 
 sim = mk.Simulator(seed=4)
 broker, admin = sim.broker(), sim.admin()
@@ -69,8 +69,8 @@ for row in dump(name, broker.files.read(f"orders-0/{name}"), records=True):
 
 # %% [markdown]
 # There are three batches with one record each, because the program waited for each record. The
-# broker stores a batch as it arrived, and only fills in the offset and the leader's epoch. So it
-# can send a part of this file to a consumer without decoding it.
+# broker stores a batch as it arrived, and only fills in the offset and the leader epoch, so it can
+# send part of this file to a consumer without decoding it.
 #
 # ## The next file
 #
@@ -81,7 +81,7 @@ for row in dump(name, broker.files.read(f"orders-0/{name}"), records=True):
 # records, 110 kB in total.
 
 # %%
-predict("02.a", "How many files of 32 KiB do 110 kB of records need?",
+predict("02.a", "How many 32 KiB files do 110 kB of records need?",
         [3, 4, 5])  # fmt: skip
 
 # %%
@@ -152,7 +152,7 @@ reveal("02.b", round(search.answer["read"], -2))
 search
 
 # %% [markdown]
-# Press **play**, or step with the arrow keys. The broker makes two binary searches and a short
+# Press **play**, or step with the arrow keys. The broker performs two binary searches and a short
 # scan:
 #
 # 1. **Find the file**: the last one whose name is at most 1234. The names are in memory.
@@ -160,12 +160,12 @@ search
 #    offset of a batch and the byte where that batch begins. The index is *sparse*: it has one
 #    8-byte entry per 2,048 bytes of log (4,096 by default), so it stays small.
 # 3. **Scan the headers** from there. A header says how many records follow and where the next batch
-#    begins. So the broker does not decompress or read any record.
+#    begins, so the broker does not decompress or read any record.
 #
 # The broker sends only whole batches. Its response starts at offset 1231, with the batch that
 # *contains* 1234. The consumer drops the records that it did not request.
 #
-# | word | meaning | in Python, or on the disk |
+# | term | meaning | in Python, or on disk |
 # |---|---|---|
 # | segment | a part of the log in its own file | `00000000000000000526.log` |
 # | base offset | the first offset of a segment, and its name | `segment.base_offset` |
@@ -175,8 +175,8 @@ search
 # | time index | maps some timestamps to offsets | `….timeindex` |
 #
 # A search by time finds *the first record at or after that time*. It needs one more binary search:
-# the time index leads to an offset, and the rest works as above. An entry of the time index means
-# "up to this offset, no record is newer than this".
+# the time index leads to an offset, and the rest works as above. A time index entry means "up to
+# this offset, no record is newer than this".
 
 # %%
 at_ms = 1_500_000
@@ -200,7 +200,7 @@ found
 
 # %%
 predict("02.c", "retention.ms is one hour, and all other configs are defaults. How many of the "
-        "1,440 records of a day are still there at its end?",
+        "1,440 records are still there at the end of the day?",
         [60, 66, 1440])  # fmt: skip
 
 # %%
@@ -222,7 +222,7 @@ reveal("02.c", kept["quiet"])
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# All 1,440! The broker deletes only whole files, and only when the *newest* record of a file is old
+# All 1,440! The broker deletes only whole files, and only when a file's *newest* record is old
 # enough. The active segment of `quiet` got a record a minute ago. It stays open for seven days
 # (`segment.ms`), or until it holds 1 GiB.
 # </details>
@@ -276,7 +276,7 @@ Chart(
 #
 # ## Pull the plug
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | acks | which brokers must have a record before it is acknowledged | `acks="all"` |
 # | flush | force written bytes from memory to the disk | `flush.messages` |
@@ -303,7 +303,7 @@ broker.crash(torn=True)
 # %%
 left = SegmentBrowser(
     "orders-0", files=broker.files,
-    title="What does a power cut leave?",
+    title="What survives a power cut?",
     settings="Eight orders of 82 bytes were acknowledged; none was flushed",
     caption="seed 16",
 )  # fmt: skip
@@ -324,13 +324,14 @@ reveal("02.d", partition("orders").log_end_offset)
 left
 
 # %% [markdown]
-# The broker wrote eight batches of 82 bytes, but only 479 bytes are on the disk. The operating
-# system reports a write as done when the bytes are in its memory, and copies them to the disk
-# later. The last batch is *torn*: only 69 of its 82 bytes arrived.
+# The broker wrote eight batches of 82 bytes, but only 479 bytes are on disk. The operating system
+# reports a write as done when the bytes are in its memory, and copies them to the disk later. The
+# last batch is *torn*: only 69 of its 82 bytes arrived.
 #
 # A broker that stops cleanly leaves a file named `.kafka_cleanshutdown`. If that file is missing at
 # the next start, the broker checks the length and checksum of every batch after the recovery point.
-# Here nothing was flushed, so it checks the whole log. It cuts the log at the first invalid batch.
+# Here nothing was flushed, so it checks the whole log. It truncates the log at the first invalid
+# batch.
 
 # %%
 (recovered,) = [e.what for e in night.trace.of("recovered") if e.what["topic"] == "orders"]
@@ -362,7 +363,7 @@ partition("orders").log_end_offset, round(took_ms), round(careful_ms)
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -443,7 +444,7 @@ check("02.3", configs)
 # configs = {"retention.ms": str(hour), "segment.ms": str(10 * minute)}
 # ```
 #
-# The oldest record of a file is ten minutes older than its newest, and the broker checks every five
+# A file's oldest record is ten minutes older than its newest, and the broker checks every five
 # minutes (`log.retention.check.interval.ms`): 60 + 10 + 5 = 75 minutes.
 # </details>
 
@@ -453,7 +454,7 @@ check("02.3", configs)
 # - **The files are the same.** Kafka's tools can read this folder, and Kafka can take it over.
 # - **Kafka preallocates 10 MiB for each index of the active segment**, because it maps the files
 #   into memory. Here, an index file is only as long as its entries.
-# - **Compaction** (`cleanup.policy=compact`) keeps the last record of each key instead of the last
+# - **Compaction** (`cleanup.policy=compact`) keeps the last record for each key instead of the last
 #   hour. minikafka does that too: see [chapter 10](10_compaction.ipynb).
 # - **Tiered storage** moves closed segments to an object store. minikafka does not have it.
 #
@@ -463,6 +464,6 @@ check("02.3", configs)
 # segment grows. Two binary searches and a short scan find any offset; one more search finds a time.
 # The broker deletes a segment when its newest record is old enough, so a record may live much
 # longer than `retention.ms`. A crash can lose or tear unflushed batches, even acknowledged ones.
-# The broker then cuts the log at the first invalid batch.
+# The broker then truncates the log at the first invalid batch.
 #
 # **Next:** [03 · The wire: bytes become a conversation](03_the_wire.ipynb)

@@ -19,21 +19,21 @@
 #
 # **After this chapter you can**
 #
-# - cut a stream into frames, and match each response to its request,
+# - split a stream into frames, and match each response to its request,
 # - explain how an old and a new program agree on a version,
 # - find a key, a value and a varint in the bytes of a produce request,
 # - say what a broker changes in a batch before a consumer fetches it,
 # - say what a broker does with corrupt bytes.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## A size, then the message
 #
-# TCP keeps the order of bytes, but not the boundaries of messages. One write may arrive in three
-# pieces, and two writes may arrive as one. So each message begins with its size. The size and the
-# message together are a *frame*.
+# TCP preserves the order of bytes but not message boundaries. One write may arrive in three pieces,
+# and two writes may arrive as one, so each message begins with its size. The size and the message
+# together are a *frame*.
 #
 # We build the smallest request by hand: ApiVersions, which asks "which versions do you support?"
 
@@ -59,9 +59,8 @@ reveal("03.smallest", len(ask_versions(7)) - 4)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# Ten. The *API key* (the type of the request) takes two bytes, and the version takes two. The
-# *correlation id* (a number that the response repeats) takes four. The last two say that there is
-# no client id.
+# Ten. The *API key* (the request type) takes two bytes, and the version takes two. The *correlation
+# id* (a number that the response echoes) takes four. The last two say that there is no client id.
 # </details>
 #
 # All these numbers are *big-endian*: the most significant byte comes first.
@@ -76,7 +75,7 @@ ask_versions(7).hex(" ")
 import logging
 from contextlib import ExitStack
 
-logging.disable(logging.WARNING)  # the broker is going to complain about us
+logging.disable(logging.WARNING)  # our bad requests would trigger warnings
 stack = ExitStack()
 broker = stack.enter_context(mk.local_broker())
 host, port = broker.address.split(":")
@@ -125,9 +124,9 @@ reveal("03.order", " ".join(map(str, order)))
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# 3 1 2, the order of the requests. A broker handles the requests of one connection strictly in
-# order, even if the first is a fetch that waits for records. So a client opens two connections if
-# two requests must not wait for each other.
+# 3 1 2, the order of the requests. A broker handles the requests on one connection strictly in
+# order, even if the first is a fetch that waits for records. A client therefore opens two
+# connections if two requests must not wait for each other.
 # </details>
 #
 # ## Agreeing on a version
@@ -146,13 +145,13 @@ mk.ErrorCode.of(error_code).name, response[6:].hex(" ")
 # The broker responds in version 0, which every client must understand. The response says
 # "unsupported", and that the broker knows versions 0 to 4 of API 18 (`00 12`). The client tries
 # again in version 4 and gets the whole list. From then on, it uses the newest version of each API
-# that both sides know. So clients and brokers can be upgraded at different times.
+# that both sides know. This lets clients and brokers be upgraded at different times.
 
 # %% [markdown]
 # ## A record on the wire
 #
-# A producer sends one order. Here is its request, field by field. Point at a field to see its
-# bytes, or at a byte to see its field.
+# A producer sends one order. Here is its request, field by field. Hover over a field to see its
+# bytes, or over a byte to see its field.
 
 # %%
 from minikafka.viz import WireExplorer
@@ -166,7 +165,7 @@ till.send("orders", b"two teas", key=b"bob", headers=[("table", b"4")]).result()
 
 
 def messages(name: str, by: str = "broker-1") -> list:
-    """All messages of this name that a node has sent."""
+    """All messages with this name that a node has sent."""
     sent = [event.what for event in sim.trace.of("sent") if event.node == by]
     return [each for each in sent if type(each.body).__name__ == name]
 
@@ -181,29 +180,29 @@ WireExplorer(
 
 # %% [markdown]
 # 1. **`bob` and `two teas` appear unchanged.** The broker does not interpret keys or values.
-# 2. The 61-byte header of the **batch** comes before them. It has one checksum for the rest of the
-#    batch. The broker verifies the checksum and stores the records as they are.
+# 2. The 61-byte **batch** header comes before them. It has one checksum for the rest of the batch.
+#    The broker verifies the checksum and stores the records as they are.
 # 3. **The lengths in a record are varints**, so the length of `two teas` takes one byte instead of
 #    four. That byte is `10`, which is 16 and not 8. Lengths are doubled to leave room for -1, which
 #    means null (see exercise 3). The length of the whole record, 25, is written as `32`.
 # 4. The line beside the version buttons says what a version changed. Version 13 replaces the
-#    topic's name with a 16-byte **id**. A topic that is deleted and created again gets a new id.
+#    topic's name with a 16-byte **id**. A topic that is deleted and recreated gets a new id.
 # 5. Version 9 is the first *flexible* version. Its lengths are shorter, and `tagged fields` leave
 #    room for future additions. These lengths are stored plus one, so that 0 can mean null.
 # 6. `acks` is -1, which means *all*.
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | frame | one message, with its size in front | `capture.frames[0].frame` |
 # | API key | the type of a request; 0 is Produce | `ProduceRequest.API_KEY` |
 # | version | which layout the fields have | `request.version` |
-# | correlation id | the number that a response repeats | `request.correlation_id` |
+# | correlation id | the number that a response echoes | `request.correlation_id` |
 # | error code | a number in a response; 0 means success | `mk.ErrorCode` |
 # | flexible version | has short lengths and room for new fields | `ProduceRequest.FLEXIBLE` |
 # | varint | a number in as few bytes as possible, seven bits per byte | |
 #
 # The response is small. The producer needs one number from it: `base_offset`, the record's position
-# in its partition. It is 1, because another customer ordered water before.
+# in its partition. It is 1, because another customer ordered water earlier.
 
 # %%
 messages("ProduceResponse")[-1].body.responses[0].partition_responses[0].base_offset
@@ -229,8 +228,8 @@ WireExplorer(
 # 1. **`fetch_offset` is the consumer's position.** It is part of the request, so the broker does
 #    not need to track it.
 # 2. `min_bytes` is 1 and `max_wait_ms` is 500. If there are no records, **the broker waits** up to
-#    half a second before it sends an empty response. So a new record is delivered at once, and the
-#    consumer does not have to send a thousand requests per second.
+#    half a second before it sends an empty response. This way, a new record is delivered
+#    immediately, and the consumer does not have to send a thousand requests per second.
 # 3. `max_bytes` and `partition_max_bytes` limit the response. But the first batch is always sent
 #    whole, or the consumer could never get past a large batch.
 # 4. `session_epoch` 0 opens a *session*: the next fetch names only the partitions that changed.
@@ -267,9 +266,9 @@ reveal("03.back", len(changed))
 # </details>
 #
 # The checksum does not cover these two fields, so the broker does not have to recompute it. All
-# other bytes stay as the producer wrote them, also on the disk, and the consumer verifies the
-# producer's checksum. The response also carries `high_watermark`, the end of the readable records.
-# So a consumer knows its lag without another request.
+# other bytes stay as the producer wrote them, even on disk, and the consumer verifies the
+# producer's checksum. The response also carries `high_watermark`, the end of the readable records,
+# so a consumer knows its lag without another request.
 
 # %% [markdown]
 # ## Recording another client
@@ -415,7 +414,7 @@ stack.close()  # stops the broker
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -443,7 +442,7 @@ check("03.1", (api_key, version, correlation_id))
 # four: `00 00 00 2a` is 42. API 3 is Metadata, and this request is about the topic `t` (`74`).
 # </details>
 #
-# ### 2 · Cut a stream
+# ### 2 · Split a stream
 #
 # Write `frames` so that it returns two things: the complete frames in `data`, without their sizes,
 # and the remaining bytes. These belong to a frame that has not fully arrived.
@@ -495,7 +494,7 @@ check("03.3", zigzag)
 #     return 2 * number if number >= 0 else -2 * number - 1
 # ```
 #
-# So a null key, whose length is -1, is the single byte `01`.
+# A null key, whose length is -1, is therefore the single byte `01`.
 # </details>
 
 # %% [markdown]
@@ -514,7 +513,7 @@ check("03.3", zigzag)
 # ## Summary
 #
 # A frame is a size followed by a message. A request names its API, its version and a correlation
-# id; the response repeats only the id. Both sides use the newest version that both know. Records
+# id; the response echoes only the id. Both sides use the newest version that both know. Records
 # travel in batches with one checksum. The producer, the disk and the consumer have the same bytes,
 # except for the offset and the epoch. A broker returns an error for an invalid request, and closes
 # the connection if it cannot decode the request.

@@ -15,17 +15,17 @@
 #
 # `send` returns before the record has left the producer. The record waits in memory with other
 # records, and they leave together in one request. One response acknowledges them all. The length of
-# that wait decides both throughput and latency.
+# that wait determines both throughput and latency.
 #
 # **After this chapter you can**
 #
 # - follow a record from `send` to its acknowledgement, and say how long each step takes,
 # - say why a batch was closed, and which setting caused it,
-# - predict the gain and the cost of `linger.ms` and `batch.size`,
+# - predict the costs and benefits of `linger.ms` and `batch.size`,
 # - name the four limits on memory and size, and say what happens at each.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## One record
@@ -55,8 +55,8 @@ reveal("04.a", took_ms, within=0.5)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# 5.5 ms. The record spent 5 ms *waiting for more records*, and none came. `linger.ms` is 5 by
-# default since Kafka 4.0; before that, it was 0.
+# 5.5 ms. The record spent 5 ms *waiting for more records*, and none came. `linger.ms` has defaulted
+# to 5 since Kafka 4.0; before that, it was 0.
 # </details>
 #
 # These are the record's events:
@@ -107,14 +107,14 @@ print(f"B: {b.requests:4} requests, {b.sent_bytes:7,} bytes, p99 {b.acknowledged
 
 # %% [markdown]
 # B also sends less than half as many bytes, because every request and every batch has a header. The
-# cost is latency: the first record of a batch waits for the last. So B is better for a broker that
+# cost is latency: the first record of a batch waits for the last, so B is better for a broker that
 # serves a thousand tills, and A is better for the waiting customer.
 #
-# Point at a batch to follow it through all lanes. Move a slider to run both producers again. **More
-# settings** has the other sliders. (`acks` 1 and `all` give the same result here, because there is
-# only one replica.)
+# Hover over a batch to follow it through all lanes. Move a slider to run both producers again.
+# **More settings** has the other sliders. (`acks` 1 and `all` give the same result here, because
+# there is only one replica.)
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | batch | records for one partition that are sent together | event `batch_opened` |
 # | linger | how long an open batch waits for more records | `linger_ms` |
@@ -126,7 +126,7 @@ print(f"B: {b.requests:4} requests, {b.sent_bytes:7,} bytes, p99 {b.acknowledged
 #
 # ## Why a batch closes
 #
-# A sign on each batch says why it was closed. (A batch that leaves at once has no sign.)
+# A symbol on each batch says why it was closed. (A batch that is sent immediately has no symbol.)
 #
 # - **full**: the next record would make it larger than `batch.size`.
 # - **linger**: `linger.ms` has expired.
@@ -151,8 +151,8 @@ crowd.result.a.batches
 
 # %% [markdown]
 # In quiet times, `linger.ms` closes the batches. In the rush, they are full long before it expires.
-# So `linger.ms` adds latency when there is little traffic, and none under load. That is why 5 ms
-# could become the default.
+# In other words, `linger.ms` adds latency when there is little traffic, and none under load. That
+# is why 5 ms works as a default.
 #
 # ## Which producer is faster?
 #
@@ -188,7 +188,7 @@ reveal("04.c", "0 ms, without waiting" if p50[0] < p50[1] else "1 ms, with a lit
 # collects about ten records per request, so five requests in flight are enough.
 # </details>
 #
-# Look for the *slot* sign, a ring, in A's lane:
+# Look for the *slot* symbol, a ring, in A's lane:
 
 # %% jupyter={"outputs_hidden": true}
 far
@@ -235,7 +235,7 @@ Chart(
 )  # fmt: skip
 
 # %% [markdown]
-# Points on the left need few requests, and points at the bottom have a low latency. No setting is
+# Points on the left need few requests, and points at the bottom have low latency. No setting is
 # best at both. With `batch.size` 1,024, it does not matter whether `linger.ms` is 1 or 50: the
 # batches fill up first, and there are so many that they queue. Kafka's defaults, 5 ms and 16 KiB,
 # work well here: they need 20 requests instead of 126, and add 1.5 ms at p99.
@@ -274,13 +274,13 @@ for (ms, codec), size in bytes_sent.items():
 # The broker stores and serves a batch compressed, so its disk and all consumers benefit too. The
 # producer pays with CPU time: gzip takes several times as long as lz4. `batch.size` applies to the
 # size *after* compression. The producer estimates that size from the topic's recent batches. It
-# lowers the estimate slowly, by half a per cent per batch, and raises it at once.
+# lowers the estimate slowly, by half a per cent per batch, and raises it immediately.
 #
 # ## Is the simulator right?
 #
 # All numbers so far come from the simulator. `minikafka bench calibrate` fits it to a real machine
 # with five short programs. They measure the cost of a record, a request and a byte, the network's
-# latency, and how late a sleeping program wakes up. We let the fitted simulator predict twenty
+# latency, and how late a sleeping program wakes up. We used the fitted simulator to predict twenty
 # other settings (a few are close to one of the five programs). Then we ran each setting against two
 # real brokers, ours and Apache Kafka.
 
@@ -297,7 +297,7 @@ print(f"and a one-way latency of {link.latency_us} to {link.latency_us + link.ji
 
 # %% [markdown]
 # With these numbers, you can predict how Apache Kafka behaves on that machine without running it.
-# Here are 2,000 records of 100 bytes per second, with the default settings:
+# Here are the results for 2,000 records per second, 100 bytes each, with the default settings:
 
 # %%
 asked = Load(3_000, per_s=2_000)
@@ -305,7 +305,7 @@ answer = perform(Simulated(machines), {"batch_size": 16_384, "linger_ms": 5}, as
 print(f"predicted: p50 {answer.p50_ms:.2f} ms, p99 {answer.p99_ms:.2f} ms")
 
 # %%
-predict("04.e", "By how many per cent is the predicted p50 off? Take the median of all settings.")
+predict("04.e", "By what percentage is the predicted p50 off? Take the median of all settings.")
 
 # %%
 errors = table["brokers"]["apache"]["median_error"]
@@ -327,7 +327,7 @@ display_svg(themed(svg(trade.chart(apache, 832))), raw=True)
 
 # %% [markdown]
 # Squares are measurements, and rings are predictions. The simulator predicts waiting well, because
-# 20 ms of linger are the same on every machine. It misses two things:
+# 20 ms of linger is the same on every machine. It misses two things:
 #
 # - On the right, it misses p99 when waits are short. On a real machine, that p99 comes from other
 #   processes, garbage collection and threads that wake up late. The simulator has none of them.
@@ -336,8 +336,8 @@ display_svg(themed(svg(trade.chart(apache, 832))), raw=True)
 #
 # The left side also has a surprise. A program that sends as fast as it can fills its batches even
 # with `linger.ms` = 0. It holds Python's interpreter lock, so the thread that reads the responses
-# runs late. All in-flight slots stay taken, and records pile up. Without this effect, the simulator
-# would predict less than half of the real throughput at `batch.size` 16,384.
+# runs late. All in-flight slots stay occupied, and records pile up. Without this effect, the
+# simulator would predict less than half of the real throughput at `batch.size` 16,384.
 #
 # The predictions for our own broker are closer. You can also *tune* in the simulator. For 10,000
 # records per second and a p99 under 20 ms, it chose `linger.ms` = 16, with a safety margin of 15 %.
@@ -349,9 +349,9 @@ display_svg(themed(svg(trade.chart(apache, 832))), raw=True)
 # The producer limits the size of a request, the size of a batch, and its total memory. The broker
 # adds a fourth limit.
 #
-# The producer rejects a record that is larger than **`max.request.size`** (1 MiB) at once, before
-# it takes any memory. **`batch.size`** (16 KiB) rejects nothing: a larger record gets its own
-# batch.
+# The producer immediately rejects a record that is larger than **`max.request.size`** (1 MiB),
+# before it takes any memory. **`batch.size`** (16 KiB) rejects nothing: a larger record gets its
+# own batch.
 
 # %%
 strict = sim.producer(client_id="strict", max_request_size=1_000)
@@ -402,8 +402,8 @@ reveal("04.d", taken, within=1)
 print(gave_up)
 
 # %% [markdown]
-# You can see this in a microscope above. Under **More settings**, set `buffer.memory` to 16 KB and
-# the arrival rate to ten records per millisecond. A hatched bar shows how long `send` blocks.
+# You can see this in any microscope above. Under **More settings**, set `buffer.memory` to 16 KB
+# and the arrival rate to ten records per millisecond. A hatched bar shows how long `send` blocks.
 #
 # The broker's limit is the topic's **`max.message.bytes`**. If a batch exceeds it, the producer
 # **splits** the batch and sends the parts. Only a single record that is too large fails.
@@ -426,7 +426,7 @@ closed = [(e.what["reason"], e.what["records"]) for e in sim.trace.of("batch_clo
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -435,8 +435,8 @@ from minikafka.lab import check
 # %% [markdown]
 # ### 1 · How much memory?
 #
-# A program sends 2,000 records of 500 bytes per second. The broker may be down for 10 seconds, and
-# `send` must not block. How many bytes of `buffer.memory` does the producer need? Assume that
+# A program sends 2,000 records per second, 500 bytes each. The broker may be down for 10 seconds,
+# and `send` must not block. How many bytes of `buffer.memory` does the producer need? Assume that
 # batches are full, and ignore their overhead.
 
 # %%
@@ -454,11 +454,11 @@ check("04.1", buffer_memory)
 # It needs 10 MB. The default of 32 MiB would last for half a minute.
 # </details>
 #
-# ### 2 · A goal
+# ### 2 · Goal: few requests, low latency
 #
-# Take the 1,058 records of the trade-off chart: 10,000 per second, with the broker 2 ms away.
+# Take the 1,058 records from the trade-off chart: 10,000 per second, with the broker 2 ms away.
 # Replace the dots with settings that need **at most 10 requests** and keep **p99 under 20 ms**. You
-# can experiment in the microscope `far`, which shows a quarter of the 100 ms.
+# can experiment in the `far` microscope, which shows a quarter of the 100 ms.
 
 # %%
 settings = {"linger_ms": ..., "batch_size": ...}
@@ -518,7 +518,7 @@ check("04.3", send_all)
 # - **`linger.ms` was 0 before Kafka 4.0.** Much advice on the web still assumes that.
 # - **Java runs serializers and interceptors** before a record enters a batch. Here, keys and values
 #   are bytes. A partitioner is a class in Java and a function here.
-# - **Errors of `send`.** Our `send` raises if a record is too large or memory runs out. Java
+# - **Errors from `send`.** Our `send` raises if a record is too large or memory runs out. Java
 #   returns a failed future.
 # - **Compression.** Both producers estimate the compressed size, and put more than `batch.size`
 #   into a batch. Java compresses records as they arrive. Ours compresses a batch when it closes,

@@ -15,7 +15,7 @@
 #
 # A broker never pushes records. Consumers have to request them, and yet a new record reaches a
 # consumer in half a millisecond. This works because the request, a *fetch*, waits at the broker.
-# This chapter shows what ends that wait, and which settings decide how many fetches you need.
+# This chapter shows what ends that wait, and which settings determine how many fetches you need.
 #
 # **After this chapter you can**
 #
@@ -25,8 +25,8 @@
 # - say why a fetch for a thousand idle partitions is small,
 # - say what happens when a batch exceeds all limits, or a consumer has no valid position.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## A request that waits
@@ -76,10 +76,10 @@ for event in list(sim.trace)[seen:]:
         print(f"{(event.time - began) / 1_000:7.3f} ms  {event.node:9} {event.kind:10} {what}")
 
 # %% [markdown]
-# The append completed the fetch at once. The reason `bytes` means that enough data was available.
-# The extra half millisecond is the network: the order travels to the broker, and the response
-# travels to `billing`. So the consumer gets each record immediately, without a stream of useless
-# requests.
+# The append completed the fetch immediately. The reason `bytes` means that enough data was
+# available. The extra half millisecond is network time: the order travels to the broker, and the
+# response travels to `billing`. The consumer thus gets each record immediately, without a stream of
+# useless requests.
 #
 # If no record arrives within 500 ms (`fetch.max.wait.ms`), the broker sends an empty response, with
 # the reason `timeout`. Then `billing` sends the next fetch.
@@ -112,7 +112,7 @@ reveal("05.b", b.fetches)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# Six. 5,000 bytes are about eleven of these records, and the broker waits until it has them.
+# Six. 5,000 bytes is about eleven of these records, and the broker waits until it has them.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
@@ -134,7 +134,7 @@ print(f"B: {b.fetches} fetches, {b.fetches_because}, polled p50 {b.polled.p50:.1
 #
 # Raise `fetch.min.bytes` and lower `fetch.max.wait.ms` with the sliders. Which one ends the wait?
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | fetch | a request for the records from an offset on | `FetchRequest` |
 # | parked | waiting at the broker for records | event `parked` |
@@ -172,12 +172,12 @@ reveal("05.c", len(fetches))
 #
 # Two. The first fetch returned all 2,000 records, because they are far below the limit of one
 # megabyte per partition (`max.partition.fetch.bytes`). `poll` returns them from memory, 500 at a
-# time. When it returns the last ones, the consumer already sends the second fetch. This is called
-# *prefetching*.
+# time. When it returns the last ones, the consumer immediately sends the second fetch. This is
+# called *prefetching*.
 # </details>
 #
-# So `max.poll.records` does not affect the network. It only limits how many records your program
-# gets at once.
+# This means that `max.poll.records` does not affect the network. It only limits how many records
+# your program gets at once.
 #
 # With many partitions, the same rule applies to each broker. The consumer fetches again when `poll`
 # has returned all records from that broker. Before that, it fetches only partitions that are known
@@ -232,12 +232,12 @@ for asked in requests:
 # The response to the first fetch contains the id of a *fetch session* (KIP-227). In this session,
 # the broker remembers the partitions and their offsets. Responses leave out idle partitions too.
 #
-# The epoch counts the fetches of the session. If one is lost, the epochs no longer match and the
+# The epoch counts the fetches in the session. If one is lost, the epochs no longer match and the
 # broker returns an error. The consumer then starts a new session and lists all partitions again.
 #
 # ## Larger than all limits
 #
-# A record has 50,000 bytes, but the consumer accepts at most 1,000 bytes per fetch.
+# A record is 50,000 bytes long, but the consumer accepts at most 1,000 bytes per fetch.
 
 # %%
 predict(
@@ -263,7 +263,7 @@ reveal("05.d", "it is read" if 50_000 in sizes else "it is skipped")
 # <details><summary>The answer, and why</summary>
 #
 # It is read. The broker always sends the first batch of a response whole, however large it is.
-# Otherwise, the consumer would be stuck at this batch for ever, as it was in early versions of
+# Otherwise, the consumer would be stuck at this batch forever, as it was in early versions of
 # Kafka. The limits apply only to the later batches.
 # </details>
 #
@@ -292,7 +292,7 @@ except mk.KafkaError as error:
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -351,10 +351,10 @@ check("05.2", read_all)
 # time. Get the end offsets once, before you start, because producers keep writing while you read.
 # </details>
 #
-# ### 3 · A goal
+# ### 3 · Goal: few fetches, low latency
 #
-# Take the records of the microscope above: 400 bytes every 2 ms. Find settings that need **at most
-# 10 fetches**, with a **p99 of at most 30 ms** until a record is polled.
+# Take the records from the microscope above: 400 bytes every 2 ms. Find settings that need **at
+# most 10 fetches**, with a **p99 of at most 30 ms** until a record is polled.
 
 # %%
 settings = {"fetch_min_bytes": ..., "fetch_max_wait_ms": ...}

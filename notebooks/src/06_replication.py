@@ -41,7 +41,7 @@ timeouts = {"broker_session_timeout_ms": 3_000, "replica_lag_time_max_ms": 3_000
 
 
 def shop(sim: mk.Simulator, acks: str = "all") -> None:
-    """Four orders a second, for ten seconds."""
+    """Four orders per second, for ten seconds."""
     sim.cluster(brokers=3, **timeouts)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
     till = sim.producer(client_id="till", acks=acks, request_timeout_ms=3_000)
@@ -66,7 +66,7 @@ Theatre(
 #
 # Now break it. Click broker 3, choose **kill**, and press play. Another broker becomes the leader,
 # and the till continues. Click broker 3 again and **restart** it: it copies the records that it
-# missed. No order is lost. **Undo** takes back your last action. (On the website, press **Run this
+# missed. No order is lost. **Undo** reverts your last action. (On the website, press **Run this
 # chapter here** first.)
 #
 # The circles at the top are the *controllers*, which choose the leader. Chapter 07 explains them.
@@ -74,17 +74,17 @@ Theatre(
 #
 # | term | meaning |
 # |---|---|
-# | log end offset (LEO) | the next free offset of one replica |
+# | log end offset (LEO) | the next free offset in a replica's log |
 # | in-sync replicas (ISR) | the leader, and the followers that keep up with it |
 # | committed | a record is committed when every replica in the ISR has it |
 # | high watermark (HW) | the end of the committed records; consumers can read only below it |
 #
 # ## One order, step by step
 #
-# The leader *acknowledges* a record with its response to the producer. The producer's setting
-# `acks` says when. Suppose that every message takes 10 ms. With `acks=1`, the leader responds as
-# soon as it has written the order, so the till waits 20 ms. With `acks=all`, the default, it
-# responds when the order is committed.
+# The leader *acknowledges* a record with its response to the producer. The producer's `acks`
+# setting determines when. Suppose that every message takes 10 ms. With `acks=1`, the leader
+# responds as soon as it has written the order, so the till waits 20 ms. With `acks=all`, the
+# default, it responds when the order is committed.
 
 # %%
 predict("06.a", "How many ms does the till wait for the response with acks=all?", [20, 30, 40, 60])
@@ -130,10 +130,10 @@ for pause_ms in (10, 10, 10, 560, 0):
 # - After 15 ms, only the leader has the order. After 25 ms, all replicas have it, but *the leader
 #   does not know that yet*.
 # - A follower sends fetch requests, like a consumer. "Fetch from offset 7" also means "I have
-#   everything before 7". So the leader needs no other message to track its followers.
+#   everything before 7", so the leader needs no other message to track its followers.
 # - After 35 ms, the leader has received that request from both followers. Offset 6 is
 #   **committed**. The leader moves the high watermark to 7 and responds to the till. Only now can
-#   consumers read the order, whatever `acks` the producer used.
+#   consumers read the order, regardless of the producer's `acks` setting.
 # - The followers learn the new high watermark from the next fetch response. If no more records
 #   arrive, that takes half a second.
 #
@@ -158,7 +158,7 @@ both = TwoTheatres(
     shop,
     {"acks": "1"},
     {"acks": "all"},
-    acts=["4000i3", "9000m3"],  # at 4000 ms isolate broker 3, at 9000 ms mend its links
+    acts=["4000i3", "9000m3"],  # isolate broker 3 at 4000 ms, and reconnect it at 9000 ms
     at_ms=8_500,
     quorum=False,
     title="Two brokers act as the leader",
@@ -182,13 +182,13 @@ both
 # request times out after 3 s. The till then finds the new leader and sends its orders again. They
 # are late, but none is lost.
 #
-# The kitchen is late in both runs. It keeps fetching from broker 3, which returns no records and no
-# error until it is reconnected. The counter *without a leader* runs from 4 s until the new leader
-# takes over, because an isolated leader cannot commit.
+# The kitchen gets its orders late in both runs. It keeps fetching from broker 3, which returns no
+# records and no error until it is reconnected. The *without a leader* counter runs from 4 s until
+# the new leader takes over, because an isolated leader cannot commit.
 #
-# The tags `e0` and `e1` are **leader epochs**. The epoch increases with each change of the leader,
-# and each batch stores the epoch in which it was written. Broker 3 uses the epochs to find where
-# its log starts to differ from the new leader's:
+# The tags `e0` and `e1` are **leader epochs**. The epoch increases with each leader change, and
+# each batch stores the epoch in which it was written. Broker 3 uses the epochs to find where its
+# log starts to differ from the new leader's:
 #
 # 1. Its fetch request contains its LEO and the epoch of its last record, which is 0.
 # 2. The new leader responds with the offset at which epoch 0 ends in its own log, which is 9.
@@ -200,9 +200,9 @@ both
 #
 # ## A silent follower
 #
-# Back to `acks=all`. Broker 2, a follower, is **paused** at 4 s, as in a long garbage collection:
-# it does nothing, but its connections stay open. The leader and broker 1 are healthy, and the till
-# still sends four orders a second.
+# Now return to `acks=all`. Broker 2, a follower, is **paused** at 4 s, as in a long garbage
+# collection: it does nothing, but its connections stay open. The leader and broker 1 are healthy,
+# and the till still sends four orders per second.
 
 # %%
 predict("06.c", "How many orders does the kitchen get in the next 2.5 seconds?", [0, 5, 10])
@@ -240,20 +240,21 @@ silent
 # |---|---|---|
 # | sends no heartbeats to the controller | after `broker.session.timeout.ms` | 9 s |
 # | sends heartbeats, but does not catch up | after `replica.lag.time.max.ms` | 30 s |
-# | shuts down cleanly | at once | |
-# | is killed | here at once; in Kafka after the session timeout | 9 s |
+# | shuts down cleanly | immediately | |
+# | is killed | immediately (in Kafka, after the session timeout) | 9 s |
 #
 # In this café, both timeouts are 3 s. Note that the limit is a time, not a number of records.
 #
 # **Only the controller changes the ISR.** It notices missing heartbeats itself. The leader notices
-# a follower that lags or has caught up, and asks the controller for the change. So an isolated
-# leader cannot remove its followers and commit records alone.
+# a follower that lags or has caught up, and asks the controller for the change. An isolated leader
+# therefore cannot remove its followers and commit records on its own.
 #
 # ## How small can the ISR become?
 #
 # `acks=all` waits for all *in-sync* replicas, not for all replicas. If two of three brokers are
-# down, that is only the leader. `min.insync.replicas` sets a lower limit: with a smaller ISR, the
-# leader rejects `acks=all` requests. Compare a topic with the default, 1, and a topic with 2:
+# down, only the leader is in sync. `min.insync.replicas` sets a lower limit: with a smaller ISR,
+# the leader rejects `acks=all` requests. Compare a topic that uses the default of 1 with a topic
+# that uses 2:
 
 # %%
 world = mk.Simulator(seed=6)
@@ -279,8 +280,9 @@ for least in (1, 2):
 # Three details are easy to get wrong:
 #
 # - The setting is only a minimum. If three replicas are in sync, `acks=all` waits for all three.
-# - It does not protect a producer with `acks=1`. The leader still acknowledges those records alone.
-#   But the high watermark stops while the ISR is too small, so consumers cannot read them yet.
+# - It does not protect a producer with `acks=1`. The leader still acknowledges those records on its
+#   own. However, the high watermark stops while the ISR is too small, so consumers cannot read them
+#   yet.
 # - The ISR can shrink only while a controller is active. That is why this cell runs the controller
 #   on its own machine. If you kill both followers at once in the theatre above, you also kill two
 #   of the three controllers. The ISR then stays the same, and `acks=all` requests time out.
@@ -294,7 +296,7 @@ for least in (1, 2):
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -344,19 +346,19 @@ check("06.2", settings)
 # settings = {"replication_factor": 3, "min_insync_replicas": 2, "acks": "all"}
 # ```
 #
-# With `min_insync_replicas` 3, one failed broker stops all writes. With `acks` 1, the leader does
+# With `min_insync_replicas=3`, one failed broker stops all writes. With `acks=1`, the leader does
 # not wait for any follower.
 # </details>
 #
 # ### 3 · Goal: lose an acknowledged order
 #
-# This till uses `acks=1`. Break the cluster so that the counter of lost records rises above 0. Then
+# This till uses `acks=1`. Break the cluster so that the count of lost records rises above 0. Then
 # run the check below the theatre.
 
 
 # %%
 def counter(sim: mk.Simulator) -> None:
-    """A till that does not wait for copies."""
+    """A till that does not wait for replication."""
     sim.cluster(brokers=3, broker_session_timeout_ms=3_000)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
     till = sim.producer(client_id="till", acks=1)
@@ -398,7 +400,7 @@ check("06.3", theatre.sim)
 # One replica is the leader, and the followers fetch from it. Their fetch offsets tell the leader
 # what they have. A record is committed when every in-sync replica has it. Then the leader responds
 # to `acks=all`, and consumers can read the record. A silent or slow follower leaves the ISR after a
-# timeout, and rejoins it when it has caught up. `min.insync.replicas` is the smallest ISR with
-# which the leader accepts `acks=all`.
+# timeout, and rejoins it when it has caught up. `min.insync.replicas` is the smallest ISR size at
+# which the leader accepts `acks=all` writes.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

@@ -14,7 +14,7 @@
 # # 07 · Who leads? Raft and KRaft
 #
 # When a broker fails, a **controller** chooses new leaders for its partitions. A controller can
-# fail too, so a cluster has several. Together they are the **quorum**. They elect one of them as
+# fail too, so a cluster has several. Together they form the **quorum**. They elect one member as
 # their leader, the **active controller**. The algorithm is called Raft, and Kafka's version of it
 # is KRaft.
 #
@@ -57,17 +57,17 @@ Theatre(three, at_ms=1_432, title="Controller 3 decides the election", settings=
 #    **random**, between 1 and 2 s.
 # 2. When its timer expires, a controller first checks that it could win (a *pre-vote*, explained
 #    below). Then it becomes a **candidate**: it starts a new **term**, votes for itself, and asks
-#    the others for their votes. Terms number the elections. Here, 1 and 2 both become candidates in
-#    term 1.
+#    the others for their votes. Each election has its own term number. Here, 1 and 2 both become
+#    candidates in term 1.
 # 3. **Each controller has one vote per term.** Controller 3 votes for the candidate whose request
-#    arrives first. So controller 1 gets two of three votes. That is a **majority**, more than half
-#    of all controllers, and it wins.
+#    arrives first, so controller 1 gets two of three votes. That is a **majority** (more than half
+#    of all controllers), which wins the election.
 #
-# Any two majorities have a controller in common, and that controller votes only once. So a term
+# Any two majorities have a controller in common, and that controller votes only once, so a term
 # never has two leaders.
 #
 # Now click the *circle* with the crown, **kill** that node, and watch the next election. (On the
-# website, press **Run this chapter here** first.) The counter *without a leader* measures the
+# website, press **Run this chapter here** first.) The *without a leader* counter tracks the
 # partition, not the quorum, so it can stay at 0 during an election.
 #
 # ## Why the timeouts are random
@@ -109,11 +109,11 @@ split
 # ## An isolated follower
 #
 # Controller 3, a follower, is isolated at 4 s. It no longer hears from the leader, so its timer
-# expires again and again. At 9 s, it is reconnected. One more rule matters here: a controller that
-# sees a higher term adopts it at once, and a leader then steps down.
+# expires repeatedly. At 9 s, it is reconnected. One more rule matters here: a controller that sees
+# a higher term adopts it immediately, and a leader then steps down.
 
 # %%
-predict("07.b", "The quorum is in term 1 at 4 s. In which term is it at 11 s?", [1, 2, 4])
+predict("07.b", "The quorum is in term 1 at 4 s. Which term is it in at 11 s?", [1, 2, 4])
 
 # %%
 back = Theatre(three, acts=["4000i3", "9000m3"])
@@ -128,7 +128,7 @@ reveal("07.b", max(e.what["epoch"] for e in back.sim.trace.of("quorum_role")))
 # Before a controller starts a new term, it asks the others whether they would vote for it. This is
 # the **pre-vote** (KIP-996). An isolated controller gets no responses, and controllers that have a
 # working leader say no. Without pre-votes, an isolated controller would start a new term after each
-# timeout. On its return, its higher term would force a healthy leader to step down.
+# timeout. When it reconnected, its higher term would force a healthy leader to step down.
 #
 # ## An isolated leader
 #
@@ -188,17 +188,17 @@ print(f"{cut.node} truncates its log from offset {cut.what['before']} to {cut.wh
 print("topics:", list(sim.admin().list_topics()))
 
 # %% [markdown]
-# The old leader *wrote* the topic to its log, but could not commit it. So it never reported
+# The old leader *wrote* the topic to its log, but could not commit it, so it never reported
 # success. As a follower, it later compares its log with the new leader's. If two logs have a record
 # with the same term at the same offset, they are identical up to that record. Raft calls this **log
 # matching**. The follower deletes everything after the last match.
 #
-# This never deletes a committed record, because of a second rule for votes: **a controller refuses
-# a candidate whose log is behind its own.** It compares the terms of the last records first, and
-# then the lengths of the logs. A majority has each committed record, so a candidate without that
-# record cannot win.
+# This never deletes a committed record, because of a second voting rule: **a controller rejects a
+# candidate whose log is behind its own.** It compares the terms of the last records first, and then
+# the log lengths. A majority has each committed record, so a candidate without that record cannot
+# win.
 #
-# In summary, a controller refuses its vote if
+# In summary, a controller withholds its vote if
 #
 # - the candidate's term is lower than its own,
 # - it has already voted for another candidate in that term, or knows the leader of that term, or
@@ -228,7 +228,7 @@ TwoTheatres(
 )
 
 # %% [markdown]
-# In A, one of three controllers is not a majority. The partition keeps its leader until 5 s,
+# In A, one controller out of three is not a majority. The partition keeps its leader until 5 s,
 # because records do not pass through the controllers. But when that leader fails, it cannot be
 # replaced, although broker 1 is in sync. In B, three of five controllers are left, and broker 1
 # takes over.
@@ -266,14 +266,14 @@ print(timeouts)
 timeouts.figure(of="leaderless_s")
 
 # %% [markdown]
-# A curve that falls earlier means shorter outages. The bands show the uncertainty of only six runs.
-# A short timeout has a cost too: a brief pause or a slow network then causes an unnecessary
-# election. Kafka's default is 2 s.
+# A curve that falls earlier means shorter outages. The bands show the uncertainty that comes from
+# having only six runs. A short timeout has a cost too: a brief pause or a slow network then causes
+# an unnecessary election. Kafka's default is 2 s.
 #
 # ## The metadata log
 #
-# The metadata log holds the brokers, topics, leaders and configs of the cluster. Every broker
-# fetches it. These are its last records in a run in which broker 3 is killed.
+# The metadata log holds the cluster's brokers, topics, leaders and configs. Every broker fetches
+# it. These are its last records from a run where broker 3 is killed.
 
 # %%
 from minikafka.wire.messages.metadata_records import decode_record
@@ -290,14 +290,14 @@ for record in records:
 
 # %% [markdown]
 # First, the brokers become active (`fenced` -1). Then a topic and its partition are created. The
-# failure of broker 3 takes two records: the partition gets a new ISR and a new leader, and the
+# failure of broker 3 produces two records: the partition gets a new ISR and a new leader, and the
 # broker is *fenced* (`fenced` 1), so it cannot lead. Each broker reads these records and learns its
 # role from them.
 #
 # The controller chooses **the first replica in the list that is alive and in sync**. The replicas
-# do not vote. So the two crowns in the theatre mean different things:
+# do not vote. The two crowns in the theatre therefore mean different things:
 #
-# | property | leader of the quorum (circle) | leader of a partition (box) |
+# | property | quorum leader (circle) | partition leader (box) |
 # |---|---|---|
 # | is chosen by | a majority of the controllers | the active controller, from the ISR |
 # | is numbered by | the term | the leader epoch |
@@ -306,7 +306,7 @@ for record in records:
 # ## Before KRaft: ZooKeeper
 #
 # Older clusters kept their metadata in a separate system, **ZooKeeper**. The first broker to create
-# the entry `/controller` there became the controller. When that broker failed, the entry
+# the `/controller` entry there became the controller. When that broker failed, the entry
 # disappeared, and the other brokers raced to create it again. This design had three problems:
 #
 # - **Failover was slow.** A new controller first had to load the state of every partition from
@@ -315,12 +315,12 @@ for record in records:
 #   a broker knows its offset and fetches whatever it has missed.
 # - **Operators had to run and secure two systems.**
 #
-# KRaft became ready for production in Kafka 3.3, and Kafka 4.0 removed ZooKeeper.
+# KRaft became production-ready in Kafka 3.3, and Kafka 4.0 removed ZooKeeper.
 
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -338,7 +338,7 @@ from minikafka.viz import Theatre
 
 # %%
 def votes(me: dict, candidate: dict) -> bool:
-    """Whether to give this candidate the vote."""
+    """Whether to vote for this candidate."""
     return True
 
 
@@ -417,8 +417,8 @@ check("07.3", theatre.sim)
 # ## Summary
 #
 # The controllers elect a leader by majority, with one vote each per term. Random timeouts make
-# split votes rare. Pre-votes keep an isolated controller from disturbing the others. A leader
+# split votes rare. Pre-votes keep an isolated controller from disrupting the others. A leader
 # without a majority cannot commit, and resigns. The active controller chooses the leader of each
-# partition and writes it to the metadata log, which every broker reads.
+# partition and writes that decision to the metadata log, which every broker reads.
 #
 # **Next:** [08 · Failover: brokers die, records don’t](08_failover.ipynb)

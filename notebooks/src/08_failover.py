@@ -15,12 +15,12 @@
 #
 # In a **failover**, another replica takes over from a failed leader. In this chapter you kill
 # leaders, isolate them, and lose a whole region. You will see which records survive, and which
-# settings decide that.
+# settings make the difference.
 #
 # **After this chapter you can**
 #
 # - say which replicas can become the leader after a crash,
-# - explain what an unclean election gains and what it loses,
+# - explain the benefits and costs of an unclean election,
 # - say what `min.insync.replicas` protects and what it costs,
 # - place replicas and controllers so that a whole rack can fail.
 #
@@ -69,7 +69,7 @@ crash
 #    do?
 # 4. **Duplicate** a `Produce` request. Why is no record written twice? (See chapter 04.)
 #
-# To keep a moment, press **token**. `Theatre("failover.7.5060.5000k3")` reopens it: the token names
+# To save a moment, press **token**. `Theatre("failover.7.5060.5000k3")` reopens it: the token names
 # the story, the seed, the time in ms, and the faults.
 #
 # ## A leader is isolated
@@ -88,7 +88,7 @@ Theatre(
 # leaders.
 #
 # Broker 3 has a grey crown: it has been replaced, but does not know it. With `acks=all`, that is
-# safe. No follower fetches from it, and it cannot shrink the ISR without the controller. So it
+# safe. No follower fetches from it, and it cannot shrink the ISR without the controller, so it
 # cannot commit or acknowledge a record. **Reconnect** it: it follows the new leader and deletes its
 # uncommitted records.
 #
@@ -140,7 +140,7 @@ for order in (b"one tea", b"two teas"):
 # | 7.5 s | Broker 1 restarts, with all its records. |
 #
 # At 4.5 s, the controller can wait for broker 1, or make broker 2 the leader. Choosing a replica
-# that is not in sync is an **unclean election**. The setting `unclean.leader.election.enable`
+# that is not in sync is an **unclean election**. The `unclean.leader.election.enable` setting
 # allows it.
 
 # %%
@@ -153,7 +153,7 @@ predict(
 
 # %%
 def cafe(sim: mk.Simulator, unclean: bool, min_isr: int = 1) -> None:
-    """Four orders a second, with acks=all."""
+    """Four orders per second, with acks=all."""
     sim.cluster(brokers=3, controllers=1)
     configs = {"unclean.leader.election.enable": unclean, "min.insync.replicas": min_isr}
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3, configs=configs)])
@@ -210,16 +210,16 @@ TwoTheatres(
 #
 # ## How often are records lost?
 #
-# One run shows what can happen. Many runs show how often. The next cell kills a busy leader, with
-# twelve different seeds. For each seed, `acks=1` and `acks=all` get the same orders and the same
-# crash.
+# One run shows what can happen. Many runs show how often it happens. The next cell kills a busy
+# leader, with twelve different seeds. For each seed, `acks=1` and `acks=all` get the same orders
+# and the same crash.
 
 # %%
 from minikafka.viz.twins import twins
 
 
 def rush(world: mk.Simulator, acks: int | str) -> None:
-    """200 orders a second, and the leader dies after 200 ms."""
+    """200 orders per second, and the leader dies after 200 ms."""
     machines = world.cluster(brokers=3)
     world.admin().create_topics([mk.NewTopic("orders", partitions=1, replication_factor=3)])
     till = world.producer(acks=acks, enable_idempotence=False, linger_ms=0)
@@ -279,7 +279,7 @@ predict(
 
 # %%
 def writable_without(region: str) -> int:
-    """How many of four partitions take a record after a region is lost."""
+    """How many of the four partitions accept a record after a region is lost."""
     world = mk.Simulator(seed=8)
     machines = world.cluster(brokers=4, racks=["a", "a", "b", "b"])
     world.admin().create_topics([mk.NewTopic("orders", partitions=4, replication_factor=4)])
@@ -299,8 +299,8 @@ reveal("08.c", without["a"])
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# None. One of three controllers is not a majority. So it can neither choose new leaders nor remove
-# the failed brokers from the ISR, and `acks=all` keeps waiting for them. If region `b` fails
+# None. One controller out of three is not a majority, so it can neither choose new leaders nor
+# remove the failed brokers from the ISR, and `acks=all` keeps waiting for them. If region `b` fails
 # instead, all four partitions accept writes.
 # </details>
 #
@@ -310,7 +310,7 @@ reveal("08.c", without["a"])
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -341,7 +341,7 @@ check("08.1", leaders)
 # ```
 #
 # Broker 3 was the last in-sync replica. During that minute, it may have committed records that
-# broker 2 does not have. So the partition waits for broker 3.
+# broker 2 does not have, so the partition waits for broker 3.
 # </details>
 #
 # ### 2 · Goal: lose a record despite acks=all
@@ -375,16 +375,16 @@ check("08.2", theatre.sim)
 # ```
 #
 # Cut the links from the leader to both followers. The leader can still reach the controller, so the
-# ISR shrinks. Wait until the leader acknowledges orders alone, and then kill it.
+# ISR shrinks. Wait until the leader acknowledges orders on its own, and then kill it.
 # </details>
 #
 # ### 3 · Goal: two elections
 #
-# Make the leader of the *quorum* (the circle with the crown) change **twice** without losing an
+# Make the *quorum* leader (the circle with the crown) change **twice** without losing an
 # acknowledged record.
 
 # %%
-theatre = Theatre("failover", at_ms=3_000, title="Change the leader of the quorum twice")
+theatre = Theatre("failover", at_ms=3_000, title="Change the quorum leader twice")
 theatre
 
 # %%
@@ -414,8 +414,8 @@ check("08.3", theatre)
 #
 # ## Summary
 #
-# A record is committed when all in-sync replicas have it, and the next leader is one of them. So
-# with `acks=all`, acknowledged records survive as long as one in-sync replica does.
+# A record is committed when all in-sync replicas have it, and the next leader is one of them. With
+# `acks=all`, acknowledged records therefore survive as long as one in-sync replica does.
 # `min.insync.replicas` sets the minimum number of copies. An unclean election makes a partition
 # available sooner, but can lose committed records. Every failover needs a majority of the
 # controllers.

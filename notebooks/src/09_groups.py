@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 09 · Groups: who reads what
 #
-# A shop gets more orders than one consumer can bill. So several consumers form a *group* and share
-# the partitions of the topic. In this chapter members join, crash and become slow. You will see who
-# takes over their partitions, how long that takes, and which orders are billed twice or never.
+# A shop gets more orders than one consumer can bill, so several consumers form a *group* and share
+# the topic's partitions. In this chapter, members join, crash and become slow. You will see who
+# takes over their partitions, how long that takes, and which orders are billed twice or not at all.
 #
 # **After this chapter you can**
 #
@@ -34,7 +34,7 @@ GroupView([(4_500, "join", "B"), (12_500, "leave", "A")], members=1, partitions=
           protocols=["cooperative"], at_ms=8_000, title="B joins, and later A leaves")  # fmt: skip
 
 # %% [markdown]
-# Time runs to the right. Each partition has a row, and a bar names the member that owns it.
+# Time runs from left to right. Each partition has a row, and a bar shows the member that owns it.
 # **A partition has at most one owner in a group**, so its records are processed in order. Press
 # play, or click **add a member**.
 #
@@ -68,7 +68,7 @@ for group, consumer in zip(groups, consumers, strict=True):
 #
 # ## A member joins
 #
-# When the members change, the group assigns the partitions again. This is a *rebalance*. We begin
+# When the membership changes, the group reassigns the partitions. This is a *rebalance*. We begin
 # with Kafka's default protocol, which is called *eager*.
 
 # %%
@@ -87,7 +87,7 @@ reveal("09.a", join.costs["eager"].revoked)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# All six. The members do not know the new assignment yet, and no partition may have two owners. So
+# All six. The members do not know the new assignment yet, and no partition may have two owners, so
 # they give up everything first, even the partitions that they will get back.
 # </details>
 
@@ -100,14 +100,15 @@ join
 # 1. C sends a `JoinGroup` request and waits.
 # 2. A and B send a *heartbeat* every second. The next response tells them about the rebalance.
 # 3. They give up (*revoke*) their partitions and send `JoinGroup` too.
-# 4. When all have joined, a new *generation* of the group begins. One member computes the
-#    assignment, and the coordinator passes it on to all.
+# 4. When all members have joined, a new *generation* of the group begins. One member computes the
+#    assignment, and the coordinator distributes it.
 #
 # The pause is short here, because all members respond quickly.
 #
 # ## A member crashes
 #
-# A consumer that calls `close()` tells the coordinator that it leaves. A killed process cannot.
+# A consumer that calls `close()` tells the coordinator that it is leaving. A killed process cannot
+# do that.
 
 # %%
 predict(
@@ -123,29 +124,29 @@ reveal("09.b", "at once" if crash.costs["eager"].unread_s < 3 else "after severa
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# After more than 6 seconds. A closed connection does not prove that B is dead: it may connect
-# again. The coordinator waits until B has been silent for `session.timeout.ms`. That is 6 seconds
-# here, and 45 by default.
+# After more than 6 seconds. A closed connection does not prove that B is dead: it may reconnect.
+# The coordinator waits until B has been silent for `session.timeout.ms`. That is 6 seconds here,
+# and 45 by default.
 # </details>
 
 # %%
 crash
 
 # %% [markdown]
-# Meanwhile the *lag* of B's partitions grows: the number of records that the group has not finished
-# yet. The number at the top right adds up the time that each partition had no living owner. Three
-# partitions that wait for 6 seconds count as 18 seconds.
+# Meanwhile, the *lag* of B's partitions grows. Lag is the number of records that the group has not
+# finished yet. The number at the top right adds up the time that each partition had no live owner.
+# Three partitions that wait for 6 seconds count as 18 seconds.
 #
 # ## Three protocols
 #
-# Usually a crashed process is restarted at once, and joins as a new member. That starts a
+# Usually a crashed process is restarted immediately and joins as a new member. That starts a
 # rebalance, which waits for *all* members, including the dead one. With the eager protocol, the
 # whole group stops reading. Two newer protocols avoid this.
 #
 # | protocol | consumer config | members revoke | a rebalance waits for |
 # |---|---|---|---|
 # | eager | the default | all partitions | all members |
-# | cooperative | the assignor `cooperative-sticky` | those that move | all members |
+# | cooperative | the `cooperative-sticky` assignor | those that move | all members |
 # | KIP-848 | `group.protocol=consumer` | those that move | the old owner of each partition |
 
 # %%
@@ -163,8 +164,8 @@ GroupView(restart, members=3, seconds=12, title="B is killed, and D replaces it"
 #
 # ## A member polls too slowly
 #
-# A consumer sends heartbeats in the background, even if your program hangs. So there is a second
-# limit: the program has to call `poll` at least every `max.poll.interval.ms`, 5 seconds here.
+# A consumer sends heartbeats in the background, even if your program hangs, so there is a second
+# limit: the program has to call `poll` at least every `max.poll.interval.ms` (5 seconds here).
 #
 # Now B's database becomes slow, and each record takes 1.5 seconds. A poll returns up to 5 records.
 
@@ -177,15 +178,15 @@ print("records processed again:", slow.costs["cooperative"].repeated)
 
 # %% [markdown]
 # Five records take 7.5 seconds. After 5 seconds, B's consumer leaves the group, and A takes over.
-# B's program does not notice and finishes its records, which A processes too. Then B polls, joins
-# again, and the cycle repeats. Exercise 3 asks you to stop it.
+# B's program does not notice and finishes its records, which A processes too. Then B polls,
+# rejoins, and the cycle repeats. Exercise 3 asks you to fix this.
 #
 # ## Commits: at most once, or at least once
 #
 # How does the next owner know where to continue? A member *commits* the offset of the next record
 # to read, and the coordinator stores it for the group. The next owner starts there.
 #
-# A program can commit before or after it processes the records of a poll. Here there are orders 0
+# A program can commit before or after it processes the records from a poll. Here there are orders 0
 # to 9, and a poll returns five. The first member crashes after it has billed order 7.
 
 # %%
@@ -243,13 +244,13 @@ print("commit after: ", after)
 # last, a crash repeats orders: each is billed **at least once**. Billing and committing are two
 # steps, and a crash can always come between them.
 #
-# Most programs choose at least once and make repeats harmless, for example with a unique order
-# number in the database. The default, `enable.auto.commit=true`, also gives at least once, provided
-# that the program finishes all records before it polls again.
+# Most programs choose at-least-once processing and make duplicates harmless, for example with a
+# unique order number in the database. The default, `enable.auto.commit=true`, also gives
+# at-least-once processing, provided that the program finishes all records before it polls again.
 #
 # ## More members, up to a limit
 #
-# One member bills about 20 orders a second. The shop gets 80 a second, in three partitions.
+# One member bills about 20 orders per second. The shop gets 80 per second, across three partitions.
 
 # %%
 predict("09.d", "How many members does the group need to keep up?", [4, 5, "no number is enough"])
@@ -263,8 +264,8 @@ reveal("09.d", next((count for count in lags if lags[count] < 40), "no number is
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# No number is enough. Three partitions can have three owners, who bill 60 orders a second. All
-# further members are idle.
+# No number is enough. Three partitions can have three owners, which together bill 60 orders per
+# second. Any additional members are idle.
 # </details>
 
 # %%
@@ -291,7 +292,7 @@ GroupView([], members=3, title="Change the group")
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 from minikafka.lab import check
@@ -300,11 +301,11 @@ from minikafka.viz import GroupView
 # %% [markdown]
 # ### 1 · Where does the next owner start?
 #
-# The committed offset is 40. A poll returns the records 40 to 49. The member processes 40 to 43 and
+# The committed offset is 40. A poll returns records 40 to 49. The member processes 40 to 43 and
 # crashes. At which offset does the next owner start if the program calls `commit()`
 #
 # - right after each poll,
-# - after it has processed all records of a poll?
+# - after it has processed all records from a poll?
 
 # %%
 offsets = (..., ...)
@@ -321,10 +322,10 @@ check("09.1", offsets)
 # In the first case, 44 to 49 are never processed. In the second, 40 to 43 are processed twice.
 # </details>
 #
-# ### 2 · Repeat one order at most
+# ### 2 · Repeat at most one order
 #
-# `handle` gets the records of each poll. Change it so that a crash never skips an order, and
-# repeats one order at most. `consumer.commit({(topic, partition): offset})` commits a given offset.
+# `handle` gets the records from each poll. Change it so that a crash never skips an order and
+# repeats at most one. `consumer.commit({(topic, partition): offset})` commits a given offset.
 
 
 # %%
@@ -346,14 +347,14 @@ check("09.2", handle)
 #         consumer.commit({(record.topic, record.partition): record.offset + 1})
 # ```
 #
-# The committed offset is that of the *next* record. This costs one request per record.
+# The committed offset points to the *next* record. This costs one request per record.
 # </details>
 #
 # ### 3 · Keep the slow member in the group
 #
 # B needs 1.5 seconds per record. Change the configs so that B stays in the group. A program that
-# hangs must still be noticed within 5 seconds. To watch your answer, run
-# `GroupView([(0, "slow", "B")], configs=configs, protocols=["cooperative"])`.
+# hangs must still be detected within 5 seconds. To see your answer in action, run `GroupView([(0,
+# "slow", "B")], configs=configs, protocols=["cooperative"])`.
 
 # %%
 configs = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll_records": 5}
@@ -372,7 +373,7 @@ check("09.3", configs)
 #
 # ### 4 · Deploy a new version
 #
-# Replace A and B with two new members. The partitions may be unread for less than 10 seconds in
+# Replace A and B with two new members. The partitions must be unread for less than 10 seconds in
 # total. Change the group in the picture, then run the check.
 
 # %%
@@ -390,7 +391,7 @@ check("09.4", deploy)
 # deploy = GroupView(acts, protocols=["cooperative"], seconds=20)
 # ```
 #
-# Let the old members leave, and do not kill them. In a program, that means calling `close()`.
+# Let the old members leave instead of killing them. In a program, that means calling `close()`.
 # </details>
 
 # %% [markdown]
@@ -406,15 +407,15 @@ check("09.4", deploy)
 # | `max.poll.records` | 5 | 500 |
 # | `group.consumer.assignment.interval.ms` | 0 | 1 s |
 #
-# With KIP-848, the first two are configs of the broker, and their names begin with
-# `group.consumer.`. Real programs often load state for each partition that they get, so a revoked
-# partition costs them more than it does here.
+# With KIP-848, the first two are broker configs, and their names begin with `group.consumer.`. Real
+# programs often load state for each partition that they get, so a revoked partition costs them more
+# than it does here.
 #
 # ## Summary
 #
 # A group gives each partition to one member, so the number of partitions limits how many members
-# can work. Heartbeats show that a process is alive, and polls show that its program makes progress.
-# If either stops, another member continues at the committed offset. Commit after the work, and
-# expect some records twice.
+# can work. Heartbeats show that a process is alive, and polls show that its program is making
+# progress. If either stops, another member continues at the committed offset. Commit after the
+# work, and expect to see some records twice.
 #
 # **Next:** [10 · Compaction: a log that remembers keys](10_compaction.ipynb)

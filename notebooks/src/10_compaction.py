@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 10 · Compaction: a log that remembers keys
 #
-# A café writes every change of a price to a topic. The key is the product, and the value is its
-# price. The log must not grow for ever. But if Kafka deleted old records, the café would lose each
-# price that has not changed for a week. A **compacted** topic keeps the last record of each key.
+# A café writes every price change to a topic. The key is the product, and the value is its price.
+# The log must not grow forever. But if Kafka deleted old records, the café would lose every price
+# that has not changed for a week. A **compacted** topic keeps the last record for each key.
 #
 # The cells build on each other. On the website, **Run this chapter here** runs them all. To start
 # further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
@@ -49,14 +49,14 @@ Compaction(sim.trace, "prices", at="record_discarded", settings="`cleanup.policy
 
 # %% [markdown]
 # This is one partition, drawn with a row for each key. Drag the slider to the start and press
-# **play**. Watch the column *table*: an append changes it, but a removal never does.
+# **play**. Watch the *table* column: an append changes it, but a removal never does.
 #
-# The part of the broker that removes records is the **cleaner**. A cleaning has three steps:
+# The part of the broker that removes records is the **cleaner**. A cleaner pass has three steps:
 #
 # 1. The cleaner reads the **dirty** records, which it has not seen before. It notes the last offset
 #    of each key in its **offset map**.
 # 2. It copies the closed segments. It skips a record if the map has a higher offset for its key.
-# 3. It replaces the old segments by the copy.
+# 3. It replaces the old segments with the copy.
 #
 # **After this chapter you can**
 #
@@ -66,7 +66,8 @@ Compaction(sim.trace, "prices", at="record_discarded", settings="`cleanup.policy
 #
 # ## One record per key?
 #
-# The price of tea changes ten times. A segment holds four records. Then the cleaner gets an hour.
+# The price of tea changes ten times. A segment holds four records. Then the cleaner has an hour to
+# run.
 
 # %%
 predict("10.a", "How many records does a new consumer read?", [1, 2, 3, 10])
@@ -94,7 +95,7 @@ reveal("10.a", len(read(consumer)))
 # <details><summary>The answer, and why</summary>
 #
 # **3.** Offsets 8 and 9 are in the *active* segment, to which the broker appends. The cleaner does
-# not read that segment, so offset 7 is the last tea that it knows. Waiting does not help: the
+# not read that segment, so offset 7 is the last tea record that it sees. Waiting does not help: the
 # broker only closes a segment when another record arrives.
 # </details>
 
@@ -102,7 +103,7 @@ reveal("10.a", len(read(consumer)))
 only_tea
 
 # %% [markdown]
-# Compaction keeps *at least* the last record of each key. A consumer must expect older ones, too.
+# Compaction keeps *at least* the last record for each key. A consumer must expect older ones, too.
 #
 # Now a consumer asks for offset 2, which the cleaner has removed.
 
@@ -126,12 +127,12 @@ reveal("10.b", f"offset {read(consumer)[0].offset}")
 # The café stops selling jam. It writes a **tombstone**: a record with the key `jam` and the value
 # `None`. The tombstone replaces the older prices, and tells consumers to delete the key.
 #
-# Tombstones must go too, or the log would keep every key that ever existed. The cleaner keeps a
-# tombstone for `delete.retention.ms` after it has first seen it. The default is a day. Here it is
-# 30 s.
+# Tombstones must eventually be removed too, or the log would keep every key that ever existed. The
+# cleaner keeps a tombstone for `delete.retention.ms` after it first sees it. The default is a day.
+# Here it is 30 s.
 #
 # The price board is a consumer. It reads that jam costs 2, and is then switched off for 100 s.
-# Meanwhile the café deletes jam. Then the board continues at its old position, and reads the rest.
+# Meanwhile the café deletes jam. Then the board resumes from its old position and reads the rest.
 
 # %%
 predict("10.c", "What does the board show for jam?", ["nothing", "2", "an error"])
@@ -143,7 +144,7 @@ board = sim.consumer(client_id="board", auto_offset_reset="earliest")
 board.assign([("prices", 0)])
 seen = read(board)
 board.pause([("prices", 0)])
-sim.run(1_000)  # its last fetch ends
+sim.run(1_000)  # let its last fetch finish
 
 write(sim, office, "tea=4 jam= tea=5 bun=2 tea=6 bun=3 tea=7 bun=4 tea=8 bun=5")
 board.resume([("prices", 0)])
@@ -154,8 +155,8 @@ reveal("10.c", (shown[b"jam"] or b"nothing").decode())
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# **2**, for ever. One cleaning removed the price, and the next one removed the tombstone. The board
-# saw only a gap, and gaps are normal, so it got no error.
+# **2**, forever. One cleaner pass removed the price, and the next one removed the tombstone. The
+# board saw only a gap, and gaps are normal, so it got no error.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
@@ -170,9 +171,9 @@ Compaction(
 #
 # ## How often should the cleaner run?
 #
-# Each cleaning copies the clean part again. So the cleaner waits until the dirty part has more than
-# `min.cleanable.dirty.ratio` of the bytes in the closed segments. So far this ratio was 0. Here are
-# 400 changes of 20 products, with three ratios:
+# Each pass copies the clean part again, so the cleaner waits until the dirty part makes up more
+# than `min.cleanable.dirty.ratio` of the bytes in the closed segments. Until now, this ratio has
+# been 0. Here are 400 changes to 20 products, with three ratios:
 
 # %%
 print("ratio   cleanings   bytes copied   most records stored")
@@ -188,18 +189,18 @@ for ratio in (0.1, 0.5, 0.9):
     print(f"{ratio:5} {len(sim.trace.of('cleaned')):11} {copied:14,} {most:21}")
 
 # %% [markdown]
-# A low ratio saves space, and costs work. With the default of 0.5, the log grows to about twice the
-# size of its table. Two more configs set limits in time:
+# A low ratio saves space but takes more work. With the default of 0.5, the log grows to about twice
+# the size of its table. Two more configs set time limits:
 #
 # | config | effect | default |
 # |---|---|---|
-# | `min.compaction.lag.ms` | younger records stay, so fast consumers see every change | 0 |
-# | `max.compaction.lag.ms` | an older record closes its segment, and starts a cleaning | no limit |
+# | `min.compaction.lag.ms` | newer records are kept, so fast consumers see every change | 0 |
+# | `max.compaction.lag.ms` | older records force a segment roll and a cleaner pass | no limit |
 #
 # With `cleanup.policy=compact,delete`, retention deletes old segments as well. Then a key also
 # disappears when nobody has written it for a long time.
 #
-# ## A crash during a cleaning
+# ## A crash during compaction
 #
 # The cleaner never changes a file. Kill the broker while the cleaner makes its copy:
 
@@ -226,8 +227,8 @@ show("2 s later")
 
 # %% [markdown]
 # The broker removes the `.cleaned` file when it starts, and the cleaner begins again. When a copy
-# is safely on the disk, the cleaner renames it to `.swap`, and only then deletes the old segments.
-# A broker that finds a `.swap` file completes the replacement.
+# is safely on disk, the cleaner renames it to `.swap`, and only then deletes the old segments. A
+# broker that finds a `.swap` file completes the replacement.
 #
 # In a cluster, each replica cleans its own log, and only below the high watermark. A record that
 # may still be truncated must not replace a committed one.
@@ -238,7 +239,7 @@ show("2 s later")
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, also after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 from minikafka.lab import check
@@ -266,12 +267,12 @@ check("10.1", table)
 #     return {key: value for key, value in last.items() if value is not None}
 # ```
 #
-# A tombstone may be the only record of its key. And a price of 0 is not a tombstone.
+# A tombstone may be the only record for its key. Also note that a price of 0 is not a tombstone.
 # </details>
 #
 # ### 2 · Write the cleaner
 #
-# Return the log after one cleaning. The active segment begins at the offset `active`. No tombstone
+# Return the log after one cleaner pass. The active segment begins at offset `active`. No tombstone
 # has expired.
 
 
@@ -294,10 +295,10 @@ check("10.2", clean)
 # The first line builds the offset map, and the second makes the copy.
 # </details>
 #
-# ### 3 · A goal: forget a customer
+# ### 3 · Goal: forget a customer
 #
-# A large topic holds the addresses of customers, and gets one small change per minute. Ada asks to
-# be deleted, so the café writes a tombstone. Choose the configs of the topic:
+# A large topic holds customer addresses and gets one small change per minute. Ada asks to be
+# deleted, so the café writes a tombstone. Choose topic configs that meet these requirements:
 #
 # - After 10 minutes, no consumer can read her address.
 # - After 30 minutes, a consumer still gets the tombstone.
@@ -321,8 +322,8 @@ check("10.3", configs)
 # ```
 #
 # A short `segment.ms` alone is not enough, because a few changes do not reach the dirty ratio of a
-# large topic. It works together with a ratio of 0. Both solutions need the change per minute:
-# without new records, no segment is closed and no cleaning starts.
+# large topic. It does work if you combine it with a ratio of 0. Both solutions rely on the steady
+# trickle of changes: without new records, no segment is closed and the cleaner never starts.
 # </details>
 
 # %% [markdown]
@@ -332,15 +333,16 @@ check("10.3", configs)
 #   compacted.
 # - **Kafka's cleaner has its own threads.** Here it works for about 2 ms at a time, between
 #   requests.
-# - **Segments are larger.** By default, both brokers close a segment after 1 GiB or a week. So a
+# - **Segments are larger.** By default, both brokers close a segment after 1 GiB or a week, so a
 #   small topic is not compacted in its first week.
 # - **The offset map has a limit** in both: about five million keys. A log with more dirty keys
-#   needs several cleanings.
+#   needs several passes.
 #
 # ## Summary
 #
-# A compacted topic keeps at least the last record of each key, so a consumer can build a table from
-# it. Records keep their offsets and their order. The cleaner copies closed segments when enough of
-# them is dirty. A tombstone deletes a key, and consumers have `delete.retention.ms` to read it.
+# A compacted topic keeps at least the last record for each key, so a consumer can build a table
+# from it. Records keep their offsets and their order. The cleaner copies closed segments when
+# enough of their data is dirty. A tombstone deletes a key, and consumers have `delete.retention.ms`
+# to read it.
 #
 # **Next:** [20 · Looking after a broker](20_looking_after_a_broker.ipynb)

@@ -14,19 +14,19 @@
 # # 20 · Looking after a broker
 #
 # A running broker needs an operator. A topic keeps too much data, one client takes all the
-# bandwidth, the power fails, or a client sends garbage. This chapter tries all four, and shows how
-# the broker reacts.
+# bandwidth, the power fails, or a client sends garbage. This chapter goes through all four cases
+# and shows how the broker reacts.
 #
 # **After this chapter you can**
 #
 # - change a config while the broker runs, and say where a value comes from,
 # - set a quota for a client, and predict how long the client has to wait,
-# - say what a power cut loses, and what `flush.messages` gains and costs,
+# - say what is lost in a power cut, and weigh the costs and benefits of `flush.messages`,
 # - read the broker's log, and make it more detailed,
 # - say how a hostile connection affects other clients.
 #
-# The cells build on each other. To begin further down, or after a restart of the kernel, select a
-# cell and choose **Run ▸ Run All Above Selected Cell** first.
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
 
 # %% [markdown]
 # ## Where a config comes from
@@ -59,7 +59,7 @@ retention()
 # %%
 predict(
     "20.taken-back",
-    "For how long are clicks kept in the end?",
+    "How long are clicks kept in the end?",
     ["a week", "an hour", "a minute"],
 )
 
@@ -85,8 +85,8 @@ reveal("20.taken-back", words[int(retention()[0])])
 broker_default, topic_override, retention()
 
 # %% [markdown]
-# No restart was needed. Each change is a record in the metadata log. It is on the disk and in
-# effect before you get the response. `sim.trace.of("config_changed")` lists all three changes.
+# No restart was needed. Each change is a record in the metadata log. It is on disk and in effect
+# before you get the response. `sim.trace.of("config_changed")` lists all three changes.
 
 # %%
 [(event.what["resource"], event.what["value"]) for event in sim.trace.of("config_changed")]
@@ -122,13 +122,13 @@ reveal("20.two-megabytes", seconds[-1], within=1)
 print(*seconds)
 
 # %% [markdown]
-# The first megabyte goes through at once. The broker measures a rate over eleven windows of one
-# second, and never over less than ten seconds. So a client that was idle may send ten seconds'
-# worth in one burst. Then the broker slows it down. After about eleven seconds, the window with the
-# first megabyte expires, and there is room for another burst.
+# The first megabyte goes through at once. The broker measures a rate over eleven one-second
+# windows, and never over less than ten seconds, so a client that has been idle may send ten
+# seconds' worth in one burst. Then the broker slows it down. After about eleven seconds, the window
+# with the first megabyte expires, and there is room for another burst.
 #
 # While the client is over its quota, each response carries a `throttle_time_ms`. The broker reads
-# nothing from that connection for this time:
+# nothing from that connection during that time:
 
 # %%
 throttled = [e.what for e in sim.trace.of("throttled") if e.node == broker.node.name]
@@ -158,12 +158,12 @@ SpaceTime(
 
 # %% [markdown]
 # How does the broker compute the first wait? With the 21st record, it had received 1,051,000 bytes
-# in 10.1 seconds, or 104,000 per second. That is 4 % too much, and 4 % of 10.1 seconds is 0.4
+# in 10.1 seconds, or 104,000 per second. That is 4 % over the quota, and 4 % of 10.1 seconds is 0.4
 # seconds. No record was rejected or lost: **a quota slows a client down, but does not make it
 # fail.** The response comes before the wait, so a well-behaved client pauses by itself. Any other
 # client has to wait too, because the broker does not read its requests.
 #
-# | word | meaning | in Python |
+# | term | meaning | in Python |
 # |---|---|---|
 # | quota | how much a client may do per second | `admin.alter_quotas(…)` |
 # | throttle time | how long a client must wait after exceeding its quota | `throttle_time_ms` |
@@ -174,8 +174,8 @@ SpaceTime(
 # %% [markdown]
 # ## The power fails
 #
-# A broker acknowledges records when the operating system has them. They are safe on the disk only
-# after a *flush*.
+# A broker acknowledges records when the operating system has them. They are safe on disk only after
+# a *flush*.
 
 # %%
 predict(
@@ -188,7 +188,7 @@ predict(
 
 # %%
 def survivors(flush_messages: int | None) -> int:
-    """How many of 20 acknowledged records a power cut leaves."""
+    """How many of 20 acknowledged records survive a power cut."""
     world = mk.Simulator(seed=4)
     machine = world.broker()
     configs = {} if flush_messages is None else {"flush.messages": str(flush_messages)}
@@ -207,7 +207,7 @@ reveal("20.power", " and ".join("yes" if survivors(n) == 20 else "no" for n in (
 # <details><summary>The answer, and why</summary>
 #
 # No and yes. By default, an acknowledged record may still be only in the machine's memory. With
-# `flush.messages` = 1, it is on the disk before the response leaves.
+# `flush.messages` = 1, it is on disk before the response is sent.
 # </details>
 #
 # This is how many of the 20 records survive by default, with `flush.messages` = 1, and with 8:
@@ -216,12 +216,12 @@ reveal("20.power", " and ".join("yes" if survivors(n) == 20 else "no" for n in (
 survivors(None), survivors(1), survivors(8)
 
 # %% [markdown]
-# By default, any number of records may survive. Here, a part of the file had reached the disk, and
+# By default, any number of records may survive. Here, part of the file had reached the disk, and
 # the last batch was torn. With `flush.messages` = 1, all 20 are safe, at the cost of an `fsync` per
 # request. With 8, a multiple of 8 survives, and with luck a few more.
 #
 # The remaining log **never has a gap**. During *recovery*, the broker checks each unflushed batch
-# and cuts the log at the first invalid one. It reports this in an event:
+# and truncates the log at the first invalid one. It reports this in an event:
 
 # %%
 world = mk.Simulator(seed=4)
@@ -242,8 +242,8 @@ machine.restart()
 # ## The broker's log
 #
 # On the command line, a broker writes such events to standard error, one per line. It uses Python's
-# `logging`, so a program can collect them too. Each *logger* has a name and a level, which decides
-# what it logs. The next cell uses a real broker on a socket.
+# `logging`, so a program can collect them too. Each *logger* has a name and a level, which
+# determines what it logs. The next cell uses a real broker on a socket.
 
 # %%
 import logging
@@ -273,7 +273,7 @@ heard
 # %% [markdown]
 # ## A client that sends garbage
 #
-# A client can send any bytes. Here, one connection announces a frame of two gigabytes, and another
+# A client can send any bytes. Here, one connection announces a two-gigabyte frame, and another
 # sends a frame with just four letters.
 
 # %%
@@ -317,7 +317,7 @@ said, heard[-4:]
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a restart of the kernel.
+# The exercises need only this cell, even after a kernel restart.
 
 # %%
 import minikafka as mk
@@ -341,13 +341,13 @@ check("20.1", throttle_time_ms)
 # throttle_time_ms = 6_000
 # ```
 #
-# 8,000 bytes in ten seconds are 800 per second, which is 300 too many. The client waits for 300 /
+# 8,000 bytes in ten seconds is 800 per second, which is 300 too many. The client waits for 300 /
 # 500 of ten seconds.
 # </details>
 #
-# ### 2 · Everybody but one
+# ### 2 · A quota with one exception
 #
-# Write `limit` so that the client `vip` may produce a million bytes per second, and each other
+# Write `limit` so that the client `vip` may produce a million bytes per second, and every other
 # client 1,000.
 
 
@@ -370,10 +370,10 @@ check("20.2", limit)
 # `None` sets the default for each client without its own quota. The more specific quota applies.
 # </details>
 #
-# ### 3 · An hour, and for ever
+# ### 3 · Two retention times
 #
-# Write `keep` so that the topic `audit` keeps its records for ever (-1). All other topics,
-# including future ones, should keep them for an hour.
+# Write `keep` so that the topic `audit` keeps its records forever (-1). All other topics, including
+# future ones, should keep them for an hour.
 
 
 # %%
@@ -397,7 +397,7 @@ check("20.3", keep)
 # ```
 #
 # The broker's config is the default for all topics. The topic's config has the same name without
-# the prefix `log.`.
+# the `log.` prefix.
 # </details>
 
 # %% [markdown]
@@ -415,7 +415,7 @@ check("20.3", keep)
 #
 # Every config value has a source, and the most specific source wins. A quota slows a client down:
 # the response carries a throttle time, and the broker ignores the connection for that time. A power
-# cut loses unflushed records from the end of the log. Each log line is an event of the trace. A
-# malformed frame closes only its own connection.
+# cut loses unflushed records from the end of the log. Each log line is a trace event. A malformed
+# frame closes only its own connection.
 #
 # **That was the last chapter.** [Contents and your progress](index.ipynb)

@@ -11,7 +11,7 @@
 # ---
 
 # %% [markdown] tags=["opening"]
-# # Kafka, understood by running it
+# # Learn Kafka by running it
 #
 # ![Three brokers store orders. One of them dies, and another takes over.](failover.svg)
 
@@ -53,7 +53,7 @@ Progress()
 
 # %% [markdown]
 # The website stores your progress in your browser. JupyterLab stores it in
-# `~/.local/share/minikafka/progress.json`, or in the file that `MINIKAFKA_PROGRESS` names. Delete
+# `~/.local/share/minikafka/progress.json`, or in the file named by `MINIKAFKA_PROGRESS`. Delete
 # that file to start again.
 #
 # ## How a chapter works
@@ -89,8 +89,8 @@ reveal("try.a", first.offset)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# It gets 0. An offset is the number of a record in its log, counted from 0. The broker assigns it
-# when it writes the record.
+# It gets 0. An offset is a record's position in its log, counted from 0. The broker assigns it when
+# it writes the record.
 # </details>
 #
 # The answer comes from a broker that uses Kafka's protocol and file format, and runs inside this

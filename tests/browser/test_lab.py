@@ -95,7 +95,7 @@ def test_make_lab_opens_the_contents_page_and_nothing_in_front_of_it(
         page = browser.new_page(viewport={"width": 1440, "height": 1100})
         session = Session(page)
         page.goto(found.group())
-        page.get_by_role("heading", name="Kafka, understood by running it").wait_for(timeout=60_000)
+        page.get_by_role("heading", name="Learn Kafka by running it").wait_for(timeout=60_000)
         page.get_by_text("Python 3 (ipykernel) | Idle").wait_for(timeout=60_000)
         assert page.locator(".Toastify__toast").count() == 0
         # The opening plays, and the reader controls it, before any cell has run.

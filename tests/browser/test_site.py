@@ -158,7 +158,7 @@ def test_a_prediction_made_from_a_folder_is_compared_and_remembered(
     """Opened without any server."""
     visit = Visit(browser, folder.as_uri(), "index.html")
     page = visit.page
-    assert page.get_by_text("Hidden until you have predicted.").is_visible()
+    assert page.get_by_text("Hidden until you make a prediction.").is_visible()
     assert not page.get_by_text("The answer: 0.").count()
     page.get_by_role("radio", name="1", exact=True).check()
     assert page.get_by_text("You predicted 1. The answer: 0.").is_visible()

@@ -12,7 +12,7 @@ from minikafka.lab.exercises import check
 
 @pytest.mark.parametrize(
     ("answer", "hint"),
-    [(1_000, "does not wait that long"), (100, "needs 10,000"), ("500", "or the timeout")],
+    [(1_000, "does not wait that long"), (100, "needs 10,000"), ("500", "or a timeout")],
 )
 def test_when(answer: Any, hint: str) -> None:
     verdict = check("05.1", answer)

@@ -52,7 +52,7 @@ def test_settings(copies: int, least: int, acks: Any, hint: str) -> None:
         (1, [], "nothing has happened"),
         (1, ["4000k1"], "the same leader as before"),
         (1, ["4000k3"], "What keeps the followers from copying"),
-        ("all", ["4000i3"], "must ask for acks=1"),
+        ("all", ["4000i3"], "must use acks=1"),
     ],
 )
 def test_losing_one(acks: Any, acts: list[str], hint: str) -> None:

@@ -46,7 +46,7 @@ def test_one_vote(answer: Any, hint: str) -> None:
 @pytest.mark.parametrize(
     ("exercise", "seed", "acts", "hint"),
     [
-        ("07.2", 7, ["5000k2"], "the first leader still leads"),
+        ("07.2", 7, ["5000k2"], "the leader has not changed"),
         ("07.2", 7, ["5000k1"], "make the timers expire together"),
         ("07.3", 7, ["5000k1"], "has had one leader"),
         ("07.3", 7, ["5000k3"], "one change, to broker-1"),

@@ -19,7 +19,7 @@ def last(log: list) -> list:
 @pytest.mark.parametrize(
     ("exercise", "answer", "hint"),
     [
-        ("10.1", lambda log: {k: v for _, k, v in log if v is not None}, "last record of a key"),
+        ("10.1", lambda log: {k: v for _, k, v in log if v is not None}, "last record wins"),
         ("10.1", lambda log: {k: v for _, k, v in last(log) if v}, "Only None deletes"),
         ("10.1", lambda log: None, "Return a dict"),
         ("10.2", lambda log, _: last(log), "active segment"),

@@ -74,11 +74,11 @@ def test_grow_without_moving(answer: Any, hint: str) -> None:
     [
         (
             lambda offset, bases: f"{bases[max(0, bisect_left(bases, offset) - 1)]:020}.log",
-            "'00000000000000000000.log' is not its file. A file begins with its base offset",
+            "'00000000000000000000.log' is the wrong file. A file starts at its base offset",
         ),
         (
             lambda offset, bases: f"{min(bases, key=lambda base: abs(base - offset)):020}.log",
-            "is not its file",
+            "is the wrong file",
         ),
         (
             lambda offset, bases: f"{bases[bisect_right(bases, offset) - 1]}.log",
@@ -99,7 +99,7 @@ def test_which_file(answer: Any, hint: str) -> None:
         (lambda offset, entries: 0, "reads more than necessary"),
         (
             lambda offset, entries: next((p for last, p in entries if last >= offset), 7_400),
-            "jumps over the batch",
+            "skips the batch",
         ),
         (
             lambda offset, entries: max((p for last, p in entries if last < offset), default=0),
@@ -127,7 +127,7 @@ def test_where_to_begin(answer: Any, hint: str) -> None:
         ({"retention.ms": "3600000"}, "Which file is it in?"),
         ({"retention.ms": "2400000", "segment.ms": "600000"}, "was deleted when it was"),
         ({"retention.ms": "3600000", "segment.ms": "1800000"}, "is still there"),
-        ({"retention.ms": "soon"}, "the broker refuses that"),
+        ({"retention.ms": "soon"}, "the broker rejects that"),
     ],
     ids=["no segment.ms", "too short", "half an hour", "no number"],
 )

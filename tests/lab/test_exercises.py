@@ -17,7 +17,7 @@ from minikafka.runtime.simulator import Simulator
         ((9, 4, 5), "the log end is not 9"),
         ((10, 3, 7), "the position is not 3"),
         ((10, 4, 5), "the lag is not 5"),
-        ((10, 4), "it stopped with ValueError"),
+        ((10, 4), "your code raised ValueError"),
     ],
 )
 def test_three_numbers(answer: object, hint: str) -> None:
@@ -32,7 +32,7 @@ def test_reading_again() -> None:
     def to_the_end(consumer: Consumer) -> None:
         consumer.seek_to_end()
 
-    assert "3 were read again. It has two partitions" in check("00.2", one_partition).why
+    assert "3 of 6 records were read again. Rewind both" in check("00.2", one_partition).why
     assert "stayed where it was" in check("00.2", to_the_end).why
 
 

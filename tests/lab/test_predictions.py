@@ -33,7 +33,7 @@ def test_the_answer_is_hidden_from_who_has_not_predicted() -> None:
     predict("01.a", "Where?", CHOICES)
     data, metadata = reveal("01.a", "forty-two")._repr_mimebundle_()
     assert "Run this cell to see the answer" in data["image/svg+xml"]
-    assert "Hidden until you have predicted." in data["text/plain"]
+    assert "Hidden until you make a prediction." in data["text/plain"]
     assert "forty-two" not in str(data)
     assert metadata["minikafka"] == {"actual": "forty-two"}
 

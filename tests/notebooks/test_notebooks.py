@@ -116,7 +116,7 @@ def test_an_answer_is_hidden_until_it_is_asked_for(path: Path) -> None:
         revealed = next(later)
         assert not any(cell.get("outputs") for cell in all_cells[i + 1 : revealed]), name
         (outcome,) = all_cells[revealed]["outputs"]
-        text = f"Outcome({name}: hidden)\nHidden until you have predicted."
+        text = f"Outcome({name}: hidden)\nHidden until you make a prediction."
         assert "".join(outcome["data"]["text/plain"]) == text
         assert source(all_cells[revealed + 1]).startswith(WHY), name
 

@@ -67,7 +67,7 @@ def test_a_click_anywhere_on_a_line_chooses_it(reader: Reader, tmp_path: Path) -
 def test_the_browser_remembers_and_the_outcome_compares(reader: Reader, tmp_path: Path) -> None:
     outcome = Outcome(name="01.a", title="Which addresses?", actual=CHOICES[0])
     opened = Opened.of(reader, outcome, tmp_path)
-    assert "Hidden until you have predicted." in opened.widget.text_content()
+    assert "Hidden until you make a prediction." in opened.widget.text_content()
     opened.close()
     opened = Opened.of(reader, asked(), tmp_path)
     opened.page.get_by_text(CHOICES[1]).click()

@@ -381,6 +381,6 @@ def test_an_election() -> None:
     assert ("Vote", "term 1") in {(message.title, message.more) for message in votes}
     assert "granted" in {message.title for message in votes if message.is_answer}
     assert [mark.title for mark in story.marks if mark.kind == "quorum_role"] == [
-        "wants to lead the quorum, term 1",
+        "runs for quorum leader, term 1",
         "leads the quorum, term 1",
     ]

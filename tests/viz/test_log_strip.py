@@ -55,7 +55,7 @@ def test_tells_the_moment_and_describes_the_picture(opened: Opened, widget: LogS
     assert opened.page.locator(".mk-now span").text_content() == "orders-0: 3 records at 0..2, 97 B"
     label = opened.page.locator(".mk-picture svg").get_attribute("aria-label")
     assert label.startswith("orders-0: log start 0, high watermark 0, log end 3, 1 segment")
-    slider = opened.page.get_by_role("slider", name="Instant of the run")
+    slider = opened.page.get_by_role("slider", name="Playback position")
     assert "3 records at 0..2" in slider.get_attribute("aria-valuetext")
 
 

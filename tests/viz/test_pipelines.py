@@ -155,7 +155,7 @@ def test_the_same_acts_give_the_same_bytes() -> None:
 
 def test_without_a_browser_the_start_and_a_break() -> None:
     widget = Pipelines()
-    assert repr(widget) == "Pipelines(4 × 5 against 4 + 5)"
+    assert repr(widget) == "Pipelines(4 × 5 versus 4 + 5)"
     assert widget.text().startswith(
         "At the start, after 8 s\nAfter 8 s\npoint to point: 4 × 5 = 20"
     )
@@ -167,7 +167,7 @@ def test_without_a_browser_the_start_and_a_break() -> None:
     assert words.count("4 × 5 = 20") == words.count("4 + 5 = 9") == 2
     assert "lag 48" in words and "broken 12 s" in words
     acted = Pipelines(acts=[(8, "swap", "mail")], seconds=9).text()
-    assert "And after 9 s" in acted and "search" not in acted
+    assert "After 9 s" in acted and "search" not in acted
 
 
 @pytest.mark.parametrize("width", [260, 392, 692, 1130])

@@ -52,7 +52,7 @@ append              orders-0: 2 records at 9..10, 85 B
 crashed             broker-1 crashes: what it had flushed stays on its disk
 started             broker-1 starts
 recovered           orders-0 is recovered up to 9; 9..10 lost
-truncate            orders-0 is cut back to 8; 8 lost
+truncate            orders-0 is truncated to 8; 8 lost
 """
 
 
@@ -325,7 +325,7 @@ def test_what_a_deposed_leader_wrote_alone() -> None:
         "broker-3 and broker-1 reach each other again",
         "broker-3 and broker-2 reach each other again",
         "broker-3 follows broker-1 for orders-0 in epoch 1",
-        "orders-0 on broker-3 is cut back to 6; 6..7 had not been committed",
+        "orders-0 on broker-3 is truncated to 6; 6..7 had not been committed",
         "orders-0: broker-3 is in sync again",
     ]
 

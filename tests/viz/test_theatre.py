@@ -17,7 +17,7 @@ from minikafka.viz.engine import run
 from minikafka.viz.replay import ACTS, Act, failover, play, replay
 from minikafka.viz.scene import scene
 from minikafka.viz.widgets.theatre import Theatre
-from minikafka.viz.widgets.theatre_stage import MOST_FORKS
+from minikafka.viz.widgets.theatre_stage import MAX_FORKS
 
 from .opened import Opened
 
@@ -240,8 +240,8 @@ def test_old_side_branches_make_room_and_undo_always_works() -> None:
     theatre = Theatre(alone)
     for at_ms in range(900, 880, -1):  # each act is earlier, so each forks the original run
         theatre.act(f"{at_ms}z1")
-    assert [fork["parent"] for fork in theatre.forks] == [-1] + [0] * (MOST_FORKS - 1)
-    assert theatre.forks[1]["at_ms"] == 891 and len(theatre.scenes) == MOST_FORKS
+    assert [fork["parent"] for fork in theatre.forks] == [-1] + [0] * (MAX_FORKS - 1)
+    assert theatre.forks[1]["at_ms"] == 891 and len(theatre.scenes) == MAX_FORKS
     for at_ms in range(900, 915):
         theatre.act(f"{at_ms}m1")
     assert [fork["parent"] for fork in theatre.forks] == list(range(-1, 16))

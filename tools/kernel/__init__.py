@@ -1,9 +1,9 @@
-"""The Python that runs in a reader's browser after a click on "Run this chapter here".
+"""The Python kernel that runs in a reader's browser after a click on "Run this chapter here".
 
     the page                a web worker
     lab/site/live.js  ◄──►  worker.js ──► Pyodide (CPython as WebAssembly)
                                             cells.py      runs cells, and connects widgets
-                                            standins.py   replaces what a browser does not have
+                                            standins.py   replaces modules that a browser lacks
 
 build.py writes these files into the site, together with minikafka and its dependencies.
 JupyterLite would do the same job, but it would replace the page with a whole JupyterLab.

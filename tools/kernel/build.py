@@ -5,7 +5,7 @@
         minikafka.zip                               this checkout
         anywidget.zip, plotly.zip, …                downloaded with pip, loaded on first import
 
-The Python packages have the versions and hashes of requirements.lock. Downloads are cached in
+The Python packages use the versions and hashes in requirements.lock. Downloads are cached in
 ~/.cache/minikafka.
 """
 
@@ -43,7 +43,7 @@ PACKAGES = (
     *("click", "cramjam", "markdown-it-py", "mdurl", "pygments", "rich"),
 )
 UNUSED = re.compile(r"\.js(\.map)?$|labextension|/tests/|/datasets/")
-"""Files of a wheel that the kernel does not need. The page has its own copy of plotly.js."""
+"""Wheel files that the kernel does not need. The page has its own copy of plotly.js."""
 
 
 class DownloadError(Exception):
@@ -55,7 +55,7 @@ def add_kernel(site: Path) -> str:
     downloads = _cached_downloads()
     folder = shutil.copytree(downloads, site / "kernel")
     shutil.copy(HERE / "worker.js", folder)
-    # The folder is named after its content, so a browser never mixes files of two builds.
+    # The folder name contains a content hash, so a browser never mixes files from two builds.
     checksum = hashlib.sha256(downloads.name.encode())
     with ZipFile(folder / "minikafka.zip", "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
         for package in (ROOT / "minikafka", HERE):
@@ -83,7 +83,7 @@ def _cached_downloads() -> Path:
             folder.mkdir()
             _download_pyodide(Path(scratch), folder)
             _download_packages(Path(scratch), folder)
-            if not cached.exists():  # another build may have been faster
+            if not cached.exists():  # a concurrent build may have finished first
                 folder.rename(cached)
     return cached
 
@@ -102,7 +102,7 @@ def _download_pyodide(scratch: Path, folder: Path) -> None:
 
 
 def _download_packages(scratch: Path, folder: Path) -> None:
-    """Write one archive per package, and modules.json, which names the archive of each module."""
+    """Write one archive per package, and modules.json, which maps each module to its archive."""
     (scratch / "requirements.txt").write_text(_requirements(), encoding="utf-8")
     pip = [sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check"]
     pinned = ["--no-deps", "--only-binary=:all:", "--require-hashes", "-r", "requirements.txt"]

@@ -30,7 +30,7 @@ from minikafka.lab import progress
 from minikafka.viz.page import own_state
 
 MAX_CHARACTERS = 100_000
-"""Longer text is cut, because it would freeze the page."""
+"""Longer text is truncated, because it would freeze the page."""
 PLOTLY = "application/vnd.plotly.v1+json"
 FORMATS = {"text/html": "html", "text/markdown": "markdown", "image/svg+xml": "svg"}
 
@@ -42,13 +42,13 @@ class Kernel:
 
     def __init__(self, send: Callable[[str], None]) -> None:
         self._send = send
-        sys.modules["__main__"] = ModuleType("__main__")  # a token finds its story there
+        sys.modules["__main__"] = ModuleType("__main__")  # tokens look up their stories here
         self._variables = vars(sys.modules["__main__"])
         self._variables["display"] = self._display
         self._skipped_names: set[str] = set()
         self._outputs: list[Output] = []
         self._printed = _Printed()
-        self._widgets: dict[str, Any] = {}  # those that the page has shown, by model id
+        self._widgets: dict[str, Any] = {}  # displayed widgets, by model id
         self._run_count = 0
         vars(sys.modules["IPython.display"]).update(display=self._display, clear_output=self._clear)
         widgets = self._widgets
@@ -68,7 +68,7 @@ class Kernel:
             return
         try:
             self._widgets[message["model"]].set_state(message["changes"])
-        except (Exception, NeedsSockets):  # a reader's observer must not end the kernel
+        except (Exception, NeedsSockets):  # a reader's observer must not crash the kernel
             traceback.print_exc()
 
     def _run(self, code: str) -> dict[str, Any]:
@@ -89,7 +89,7 @@ class Kernel:
                 status = "error"
                 self._outputs.append({"error": _cut(_traceback(error))})
         for output in self._outputs:
-            if "model" in output:  # only now, because a cell may change a widget after showing it
+            if "model" in output:  # done last, because a cell may change a widget after showing it
                 output["state"] = own_state(self._widgets[output["model"]].get_state())
         return {"status": status, "outputs": self._outputs, "accepted": progress.done().exercises}
 
@@ -143,7 +143,7 @@ class Kernel:
 
 
 class _Printed(io.StringIO):
-    """Stops growing at the limit, so a loop that prints for ever does not fill the memory."""
+    """Stops growing at the limit, so a loop that prints forever does not exhaust memory."""
 
     def write(self, text: str) -> int:
         return super().write(text) if self.tell() <= MAX_CHARACTERS else len(text)

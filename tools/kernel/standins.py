@@ -1,4 +1,4 @@
-"""Replacements for what Python does not have in a browser.
+"""Replacements for Python features that are unavailable in a browser.
 
 sockets, other Kafka clients    raise NeedsSockets, so that the page can skip the cell
 quickjs                         the browser's own JavaScript engine
@@ -70,7 +70,7 @@ class _Finder:
 
 
 class _Context:
-    """A quickjs.Context for viz/engine.py: code sees the declarations of the code before it."""
+    """A quickjs.Context for viz/engine.py: later code can use earlier declarations."""
 
     def __init__(self, run_js: Callable[[str], Any]) -> None:
         self._run_js, self._earlier = run_js, ""

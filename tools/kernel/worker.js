@@ -20,7 +20,7 @@ function download(name, responseType) {
   return request.response;
 }
 
-// Streaming needs a server that knows the type of .wasm, and Pyodide does not report its failure.
+// Streaming needs a server that knows the .wasm MIME type, and Pyodide does not report its failure.
 WebAssembly.instantiateStreaming = (response, imports) => Promise.resolve(response)
   .then(file => file.arrayBuffer()).then(bytes => WebAssembly.instantiate(bytes, imports)).catch(fail);
 

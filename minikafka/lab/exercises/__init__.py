@@ -3,7 +3,7 @@
     >>> check("00.1", (10, 4, ...))
     not yet: the lag is missing. It is the high watermark minus the position.
 
-A check never shows the solution, and it judges what an answer does, not how it is written. It runs
+A check never shows the solution, and it tests what an answer does, not how it is written. It runs
 the learner's function in a separate simulator, so an attempt cannot break anything. For every
 exercise, a test checks that the unchanged cell is rejected and the folded solution is accepted.
 
@@ -48,7 +48,7 @@ EXERCISES: dict[str, Judge] = {
 
 
 def check(exercise: str, answer: Any) -> Verdict:
-    """Judge an answer to an exercise, named by chapter and number ("00.1").
+    """Check an answer to an exercise, identified by chapter and number ("00.1").
 
     Raises KeyError for an exercise that does not exist. An answer that raises is rejected with its
     error. Accepted answers are recorded (progress.py).
@@ -57,7 +57,7 @@ def check(exercise: str, answer: Any) -> Verdict:
     try:
         verdict = judge(answer)
     except Exception as error:  # a learner's code may raise anything
-        return not_yet(f"it stopped with {type(error).__name__}: {error}")
+        return not_yet(f"your code raised {type(error).__name__}: {error}")
     if verdict.is_accepted:
         progress.accept(exercise)
     return verdict

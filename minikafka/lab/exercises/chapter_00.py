@@ -13,7 +13,7 @@ from minikafka.runtime.simulator import Simulator
 
 
 def _three_numbers(answer: tuple[Any, Any, Any]) -> Verdict:
-    """00.1: ten records, four of them read."""
+    """00.1: four of ten records have been read."""
     hints = {
         "log end": (10, "It is the next free offset, and offsets start at 0."),
         "position": (4, "It is the offset that the consumer reads next."),
@@ -28,7 +28,7 @@ def _three_numbers(answer: tuple[Any, Any, Any]) -> Verdict:
 
 
 def _reread(answer: Callable[[Consumer], None]) -> Verdict:
-    """00.2: send a consumer back to the beginning of all its partitions."""
+    """00.2: rewind a consumer to the beginning of all its partitions."""
     sim = Simulator(seed=2)
     sim.broker()
     partitions = [("notes", 0), ("notes", 1)]
@@ -44,7 +44,7 @@ def _reread(answer: Callable[[Consumer], None]) -> Verdict:
     if not again:
         return not_yet("the consumer stayed where it was: the next poll returned nothing.")
     if again != first:
-        return not_yet(f"of 6 records, {len(again)} were read again. It has two partitions.")
+        return not_yet(f"{len(again)} of 6 records were read again. Rewind both partitions.")
     return accepted("all 6 records were read twice, because reading does not remove them.")
 
 
@@ -73,7 +73,7 @@ def _three_files(answer: Callable[[Simulator, Producer], None]) -> Verdict:
         noun = "file" if files == 1 else "files"
         return not_yet(f"the log has {files} {noun} and {records} records. What closes a file?")
     if records < 3 or log.log_start_offset:
-        return not_yet(f"three files, but they hold only {records} of at least three records.")
+        return not_yet(f"three files, but only {records} of the three required records.")
     return accepted(f"{records} records in three files.")
 
 

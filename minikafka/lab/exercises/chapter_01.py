@@ -25,11 +25,11 @@ def by_hand(answer: Callable[[bytes, int], int]) -> Verdict:
 
 
 def in_order(answer: Callable[[Producer, dict[str, str]], None]) -> Verdict:
-    """01.2: events of one taxi in order, over more than one partition."""
+    """01.2: keep each taxi's events in order while using several partitions."""
     sim = Simulator(seed=12)
     sim.broker()
     sim.admin().create_topics([NewTopic("trips", partitions=4)])
-    producer = sim.producer(linger_ms=0, batch_size=100)  # so that keyless records move on
+    producer = sim.producer(linger_ms=0, batch_size=100)  # so that keyless records spread out
     taxis = [f"taxi-{n}" for n in range(12)]
     for trip in range(3):
         for what in ("starts", "ends"):
@@ -49,7 +49,7 @@ def in_order(answer: Callable[[Producer, dict[str, str]], None]) -> Verdict:
             )
     if len(used) == 1:
         return not_yet("all events are in one partition, and the other three are idle.")
-    return accepted(f"the events of 12 taxis stay in order, and use {len(used)} partitions.")
+    return accepted(f"each taxi's events stay in order; the 12 taxis use {len(used)} partitions.")
 
 
 def _partitions_of(sim: Simulator) -> list[int]:
@@ -69,8 +69,8 @@ def grow(answer: Callable[[int], int]) -> Verdict:
         found, wanted = answer(number), partition_of_key(b"customer-%d" % number, 4)
         if found != wanted:
             return not_yet(
-                f"the records of customer {number} are in partition {wanted}, "
-                f"and the next would go to {found}."
+                f"customer {number}'s records are in partition {wanted}, "
+                f"but the next one would go to {found}."
             )
     new = [answer(number) for number in range(1_000, 2_000)]
     if not set(new) <= set(range(8)):

@@ -24,10 +24,10 @@ def which_file(answer: Callable[[int, list[int]], str]) -> Verdict:
             return not_yet(f"{found!r} is the right file, but its name is {wanted!r}.")
         if found != wanted:
             return not_yet(
-                f"offset {offset} with files from {bases}: {found!r} is not its file. "
-                "A file begins with its base offset and ends before the next one's."
+                f"offset {offset} with base offsets {bases}: {found!r} is the wrong file. "
+                "A file starts at its base offset and ends before the next one's."
             )
-    return accepted("all eleven offsets lead to the right file.")
+    return accepted("all eleven offsets map to the right file.")
 
 
 def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdict:
@@ -38,7 +38,7 @@ def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdi
         wanted = ends[bisect_right([last for last, _ in entries], offset)]
         found = answer(offset, list(entries))
         if found != wanted:
-            late = "jumps over the batch" if found > wanted else "reads more than necessary"
+            late = "skips the batch" if found > wanted else "reads more than necessary"
             return not_yet(f"offset {offset} with {entries}: {found} {late}.")
     if answer(5, []) != 0:
         return not_yet("an index may be empty; then the file is read from its beginning.")
@@ -52,14 +52,14 @@ def hour_of_retention(answer: Mapping[str, Any]) -> Verdict:
     try:
         sim.admin().create_topics([NewTopic("t", configs=dict(answer))])
     except (ConfigError, KafkaError) as error:
-        return not_yet(f"the broker refuses that: {error}.")
+        return not_yet(f"the broker rejects that: {error}.")
     producer = sim.producer(linger_ms=0)
     oldest = 0
     for minute in range(6 * 60):
         producer.send("t", b"still here")
         sim.run(MINUTE_MS)
         (log,) = [each for each in broker.statistics().partitions if each.topic == "t"]
-        age = minute + 1 - log.log_start_offset  # a record a minute: offsets are minutes
+        age = minute + 1 - log.log_start_offset  # one record per minute, so offset = minute
         if log.log_start_offset and age < 60:
             return not_yet(f"a record was deleted when it was {age} minutes old.")
         oldest = max(oldest, age)

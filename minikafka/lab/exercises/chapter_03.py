@@ -1,4 +1,4 @@
-"""Exercises of chapter 03, the wire: a header, frames cut from a stream, zigzag encoding."""
+"""Exercises of chapter 03, the wire: a header, splitting a stream into frames, zigzag encoding."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def _read_a_frame(answer: tuple[Any, Any, Any]) -> Verdict:
     hints = {
         "API key": (3, "Read the two bytes after the size."),
         "version": (1, "Read the two bytes after the API key."),
-        "correlation id": (42, "Four bytes hold it, the most significant first."),
+        "correlation id": (42, "It has four bytes, most significant first."),
     }
     for given, (name, (wanted, hint)) in zip(answer, hints.items(), strict=True):
         if given is ...:
@@ -34,7 +34,7 @@ def _cut_a_stream(answer: Callable[[bytes], tuple[list[bytes], bytes]]) -> Verdi
         found = answer(stream[:end])
         if (list(found[0]), found[1]) != expected:
             return not_yet(
-                f"a stream has frames of 3, 0, 500 … bytes. From its first {end} bytes, you cut "
+                f"a stream has frames of 3, 0, 500 … bytes. From its first {end} bytes, you got "
                 f"{len(found[0])} frames and left {len(found[1])} bytes; it should be {count} "
                 f"and {len(expected[1])}."
             )

@@ -22,8 +22,8 @@ def how_much_memory(answer: Any) -> Verdict:
     if answer == 1_000_000:
         return not_yet("that lasts for one second.")
     if answer != 10_000_000:
-        return not_yet(f"it is not {answer!r}. Take records per second times bytes times seconds.")
-    return accepted("10,000,000 bytes hold the records of ten seconds.")
+        return not_yet(f"it is not {answer!r}. Multiply the rate, the record size and the time.")
+    return accepted("10,000,000 bytes hold ten seconds' worth of records.")
 
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
@@ -33,7 +33,7 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}. Which setting closes the batches?")
     if moved := [name for name in answer if name in MACHINES]:
-        return not_yet(f"do not set {' and '.join(moved)}: the machines stay as they are.")
+        return not_yet(f"do not set {' and '.join(moved)}: the hardware is fixed.")
     if str(answer.get("acks")) == "0":
         return not_yet("with acks = 0 nothing is acknowledged.")
     try:

@@ -11,7 +11,7 @@ from minikafka.consumer.consumer import Consumer
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.runtime.simulator import Simulator
 
-PATIENCE_MS, WRITE_EVERY_MS = 1_000, 0.4  # faster than a request for the end offsets
+TIME_LIMIT_MS, WRITE_EVERY_MS = 1_000, 0.4  # faster than a request for the end offsets
 MAX_FETCHES, MAX_P99_MS = 10, 30
 
 
@@ -26,7 +26,7 @@ def when(answer: Any) -> Verdict:
     if answer == 100:
         return not_yet("there are only 1,000 bytes by then, and the fetch needs 10,000.")
     if answer != 500:
-        return not_yet(f"it is not {answer!r}. The wait ends with enough bytes or the timeout.")
+        return not_yet(f"it is not {answer!r}. The wait ends on enough bytes or a timeout.")
     return accepted("after 500 ms, the broker returns the bytes that it has.")
 
 
@@ -52,7 +52,7 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
         raise TimeoutError
 
     keep_writing()
-    sim.call_later(PATIENCE_MS, end)
+    sim.call_later(TIME_LIMIT_MS, end)
     try:
         found = [record.value for record in answer(consumer)]
     except TimeoutError:
@@ -79,7 +79,7 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     p99 = run.polled.p99
     found = f"{run.fetches} fetches, p99 {p99:.1f} ms"
     if run.fetches > MAX_FETCHES:
-        return not_yet(f"{found}: you need fewer fetches. Let each wait for more bytes.")
+        return not_yet(f"{found}: you need fewer fetches. Make each one wait for more bytes.")
     if p99 > MAX_P99_MS:
         return not_yet(f"{found}: p99 is too high. What ends the wait when few records arrive?")
     return accepted(f"{found}.")

@@ -41,12 +41,12 @@ def committed(answer: Callable[[dict[int, int], set[int]], int]) -> Verdict:
 
 
 def settings(answer: Mapping[str, Any]) -> Verdict:
-    """06.2: one broker may die, and no acknowledged record is on one broker only."""
+    """06.2: survive one broker failure, and never acknowledge a record that has only one copy."""
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}.")
     acks, copies = str(answer["acks"]), answer["replication_factor"]
     if copies not in range(1, BROKERS + 1):
-        return not_yet(f"{copies!r} replicas: there are {BROKERS} brokers, one for each replica.")
+        return not_yet(f"{copies!r} replicas: each needs its own broker, and there are {BROKERS}.")
     least = answer["min_insync_replicas"]
     try:
         is_taken = _is_acknowledged(acks, copies, least, dead=1)
@@ -91,7 +91,7 @@ def lose_one(sim: Simulator) -> Verdict:
     if trace is None:
         return not_yet("this run has no trace.")
     if {"all", "0"} & _acks(trace):
-        return not_yet("the till must ask for acks=1.")
+        return not_yet("the till must use acks=1.")
     acknowledged, lost, *_ = scene(trace).price
     if lost:
         return accepted(f"{lost} of {acknowledged} acknowledged orders are lost.")
@@ -101,7 +101,7 @@ def lose_one(sim: Simulator) -> Verdict:
     if len(leaders) == 1:
         return not_yet("orders-0 has the same leader as before, so nothing is lost.")
     return not_yet(
-        "another broker leads, and it has all acknowledged orders. What keeps the followers from "
+        "the new leader has all acknowledged orders. What keeps the followers from "
         "copying while the till can still reach the leader?"
     )
 

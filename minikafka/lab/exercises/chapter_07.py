@@ -50,13 +50,13 @@ VOTES: tuple[tuple[dict[str, Any], dict[str, Any], bool, str], ...] = (
         {"term": 4, "voted_for": None, "log": (3, 9)},
         {"name": 2, "term": 5, "log": (2, 20)},
         False,
-        "the longer log is older: the term of the last record counts first",
+        "the longer log is older: the term of the last record takes priority",
     ),
     (
         {"term": 4, "voted_for": None, "log": (3, 9)},
         {"name": 2, "term": 5, "log": (4, 7)},
         True,
-        "the shorter log is newer: the term of the last record counts first",
+        "the shorter log is newer: the term of the last record takes priority",
     ),
 )
 """A voter, a candidate, whether the vote is granted, and why."""
@@ -68,7 +68,7 @@ def votes(answer: Callable[[dict[str, Any], dict[str, Any]], object]) -> Verdict
         if bool(answer(dict(me), dict(candidate))) is not wanted:
             said = "no" if wanted else "yes"
             return not_yet(f"me = {me}, candidate = {candidate}: you say {said}, but {why}.")
-    return accepted(f"right in {len(VOTES)} cases. This is Raft's rule for a vote.")
+    return accepted(f"right in {len(VOTES)} cases. This is Raft's voting rule.")
 
 
 def split_vote(sim: Simulator) -> Verdict:
@@ -87,7 +87,7 @@ def split_vote(sim: Simulator) -> Verdict:
         if len(nodes) > 1 and term not in won:
             return accepted(f"{' and '.join(nodes)} split the vote in term {term}.")
     if len(won) < 2:
-        return not_yet("the first leader still leads. Which circle has the crown?")
+        return not_yet("the leader has not changed. Which circle has the crown?")
     last = max(won)
     if len(candidates.get(last, [])) > 1:
         return not_yet(f"term {last} had two candidates, but the third controller broke the tie.")

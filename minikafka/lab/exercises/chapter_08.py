@@ -21,7 +21,7 @@ def who_leads(answer: Any) -> Verdict:
     if second is not None:
         return not_yet(f"after the second crash: broker {second} may lack records.")
     if third is not None:
-        return not_yet("at the end: broker 2 died first. What may broker 3 have written alone?")
+        return not_yet("at the end: broker 2 died first. Which records might only broker 3 have?")
     return accepted("broker 3, then nobody, until broker 3 itself comes back.")
 
 
@@ -50,7 +50,7 @@ def unclean_loss(sim: Simulator) -> Verdict:
 
 
 def two_elections(answer: Theatre | str) -> Verdict:
-    """08.3: the quorum's leader changes twice, and no acknowledged record is lost."""
+    """08.3: the quorum leader changes twice, and no acknowledged record is lost."""
     from minikafka.viz.replay import Take, replay
     from minikafka.viz.scene import scene
 
@@ -62,10 +62,10 @@ def two_elections(answer: Theatre | str) -> Verdict:
     }
     changes, price = len(terms) - 1, scene(trace).price
     if not take.acts:
-        return not_yet("nothing is broken yet. Click the leader of the quorum, and press kill.")
+        return not_yet("nothing is broken yet. Click the quorum leader and press kill.")
     if changes < 2:
         times = "changed once" if changes else "did not change"
-        return not_yet(f"the quorum's leader {times}. An election needs a majority.")
+        return not_yet(f"the quorum leader {times}. An election needs a majority.")
     if price.lost:
         return not_yet(f"{price.lost} acknowledged records are lost.")
     return accepted(

@@ -23,7 +23,7 @@ def next_offsets(answer: Any) -> Verdict:
     if ... in answer:
         return not_yet("replace each ... with an offset.")
     if before == 49:
-        return not_yet("a committed offset names the next record to read, not the last one read.")
+        return not_yet("a committed offset is the next record to read, not the last one read.")
     if before != 50:
         return not_yet("in the first case, commit() covers all records that poll has returned.")
     if after != 40:
@@ -32,11 +32,11 @@ def next_offsets(answer: Any) -> Verdict:
 
 
 class _Crash(BaseException):
-    """Ends the learner's function. It is not an Exception, so `except Exception` misses it."""
+    """Aborts the learner's function. It is not an Exception, so `except Exception` ignores it."""
 
 
 def one_repeat(handle: Callable[..., object]) -> Verdict:
-    """09.2: a crash skips no order, and repeats one at most."""
+    """09.2: a crash skips no order, and repeats at most one."""
     for order in (6, 7):
         for is_billed in (False, True):
             billed = _bill_with_crash(handle, order, is_billed)
@@ -46,7 +46,7 @@ def one_repeat(handle: Callable[..., object]) -> Verdict:
             if len(billed) > ORDERS + 1:
                 twice = sorted({each for each in billed if billed.count(each) > 1})
                 return not_yet(f"{crash}, and {twice} were billed twice.")
-    return accepted("four different crashes skipped no order, and each repeated one at most.")
+    return accepted("four different crashes skipped no order, and each repeated at most one.")
 
 
 def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool) -> list[int]:
@@ -78,7 +78,7 @@ def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool)
 
 
 def slow_member(configs: Mapping[str, Any]) -> Verdict:
-    """09.3: the records of one poll take less than max.poll.interval.ms."""
+    """09.3: process each poll's records within max.poll.interval.ms."""
     from minikafka.viz.group_run import GroupRun
 
     if configs.keys() != CONFIGS:
@@ -90,7 +90,7 @@ def slow_member(configs: Mapping[str, Any]) -> Verdict:
     if trace.of("member_left"):
         return not_yet(
             "B has left the group, although its heartbeats were on time. "
-            "How long do the records of one poll take?"
+            "How long does it take to process one poll's records?"
         )
     return accepted("B polls in time and stays in the group.")
 

@@ -36,12 +36,12 @@ def table(answer: Callable[[list[Entry]], dict[str, int]]) -> Verdict:
         if wanted.keys() - found.keys():
             return not_yet(f"{case}. A key is missing. Only None deletes a key.")
         if found != wanted:
-            return not_yet(f"{case}. The last record of a key decides, even if it is a tombstone.")
+            return not_yet(f"{case}. A key's last record wins, even if it is a tombstone.")
     return accepted("the table is right, whether or not the cleaner has run.")
 
 
 def clean(answer: Callable[[list[Entry], int], list[Entry]]) -> Verdict:
-    """10.2: one cleaning."""
+    """10.2: one cleaner pass."""
     for log in LOGS:
         for active in (log[-1][0] + 1, log[-1][0], log[0][0]):
             last = {key: offset for offset, key, _ in log if offset < active}
@@ -50,7 +50,7 @@ def clean(answer: Callable[[list[Entry], int], list[Entry]]) -> Verdict:
             if found != wanted:
                 hint = _hint(found, wanted, log, active)
                 return not_yet(f"{log} with active={active} gives {found!r}. {hint}")
-    return accepted("each key keeps its last record of the closed segments, at its old offset.")
+    return accepted("each key keeps its last record in the closed segments, at its old offset.")
 
 
 def _hint(found: object, wanted: list[Entry], log: list[Entry], active: int) -> str:
@@ -62,7 +62,7 @@ def _hint(found: object, wanted: list[Entry], log: list[Entry], active: int) -> 
     if missing and active <= log[-1][0]:
         return "The cleaner does not read or change the active segment."
     if missing:
-        return "The last record of a key stays, even if it is a tombstone."
+        return "A key's last record is kept, even if it is a tombstone."
     if len(found) > len(wanted):
         return "A key still has two records in the closed segments."
     return "The records keep their order."
@@ -95,7 +95,7 @@ def forget(answer: Mapping[str, Any]) -> Verdict:
         return not_yet("Bob's address is lost. Retention deletes old records of all keys.")
     if (b"ada", b"1 Mill Lane") in soon:
         return not_yet(
-            "Ada's address can still be read after 10 minutes. Is the segment of the tombstone "
+            "Ada's address can still be read after 10 minutes. Is the tombstone's segment "
             "closed by then? And does the cleaner start when only a small part is dirty?"
         )
     if (b"ada", None) not in later:

@@ -43,7 +43,7 @@ def _quota_with_exception(answer: Callable[[Admin], None]) -> Verdict:
 
 
 def _times_ms(limit: Callable[[Admin], None]) -> dict[str, float]:
-    """How long three clients take for their records, under these quotas."""
+    """How long three clients take to send their records, under these quotas."""
     sim = Simulator(seed=20)
     sim.broker()
     sim.admin().create_topics([NewTopic("t")])
@@ -56,12 +56,12 @@ def _times_ms(limit: Callable[[Admin], None]) -> dict[str, float]:
     ):
         began = sim.now
         long = 250 * HOUR_MS
-        patient = {
+        long_timeouts = {
             "request_timeout_ms": long,
             "delivery_timeout_ms": 2 * long,
             "max_block_ms": long,
         }
-        with sim.producer(client_id=client_id, **patient) as producer:
+        with sim.producer(client_id=client_id, **long_timeouts) as producer:
             for _ in range(count):
                 producer.send("t", b"." * size).result()
         taken[client_id] = (sim.now - began) / 1_000
@@ -69,7 +69,7 @@ def _times_ms(limit: Callable[[Admin], None]) -> dict[str, float]:
 
 
 def _two_retention_times(answer: Callable[[Admin], None]) -> Verdict:
-    """20.3: retention of one topic, and of all others."""
+    """20.3: one retention time for a single topic, and another for all other topics."""
     sim = Simulator(seed=21)
     sim.broker()
     admin = sim.admin()
@@ -77,10 +77,10 @@ def _two_retention_times(answer: Callable[[Admin], None]) -> Verdict:
     answer(admin)
     admin.create_topics([NewTopic("tomorrow")])
     wanted = {"audit": "-1", "clicks": "3600000", "tomorrow": "3600000"}
-    for topic, wish in wanted.items():
+    for topic, expected in wanted.items():
         (configs,) = admin.describe_configs([("topic", topic)]).values()
         found = configs["retention.ms"].value
-        if found != wish:
+        if found != expected:
             return not_yet(f"{topic} has retention.ms = {found}.")
     return accepted("audit keeps everything. All other topics, even new ones, keep an hour.")
 

@@ -1,7 +1,7 @@
-// A code editor: a textarea with transparent text lies over a coloured copy of that text. So undo,
+// A code editor: a textarea with transparent text overlays a coloured copy of that text, so undo,
 // input methods and screen readers work as in any textarea, and Tab moves on to the next control.
 
-// The class names are those of Pygments, which colours the code of the stored page.
+// These class names match Pygments, which highlights the code in the static page.
 const TOKENS = new RegExp(Object.entries({
   c1: /#.*/,
   s: /(?:\b[rbf]{1,2})?(?:"""[^]*?(?:"""|$)|'''[^]*?(?:'''|$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?)/,

@@ -1,8 +1,9 @@
 // "Run this chapter here": the cells of the page become editable, and Python runs them in a worker
 // (tools/kernel). The browser stores edits and accepted exercises.
 //
-// Stop ends the worker, so all variables are lost. Interrupting only the cell would need shared
-// memory, which browsers allow only with HTTP headers that a plain file server does not send.
+// The Stop button terminates the worker, so all variables are lost. Interrupting only the cell
+// would need shared memory, which browsers allow only with HTTP headers that a plain file server
+// does not send.
 
 // The connection to one worker. After `stop`, its promises never resolve.
 class Kernel {
@@ -62,8 +63,8 @@ class Cell {
     };
     const onRun = () => {
       this.outputs.closest("details")?.setAttribute("open", "");
-      this.outputs.ariaLive = "polite"; // only now, or a screen reader would read the whole chapter
-      if (this.root.matches(".opening")) this.outputs.scrollIntoView({ block: "nearest" }); // it is above the code
+      this.outputs.ariaLive = "polite"; // set late, or a screen reader would read the whole chapter
+      if (this.root.matches(".opening")) this.outputs.scrollIntoView({ block: "nearest" }); // the output is above the code
       run();
     };
     this.note = create("span");
@@ -151,7 +152,7 @@ class Chapter {
     this.show("starting");
   }
 
-  // The worker gets one cell at a time, so it can serve widgets between two cells.
+  // The worker gets one cell at a time, so it can serve widgets between cells.
   enqueue(cell) {
     const { kernel } = this;
     cell.status = "waiting";

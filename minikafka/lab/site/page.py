@@ -8,8 +8,8 @@
     assets/widget-91c4.js         a widget's module, once for all pages that show one
     assets/plotly-77d0.js         loaded only by pages that show a plotly figure
 
-A file is named after its content, so that a browser can cache it for ever. Modules are strings in
-ordinary scripts: a page that was opened from a folder may not import files.
+File names contain a content hash, so that a browser can cache them forever. Modules are strings in
+ordinary scripts: a page that was opened from a folder cannot import files.
 """
 
 from __future__ import annotations
@@ -269,7 +269,7 @@ class _Page:
 
 
 def start(folder: Path, notebooks: Path) -> Site:
-    """An empty folder for a site. Raises FileExistsError when something else is in it."""
+    """Prepare an empty site folder. Raises FileExistsError if it contains other files."""
     mark = folder / _MARK
     if mark.exists():
         shutil.rmtree(folder)

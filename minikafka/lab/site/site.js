@@ -1,9 +1,9 @@
-// Start the widgets and plots of a page. mount.js, DARK, editor.js and live.js come before this file.
+// Start a page's widgets and plots. mount.js, DARK, editor.js and live.js come before this file.
 
 const { words: WORDS, worker: WORKER, plotly: PLOTLY } = JSON.parse(document.body.dataset.settings);
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
-// A browser may forbid storage. The page then works, but remembers nothing.
+// A browser may block storage. The page still works, but saves nothing.
 function load(key) {
   try { return JSON.parse(localStorage.getItem(`minikafka.${key}`)); } catch { return null; }
 }
@@ -21,14 +21,14 @@ function create(tag, properties, ...children) {
   return node;
 }
 
-// Draw the outputs that were stored in the page. The data of each is in the script after it.
+// Draw the outputs that were stored in the page. Each is followed by a script element with its data.
 function drawStored(root) {
   for (const node of root.querySelectorAll(".plot")) drawPlot(node, node.nextElementSibling.textContent);
   return Promise.all([...root.querySelectorAll(".widget")].map(node =>
     node.view = mount(globalThis.modules[node.dataset.module], JSON.parse(node.nextElementSibling.textContent), node)));
 }
 
-// A figure has the colours of the light theme. DARK maps them to those of the dark theme.
+// Figures use the light theme's colours. DARK maps them to dark ones.
 function drawPlot(node, json = node.json) {
   node.json = json;
   const figure = JSON.parse(!darkScheme.matches ? json
@@ -53,7 +53,7 @@ function clearProgress() {
 window.addEventListener("minikafka:shown", ({ detail }) => {
   for (const node of document.querySelectorAll("details.folded")) node.open ||= node.dataset.outcome === detail;
 });
-// A plot that was folded has to measure its width again.
+// Resize a plot when it is unfolded.
 document.addEventListener("toggle", () => window.dispatchEvent(new Event("resize")), true);
 darkScheme.addEventListener("change", () => document.querySelectorAll(".plot").forEach(node => drawPlot(node)));
 document.getElementById("projector").onclick = ({ target }) => setProjector(target.ariaPressed !== "true");

@@ -22,7 +22,7 @@ from minikafka.viz.static import themed, with_line_below
 HERE = Path(__file__).parent
 
 LookFor = tuple[str, str, str]
-"""An item of "Look for": the anchor of its call-out, its first words, and the rest."""
+"""A "Look for" item: the anchor of its call-out, its first words, and the rest."""
 
 
 class Widget(anywidget.AnyWidget):
@@ -40,7 +40,7 @@ class Widget(anywidget.AnyWidget):
 
     def __init_subclass__(cls, *, files: str = "", **more: Any) -> None:
         if files:
-            # As text, not as a path: anywidget would watch a path's file from a thread.
+            # Pass text, not a path, because anywidget would start a thread to watch the file.
             cls._esm = module(files)
             cls._css = theme.css() + "".join(map(_style, ("chrome", "bytes", files)))
         super().__init_subclass__(**more)

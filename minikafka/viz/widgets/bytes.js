@@ -1,16 +1,16 @@
-// A component that shows bytes beside their fields. Pointing at one highlights the other.
+// A component that shows bytes beside their fields. Hovering over one highlights the other.
 //
 //     0000  00 00 00 27 00 03 00 0c   ···'····      size                 39
 //     0008  00 00 00 04 ff ff 00 …                  header
 //           ──┬── ▲                                   request_api_key    3 (Metadata)
 //             └── a row of the tree, and its bytes    request_api_version 12
 //
-//     const view = new BytesAndFields(() => …);       // called when the reader points or chooses
+//     const view = new BytesAndFields(() => …);       // called on hover or selection
 //     detail.append(view.node);
 //     view.show({ hex, tree });                       // tree: Piece.to_json() of wire/anatomy.py
 //
-// The cursor is a byte and its row. Only the visible lines of bytes are in the DOM, so a frame of a megabyte
-// opens as fast as a small one.
+// The cursor is a byte and its row. Only the visible lines of bytes are in the DOM, so a 1 MB frame opens as
+// fast as a small one.
 
 const LINES_AT_ONCE = 120, LINE_PX = 20, FEW_LINES = 24;
 
@@ -48,7 +48,7 @@ function treeRows(tree, before) {
 // Describe a piece and its position.
 function pieceSentence(piece) {
   const count = piece.end - piece.start, first = hexPlace(piece.start), last = hexPlace(piece.end - 1);
-  const where = count > 1 ? `${plural(count, "byte")}, ${first} to ${last}` : count ? `1 byte, ${first}` : "no byte";
+  const where = count > 1 ? `${plural(count, "byte")}, ${first} to ${last}` : count ? `1 byte, ${first}` : "no bytes";
   const what = [piece.value, piece.form].filter(Boolean).join(", ") || plural(piece.pieces.length, "field");
   return `${piece.name}: ${what} · ${where}`;
 }
@@ -58,7 +58,7 @@ class BytesAndFields {
     this.changed = changed;
     this.byte = -1; // the cursor
     this.row = null;
-    this.pointed = null; // a row and a byte that the pointer is on
+    this.pointed = null; // the row and byte under the pointer
     this.replacementAt = () => null; // { byte, title } where a byte is shown with another value
     this.per = 16;
     this.lines = element("div", { class: "mk-lines" });
@@ -101,16 +101,16 @@ class BytesAndFields {
     this.measure(true);
   }
 
-  measure(anew = false) {
+  measure(force = false) {
     const style = getComputedStyle(this.hex), k = (parseFloat(style.fontSize) || 12.5) / 12.5;
     const width = this.node.clientWidth || 1200, per = width < 960 * k || this.size <= 8 * FEW_LINES ? 8 : 16;
     this.linePx = LINE_PX * k;
     this.node.classList.toggle("mk-stacked", width < 620 * k);
-    if (per !== this.per || anew) { this.per = per; this.drawn = ""; }
+    if (per !== this.per || force) { this.per = per; this.drawn = ""; }
     if (this.bytes !== undefined) this.draw();
   }
 
-  // Draw again, because `dress` has changed.
+  // Redraw after `replacementAt` has changed.
   redraw() { this.drawn = ""; this.draw(); }
 
   draw() {
@@ -210,7 +210,7 @@ class BytesAndFields {
     this.reveal();
   }
 
-  // Scroll both sides, and nothing else, so that the cursor can be seen.
+  // Scroll the cursor into view in both panes without scrolling the page.
   reveal() {
     const row = this.rowNodes[this.row];
     if (row) scrollInto(this.tree, row.offsetTop, row.offsetHeight);

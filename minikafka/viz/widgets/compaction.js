@@ -1,5 +1,5 @@
 // A compacted log: a row for each key, a column for each offset, and the segments behind them.
-// viz/compaction.py computes the frames. This file draws one frame, and plays them.
+// viz/compaction.py computes the frames. This file draws and plays them.
 
 const KEY_ROW = 34, ROWS_TOP = 72;
 const CENTRED = { text_anchor: "middle" };
@@ -112,7 +112,7 @@ class KeyGrid {
   }
 }
 
-// "Look for": the most important facts of one frame, as [anchor, first words, the rest].
+// "Look for": the most important facts about one frame, as [anchor, first words, the rest].
 function looksAt({ keys }, { records, segments, table, consumers }) {
   const looks = [], active = segments.at(-1);
   const all = records.map(([row, value, state], offset) => ({ key: keys[row], value, state, offset,
@@ -129,11 +129,11 @@ function looksAt({ keys }, { records, segments, table, consumers }) {
   const stored = all.filter(each => each.state !== "gone"), gone = all.filter(each => each.state === "gone");
   add(all.findLast(each => each.state === "discarded"), ({ key, value, offset, later, isReplaceable }) => [`Offset ${offset} is not copied.`,
     isReplaceable ? `${key} has a later record at offset ${later}.` : value === null ? "This tombstone has expired." : "It disappears when the copy replaces its segment."]);
-  add(all.find(each => each.state === "mapped"), ({ key, offset }) => [`The offset map has ${key} → ${offset}.`, `The cleaner drops every earlier record of ${key}.`]);
-  add(stored.find(each => each.value === null && each.later < 0 && each.state !== "discarded"), ({ key, offset }) => [`The tombstone at offset ${offset} deletes ${key}.`, "It stays for delete.retention.ms after its first cleaning, so that consumers can see it."]);
+  add(all.find(each => each.state === "mapped"), ({ key, offset }) => [`The offset map has ${key} → ${offset}.`, `The cleaner drops every earlier record for ${key}.`]);
+  add(stored.find(each => each.value === null && each.later < 0 && each.state !== "discarded"), ({ key, offset }) => [`The tombstone at offset ${offset} deletes ${key}.`, "It stays for delete.retention.ms after the cleaner first sees it, so that consumers can see it."]);
   add(gone[0], ({ offset }) => [`Offset ${offset} is removed.`, `The log has ${stored.length} of its ${all.length} records left, with unchanged offsets.`]);
   add(stored.find(each => each.later >= 0 && each.state !== "discarded"), ({ key, offset, later, isReplaceable }) => [`Offset ${offset} is outdated, but still stored.`,
-    `The last record of ${key} is at offset ${later}${isReplaceable ? ". A cleaning can remove the older one." : ", in the active segment, which the cleaner does not read."}`]);
+    `The last record for ${key} is at offset ${later}${isReplaceable ? ". The cleaner can remove the older one." : ", in the active segment, which the cleaner does not read."}`]);
   add(stored.findLast(each => each.later < 0 && each.value !== null), ({ key, value, offset }) => [`${key} is ${value} in the table.`, `Offset ${offset} is its last record, so compaction keeps it.`]);
   return looks.slice(0, 3);
 }
@@ -146,7 +146,7 @@ function describe({ story, frame }) {
     ...frame.consumers.map(([name, , table]) => `${name}: ${pairs(table)}`)].join("\n");
 }
 
-// The signs that occur in these frames, as [value, state, words].
+// The symbols that occur in these frames, as [value, state, words].
 function signsOf(frames) {
   const records = frames.flatMap(frame => frame.records);
   return [["", "stored", "record with its value"], [null, "stored", "tombstone"], ["", "mapped", "in the offset map"],
@@ -189,8 +189,8 @@ class CompactionPlayer extends Player {
     this.begin();
   }
 
-  // The cleaner's steps are microseconds apart, but each needs time to be read.
-  placesOf(times) { return times.map((_, i) => i * MOST_MS); }
+  // The cleaner's steps are microseconds apart, but the reader needs time to follow each one.
+  placesOf(times) { return times.map((_, i) => i * MAX_GAP_MS); }
   layOut(width) { return new KeyGrid(this.story, width); }
   events() { return this.story.frames.map((frame, i) => [this.places[i], IDEA_OF_KIND[frame.kind]]); }
   isMoving() { return false; }

@@ -9,7 +9,7 @@
 //
 // `still` draws the static picture. drawing.js and glyphs.js come before this file.
 
-// ---- right or not --------------------------------------------------------------------------
+// ---- checking answers ----------------------------------------------------------------------
 
 const plain = text => text.replace(/\s+/g, "").toLowerCase();
 const numberIn = text => parseFloat(text.replace(/(\d)[,_ ](?=\d{3}(?!\d))/g, "$1").match(/-?\d*\.?\d+/)?.[0]);
@@ -21,7 +21,7 @@ function isRight(answer, actual, within = 0) {
   return isNumber(actual) && Math.abs(numberIn(answer) - numberIn(actual)) <= within + 1e-9;
 }
 
-// A prediction and its outcome, as a sentence. Without a prediction, the reader has asked for the answer.
+// A prediction and its outcome, as a sentence. There is no prediction if the reader skipped to the answer.
 function sentence(answer, actual, within) {
   if (!answer) return `The answer: ${actual}.`;
   if (!isRight(answer, actual, within)) return `You predicted ${answer}. The answer: ${actual}.`;
@@ -29,14 +29,14 @@ function sentence(answer, actual, within) {
     : `You predicted ${answer}. That is close enough: ${actual}.`;
 }
 
-// How many predictions of a chapter were made, and how many were right.
+// How many predictions were made in a chapter, and how many were right.
 function predictedText(predictions) {
   const made = predictions.filter(each => each.answer);
   const right = made.filter(each => each.actual !== undefined && isRight(each.answer, each.actual, each.within));
   return made.length ? `${plural(made.length, "prediction")}, ${right.length} right` : "";
 }
 
-// ---- without a browser -------------------------------------------------------------------------
+// ---- static rendering --------------------------------------------------------------------------
 
 // Wrap text into lines. A Korean syllable is about as wide as a W.
 const inLines = (text, width, size, bold) => text.split(" ").reduce((lines, word) => {
@@ -57,7 +57,7 @@ function paragraph(p, x, y, text, width, colour, size, bold = false) {
 
 const capitals = (p, x, y, words) => p.text(x, y, words.toUpperCase(), "ink-3", 11, { bold: 1, letter_spacing: 0.6 });
 
-// Done: a disc with a tick. Not as predicted: an open one with "not equal".
+// A filled disc with a tick means done. A hollow disc with "not equal" means a wrong prediction.
 function sign(p, x, y, isEqual) {
   p.circle(x, y, 9, isEqual ? { fill: "ink" } : { fill: "none", stroke: "ink", stroke_width: 1.6 });
   const points = isEqual ? ["M", x - 4, y, "L", x - 1, y + 3, "L", x + 4, y - 3.2]
@@ -89,7 +89,7 @@ function stillPrediction(p, { title, choices, answer }) {
   return { height: y - 8, label: title };
 }
 
-const HIDDEN = "Hidden until you have predicted.";
+const HIDDEN = "Hidden until you make a prediction.";
 
 function stillOutcome(p, { title, answer, actual, within }) {
   capitals(p, 0, 9, "what happened");
@@ -131,7 +131,7 @@ function progressText(chapters, accepted) {
   const every = chapters.flatMap(chapter => chapter.exercises), open = every.find(e => !accepted.includes(e));
   const count = every.filter(each => accepted.includes(each)).length;
   const chapter = chapters.find(each => each.exercises.includes(open));
-  const next = open ? `next is exercise ${open} in “${chapter.title}”` : "that is all of them";
+  const next = open ? `next up: exercise ${open} in “${chapter.title}”` : "you are done";
   return `${count} of ${plural(every.length, "exercise")} accepted; ${next}.`;
 }
 
@@ -145,14 +145,14 @@ function acceptedInBrowser() {
   try { return [...JSON.parse(localStorage.getItem("minikafka.exercises"))]; } catch { return []; }
 }
 
-// Outside Jupyter, the browser stores the answers. If storage is forbidden, a variable holds them.
+// Outside Jupyter, the browser stores the answers. If storage is blocked, a variable holds them.
 function kept() {
   try { return JSON.parse(localStorage.getItem(STORE)) ?? {}; } catch { return globalThis[STORE] ?? {}; }
 }
 
 function keep(all) {
   globalThis[STORE] = all;
-  try { localStorage.setItem(STORE, JSON.stringify(all)); } catch { /* the page has it */ }
+  try { localStorage.setItem(STORE, JSON.stringify(all)); } catch { /* kept in memory */ }
 }
 
 // The frame of a question, with `words` as a label above it.
@@ -248,7 +248,7 @@ class Prediction extends Part {
 
 // ---- the outcome ------------------------------------------------------------------------------------
 
-// It is hidden until the reader predicts, or asks for the answer.
+// The outcome is hidden until the reader predicts, or asks for the answer.
 
 class Outcome extends Part {
   constructor(model, root) {
@@ -316,7 +316,7 @@ class Progress extends Part {
     this.root.dataset.accepted = accepted.join(" ");
   }
 
-  // JupyterLab opens a chapter in a tab of its own; a page of the site leads to the next page.
+  // JupyterLab opens a chapter in a new tab. On the site, this is an ordinary link.
   link({ file, title }) {
     const link = element("a", { href: this.hasKernel ? file : file.replace(".ipynb", ".html") }, title);
     const { resolver, linkHandler } = this.model.widget_manager?.rendermime ?? {};
@@ -327,8 +327,8 @@ class Progress extends Part {
   box(exercise, accepted) {
     const isDone = accepted.includes(exercise), number = exercise.split(".")[1];
     const box = element("li", { class: isDone ? "mk-done" : null, role: "listitem",
-      title: `exercise ${exercise}: ${isDone ? "accepted" : "open"}` },
-    element("span", { class: "mk-said" }, `exercise ${number}, ${isDone ? "accepted" : "open"}`),
+      title: `exercise ${exercise}: ${isDone ? "accepted" : "unsolved"}` },
+    element("span", { class: "mk-said" }, `exercise ${number}, ${isDone ? "accepted" : "unsolved"}`),
     isDone ? glyph(14, 14, p => p.path(["M", 2, 7, "L", 5.5, 10.5, "L", 12, 3.5], { stroke: "inv", stroke_width: 2 }))
       : element("span", { "aria-hidden": "true" }, number));
     return box;

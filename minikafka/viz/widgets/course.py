@@ -5,7 +5,7 @@
     Progress()                                           lab/course.py makes the third
 
 The browser passes answers between the widgets of a page, and decides whether they are right
-(course.js). So predictions also work without a kernel.
+(course.js), so predictions also work without a kernel.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class CourseWidget(Widget, files="course"):
 
 
 class Prediction(CourseWidget):
-    """A question with choices, or with a text field. `answer` is the reader's."""
+    """A question with choices, or with a text field. `answer` is the reader's input."""
 
     kind = traitlets.Unicode("prediction").tag(sync=True)
     name = traitlets.Unicode().tag(sync=True)
@@ -84,7 +84,7 @@ class Outcome(CourseWidget):
 class ProgressView(CourseWidget):
     """Chapters, their exercises with a tick each, predictions made, and the next step.
 
-    The page increases `asked` to request the current progress.
+    The page increments `asked` to request the current progress.
     """
 
     kind = traitlets.Unicode("progress").tag(sync=True)

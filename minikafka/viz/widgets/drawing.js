@@ -4,9 +4,9 @@
 //                       └► viz/static.py ─► .svg   without one: viz/engine.py runs the first half
 //
 // Text widths are estimated from a table, not measured, so that every machine draws the same picture. The
-// table allows for the widest font of the stack.
+// table allows for the widest font in the stack.
 //
-// viz/engine.py prepends this file to each widget's module. So a widget has no imports, and runs in
+// viz/engine.py prepends this file to each widget's module, so a widget has no imports, and runs in
 // JupyterLab and in an offline page.
 
 const NARROW = new Set("iljtfrI.,:;'|!()[]· "), WIDE = new Set("mwMW@—%…");
@@ -36,7 +36,7 @@ const span = (base, end) => end === base + 1 ? `${base}` : `${base}..${end - 1}`
 const fileName = base => `…${String(base).padStart(4, "0")}.log`;
 const sizeText = bytes => bytes >= 1e6 ? `${(bytes / 1e6).toFixed(1)} MB`
   : bytes >= 1e3 ? `${(bytes / 1e3).toFixed(1)} kB` : `${bytes} B`;
-const thousands = n => `${n}`.replace(/\B(?=(\d{3})+$)/g, ","); // toLocaleString takes 15 ms at first
+const thousands = n => `${n}`.replace(/\B(?=(\d{3})+$)/g, ","); // toLocaleString takes 15 ms on first use
 // An easing curve that starts fast and ends slowly.
 const ease = p => 1 - (1 - p) ** 3;
 const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -103,7 +103,7 @@ function element(name, attributes = {}, ...children) {
   return node;
 }
 
-// A button that calls `act`. Give a `label` if its text or icon does not explain it.
+// A button that calls `act`. Pass a `label` if its text or icon does not explain it.
 function button(words, act, { label = null, ...more } = {}) {
   const node = element("button", { type: "button", "aria-label": label, title: label, ...more }, ...[words].flat());
   node.addEventListener("click", act);
@@ -116,12 +116,12 @@ function pointIn(svg, size, event) {
   return [(event.clientX - box.left) / size, (event.clientY - box.top) / size];
 }
 
-// `words` in backticks become code: config names look like config names.
+// Render text in backticks, such as config names, as code.
 function withCode(text) {
   return text.split("`").map((part, i) => i % 2 ? element("code", {}, part) : part);
 }
 
-// What to look for: numbered sentences, each [first words, the rest]; `isHere` fills the discs.
+// The numbered "Look for" list. Each item is [first words, the rest]; `isHere` fills the discs.
 function lookList(looks, isHere = true, title = "Look for") {
   return element("div", {}, element("h3", {}, title),
     element("ol", { class: "mk-look" }, ...looks.map(([first, rest], i) =>
@@ -163,7 +163,7 @@ function shareKeys(root) {
     const isNotebooks = event.key === "Escape" || runsCell(event) || hasModifier(event) && !event.target.matches(":read-write");
     if (!isNotebooks) event.stopPropagation();
   });
-  // A clicked button gives the focus back, so that Space plays and does not click it again.
+  // Move the focus off a clicked button, so that Space toggles playback instead of clicking it again.
   root.addEventListener("click", event => {
     const isOnButton = event.composedPath().some(node => node.matches?.("button, summary, [type=checkbox]"));
     if (isPointer && isOnButton) root.focus({ preventScroll: true });
@@ -211,7 +211,7 @@ function patch(svg, shapes) {
 // The widget's scale factor, which is above 1 on a projector.
 const enlarged = node => parseFloat(getComputedStyle(node).getPropertyValue("--mk-k")) || 1;
 
-// Give an SVG the size of a picture, `k` times as large on the screen.
+// Resize an SVG to fit a picture, scaled by `k`.
 function sizeTo(svg, width, height, k = 1) {
   svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
   svg.setAttribute("width", width * k);

@@ -1,4 +1,5 @@
-// The frame that the widgets share: the picture and its play bar fit on one screen, and the rest folds.
+// The frame that the widgets share: the picture and its play bar fit on one screen, and the rest is
+// collapsible.
 //
 //     ┌ title · settings ─────────────┬────────────┐
 //     │ picture                       │ ▾ Look for │    In a narrow widget, the side moves
@@ -12,17 +13,17 @@ const FRAME_PICTURE_PX = 530;
 const frameBody = (side, ...parts) =>
   element("div", { class: "mk-body" }, element("div", { class: "mk-column" }, ...parts), side);
 
-// A section that the reader opens and closes by its title.
+// A collapsible section that the reader toggles by clicking its title.
 function foldingSection(title, isOpen, ...parts) {
   const summary = element("summary", {}, element("h3", {}, title));
-  summary.addEventListener("keydown", event => { // here, Space and Enter fold; they do not play
+  summary.addEventListener("keydown", event => { // Space and Enter toggle the section, not playback
     if ([" ", "Enter"].includes(event.key) && !runsCell(event)) event.stopPropagation();
   });
   return element("details", { class: "mk-folding", open: isOpen ? "" : null }, summary, ...parts);
 }
 
-// "Look for": sentences about the run, with the same signs as the call-outs in the picture.
-// Folding the list hides the call-outs too, so `redraw` is called then.
+// "Look for": sentences about the run, with the same labels as the call-outs in the picture.
+// Folding the list hides the call-outs too, so `redraw` is called on each toggle.
 class LookForSection {
   constructor(redraw, signs = "123456789") {
     this.signs = signs;
@@ -31,7 +32,8 @@ class LookForSection {
     this.node.addEventListener("toggle", redraw);
   }
 
-  // `looks` holds [anchor, first words, the rest]. Adds a call-out to the picture at each anchor that it has.
+  // `looks` holds [anchor, first words, the rest]. Adds a call-out for each anchor that exists in the
+  // picture.
   show(looks, picture) {
     if (this.node.open) callOuts(picture, looks.map(([anchor]) => anchor), this.signs);
     const rows = looks.map(([anchor, first, rest]) => [anchor in picture.anchors, first, rest]), key = rows.join();

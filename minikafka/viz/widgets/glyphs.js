@@ -1,11 +1,11 @@
-// The signs of the visual language. All widgets and figures draw with these functions.
+// The symbols of the visual language. All widgets and figures draw with these functions.
 //
 //     squares hold data      batch  segment  slot  record key          written   nib: points out
-//     rounds decide          crown  ribbon  ballot  ring  diamond      committed post with a flag
+//     circles decide         crown  ribbon  ballot  ring  diamond      committed post with a flag
 //     arrows move            arrow  tag  cross  cut                    read      pointer from below
 //
-// LANGUAGE.md explains the signs, and widgets/language.js draws its picture. Each function takes the picture,
-// then a position in the picture's units.
+// LANGUAGE.md explains the symbols, and widgets/language.js draws its picture. Each function takes the
+// picture, then a position in the picture's units.
 
 const GROUNDS = {
   committed: { fill: "cell", stroke: "edge", stroke_width: 1 },
@@ -25,7 +25,7 @@ function batchBox(p, kind, x, y, w, h) {
     p.hatch(x, y, w, h, kind === "landing" ? "write" : "edge", 4.5);
 }
 
-// The free place where the next record goes.
+// The free slot where the next record goes.
 function freeSlot(p, x, y, w, h) {
   p.rect(x, y, w, h, { rx: 2, fill: "none", stroke: "edge", stroke_dasharray: "2.5 2.5" });
 }
@@ -60,7 +60,7 @@ function controlPill(p, x, y, w, h, offset, letter) {
   p.text(x + w - 15, y + h / 2 + 4, letter, "ink", 12, { bold: 1, text_anchor: "middle" });
 }
 
-// A replica: a round badge if it is in sync, or else a dashed and crossed-out square.
+// A replica: a round badge if it is in sync, otherwise a dashed, crossed-out square.
 function badge(p, x, y, label, isIn) {
   if (isIn) p.circle(x, y, 9, { fill: "commit-soft", stroke: "commit", stroke_width: 1.5 });
   else p.rect(x - 8, y - 8, 16, 16, { fill: "surface", stroke: "lost", stroke_width: 1.5, stroke_dasharray: "3 2" });
@@ -94,7 +94,7 @@ function ruler(p, x0, x1, y) {
   p.path(["M", x0, y, "H", x1, "M", x1, y - 4, "V", y + 4], { stroke: "read", stroke_width: 1.6 });
 }
 
-// ---- who acts ------------------------------------------------------------------------------------
+// ---- nodes ---------------------------------------------------------------------------------------
 
 // A broker: a square with its name, and a heartbeat while it is running.
 function brokerBox(p, x, y, w, h, name) {
@@ -105,7 +105,7 @@ function brokerBox(p, x, y, w, h, name) {
     right - 5, line, "H", right], { stroke: "ink-2", stroke_width: 1.3 });
 }
 
-// A controller decides, so it is round; the active one is bold.
+// A controller: a circle, like everything that makes decisions. The active one is bold.
 function controllerRing(p, x, y, r, name, isActive = false) {
   p.circle(x, y, r, { fill: "surface", stroke: "rule", stroke_width: isActive ? 3 : 1.6 });
   p.text(x, y + 4, name, "ink", 12, { bold: 1, text_anchor: "middle" });
@@ -118,7 +118,7 @@ function hexagon(p, x, y, label) {
   p.text(x, y + 4.2, label, "read-text", 12, { bold: 1, text_anchor: "middle" });
 }
 
-// A producer, or what it sends: the tag points out. `ground` "write-soft" when it lands.
+// A producer or its records: a tag that points outwards. `ground` is "write-soft" on arrival.
 function tag(p, x, y, w, { h = 18, ground = "surface", isDead = false } = {}) {
   p.path(["M", x + 1, y + 1, "H", x + w - 6, "L", x + w - 1, y + h / 2, "L", x + w - 6,
     y + h - 1, "H", x + 1, "Z"], { fill: ground, ...(isDead ? DEAD : { stroke: "write", stroke_width: 1.8 }) });
@@ -145,9 +145,9 @@ function ribbon(p, x, y, words) {
   return w;
 }
 
-// ---- what is decided -----------------------------------------------------------------------------
+// ---- decisions -----------------------------------------------------------------------------------
 
-// A vote: "counted" is solid, "sent" dashed, "missing" an empty grey ring.
+// A vote: "counted" is solid, "sent" is dashed, and "missing" is an empty grey ring.
 function ballot(p, x, y, state) {
   const look = { counted: { fill: "rule", stroke: "rule" }, missing: { fill: "surface", stroke: "edge" },
     sent: { fill: "surface", stroke: "rule", stroke_dasharray: "2.5 2" } }[state];
@@ -168,7 +168,7 @@ function diamond(p, x, y) {
   p.path(["M", x, y - 5, "L", x + 5, y, "L", x, y + 5, "L", x - 5, y, "Z"], { fill: "rule" });
 }
 
-// ---- what happens --------------------------------------------------------------------------------
+// ---- events --------------------------------------------------------------------------------------
 
 // A message in transit: a dot with a tail, or a ring for a response. `side` 1 moves right.
 function inFlight(p, x, y, idea, side, isAnswer = false) {
@@ -177,8 +177,8 @@ function inFlight(p, x, y, idea, side, isAnswer = false) {
   else p.circle(x, y, 5, { fill: idea });
 }
 
-// Why a batch was closed: it was "full", its "linger" was over, a "slot" in flight came free, another
-// was leaving ("request"), "flush" or "close" was called, or "memory" was used up.
+// Why a batch was closed: it was "full", its "linger" expired, an in-flight "slot" was freed, another
+// batch was being sent ("request"), "flush" or "close" was called, or "memory" ran out.
 function closedBecause(p, x, y, why, s = 1) {
   const ink = { stroke: "ink", stroke_width: 1.8 * s }, at = (dx, dy) => [x + dx * s, y + dy * s];
   const line = points => p.path(points.flat(), ink), ring = r => p.circle(x, y, r * s, { ...ink, fill: "surface" });
@@ -197,20 +197,20 @@ function tick(p, x, y) {
     { stroke: "commit", stroke_width: 2.2, stroke_linecap: "round" });
 }
 
-// Lost.
+// A cross marks a loss.
 function cross(p, x, y, r) {
   const points = ["M", x - r, y - r, "L", x + r, y + r, "M", x + r, y - r, "L", x - r, y + r];
   for (const [stroke, stroke_width] of [["surface", 5.4], ["lost", 2.4]])
     p.path(points, { stroke, stroke_width, stroke_linecap: "round" });
 }
 
-// A link that is cut: two slashes across it.
+// A cut link: two slashes across the line.
 function cut(p, x, y) {
   const points = ["M", x - 5, y + 6, "L", x - 1, y - 6, "M", x + 1, y + 6, "L", x + 5, y - 6];
   for (const [stroke, stroke_width] of [["surface", 6], ["lost", 2.2]]) p.path(points, { stroke, stroke_width });
 }
 
-// Crashed: the box stays, with a crack at its right edge.
+// A crashed node: its box gets a crack along the right edge.
 function crack(p, x, y0, y1) {
   const step = (y1 - y0) / 6, points = ["M", x, y0];
   for (let i = 1; i < 7; i++) points.push("L", x + (i === 6 ? 0 : i % 2 ? 6 : -6), y0 + i * step);
@@ -218,15 +218,15 @@ function crack(p, x, y0, y1) {
   p.path(points, { stroke: "lost", stroke_width: 1.8 });
 }
 
-// The point of an arrow that comes from (x0, y0).
+// The head of an arrow that comes from (x0, y0).
 function arrowHead(p, x0, y0, x, y, fill, size = 5.5) {
   const length = Math.hypot(x - x0, y - y0) || 1, dx = (x - x0) / length, dy = (y - y0) / length;
   const bx = x - dx * size * 1.5, by = y - dy * size * 1.5, w = size * 0.6;
   p.path(["M", x, y, "L", bx - dy * w, by + dx * w, "L", bx + dy * w, by - dx * w, "Z"], { fill });
 }
 
-// A waiting request: a hatched bar with a pause sign and the reason. It is open on the left if the wait began
-// before the picture.
+// A waiting request: a hatched bar with a pause symbol and the reason. It is open on the left if the wait
+// began before the picture.
 function parked(p, x, y, w, h, words, stroke_width = 1.1, isOpen = false) {
   const look = { fill: "surface", stroke: "edge", stroke_width }, r = Math.min(8, w / 2);
   if (isOpen) p.path(["M", x, y, "H", x + w - r, "Q", x + w, y, x + w, y + h / 2, "Q", x + w, y + h, x + w - r, y + h, "H", x], look);

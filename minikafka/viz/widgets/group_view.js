@@ -1,4 +1,4 @@
-// The group view, live: play a run, and change the group at the playhead.
+// The live group view. It plays a run and lets the reader change the group at the playhead.
 //
 //     story ─► layOutGroup ─► drawRun (once) ─► drawGroup (each frame) ─► patch the SVG
 //       ▲                                                                   │
@@ -6,8 +6,8 @@
 //
 // Without a kernel, the stored run can be played but not changed.
 
-// What can be done to the chosen member: [act, words, key].
-const MEMBER_ACTS = [["kill", "kill", "k"], ["leave", "let it leave", "l"], ["slow", "slow down", "s"], ["mend", "make it fast", "f"]];
+// The actions for the selected member: [act, label, key].
+const MEMBER_ACTS = [["kill", "kill", "k"], ["leave", "let it leave", "l"], ["slow", "slow down", "s"], ["mend", "speed up", "f"]];
 
 export function still({ story, time, width }) {
   const at = Math.max(0, Math.min(story.end, time ?? firstInstant(story))), layout = layOutGroup(story, story.lanes, width, FRAME_PICTURE_PX);
@@ -29,12 +29,12 @@ export function inWords({ story, time }) {
     ...remarksOn(story.lanes, story.end).map(({ first, rest }) => `${first} ${rest}`)].join("\n");
 }
 
-// The legend for these lanes: [words, a function that draws the sign at x, y].
+// The legend for these lanes: [label, a function that draws the symbol at x, y].
 function signsIn({ lanes, isAlone }) {
   const has = state => lanes.some(lane => lane.partitions.some(({ owners }) => owners.some(step => step[0] > 0 && step[2] === state)));
   const bar = (member, state) => (p, x, y) => ownerBar(p, x + 1, y + 2, 28, 14, member, state);
   return [
-    ["A owns it", bar("A", "read")],
+    ["owned by A", bar("A", "read")],
     has("slow") && ["slow owner", bar("A", "slow")],
     has("dead") && ["unread: dead owner", bar("A", "dead")],
     ["unread: no owner", bar("", "new")],
@@ -42,12 +42,12 @@ function signsIn({ lanes, isAlone }) {
     (has("lost") || isAlone) && ["out of the group", (p, x, y) => cross(p, x + 15, y + 9, 3)],
     ["generation or epoch", (p, x, y) => generationMark(p, x + 15, y + 9.5, 2)],
     ["heartbeat", (p, x, y) => diamond(p, x + 15, y + 9)],
-    isAlone && ["waits to join", (p, x, y) => parked(p, x + 1, y + 2, 28, 14, "")],
-    isAlone && has("slow") && ["time between two polls", (p, x, y) => pollGapBar(p, x + 1, y + 2, 28, 14)],
+    isAlone && ["waiting to join", (p, x, y) => parked(p, x + 1, y + 2, 28, 14, "")],
+    isAlone && has("slow") && ["time between polls", (p, x, y) => pollGapBar(p, x + 1, y + 2, 28, 14)],
   ].filter(Boolean);
 }
 
-// The steps of the player: [ms, colour, sentence]. Events of one millisecond are one step.
+// The playback steps: [ms, colour, sentence]. Events in the same millisecond form one step.
 function stepsOf(story, lanes) {
   const events = [[0, "", "The run begins."], ...story.acts.map(([at, what, words]) => [at, what === "kill" ? "lost" : "ink-3", `${words}.`]),
     ...lanes.flatMap(lane => lane.events.map(([at, colour, words]) => [Math.min(at, story.end), colour, `${lane.name}: ${words}.`])),
@@ -61,8 +61,8 @@ class GroupView extends Player {
   constructor(model, root) {
     super(model, [0]);
     this.story = model.get("story");
-    this.only = -1; // the lane that is shown alone
-    this.chosen = null; // the name of a member
+    this.only = -1; // the only visible lane, or -1 for all
+    this.chosen = null; // the selected member's name
     this.hasKernel = false;
     this.error = "";
     this.build(root);
@@ -83,7 +83,7 @@ class GroupView extends Player {
     for (const name in this.listeners) this.model.off(name, this.listeners[name]);
   }
 
-  // A place on the track is a time of the run.
+  // Track positions are simply times in the run.
   placesOf(times) { return times; }
 
   isMoving() { return false; }
@@ -168,7 +168,7 @@ class GroupView extends Player {
   // Only the members of a GroupRun record what they process.
   showCosts() {
     const { lanes, isRecorded } = this.story, shown = cells => cells.slice(0, isRecorded ? 2 : 3);
-    const note = `Seconds without a living owner, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that were processed again"}.`;
+    const note = `Seconds without a live owner, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that were processed again"}.`;
     this.costs.replaceChildren(element("caption", {}, note),
       element("tr", {}, element("td"), ...shown(["unread", "revoked", "again"]).map(words => element("th", { scope: "col" }, words))),
       ...lanes.map(({ name, cost }) => element("tr", {}, element("th", { scope: "row" }, name),
@@ -185,7 +185,7 @@ class GroupView extends Player {
     this.status.className = this.error ? "mk-refused" : "";
     this.status.textContent = story.isRecorded ? "This is a recorded run."
       : !hasKernel ? "Run this cell to add, kill or slow down members."
-      : this.pending ? "Playing the run again …" : this.error || "Click a bar to choose a member and a time. Changes happen at the playhead.";
+      : this.pending ? "Rerunning …" : this.error || "Click a bar to choose a member and a time. Changes happen at the playhead.";
   }
 
   showOnly(index) {

@@ -19,11 +19,11 @@ const indexOfPartition = ({ name }) => name.slice(name.lastIndexOf("-") + 1);
 const totalLag = (lane, time) => lane.partitions.reduce((sum, { lag }) => sum + stepAt(lag, time)[1], 0);
 const stateOf = (member, time) => stepAt(member.states, time)?.[1];
 
-// Steps as [from, until, …values], without those that take no time.
+// Steps as [from, until, …values], excluding zero-length ones.
 const spansOf = (steps, end) => steps.map(([at, ...values], i) => [at, Math.min(end, steps[i + 1]?.[0] ?? end), ...values])
   .filter(([from, until]) => until > from);
 
-// The times in which a partition had no living owner, the longest first.
+// The periods when a partition had no live owner, longest first.
 function gapsOf(lane, end) {
   return lane.partitions.flatMap((partition, row) => spansOf(partition.owners, end)
     .filter(([, , , state]) => isUnread(state))
@@ -36,7 +36,7 @@ function firstInstant({ lanes, end }) {
   return whole(gap ? gap.from + (gap.until - gap.from) * 0.75 : end / 4);
 }
 
-// What a member does at an instant: wordings, the longest first.
+// Alternative labels for a member's current activity, longest first.
 function activityOf(lane, member, time) {
   const [since, state] = stepAt(member.states, time);
   const owned = lane.partitions.filter(({ owners }) => stepAt(owners, time)[1] === member.name);
@@ -55,7 +55,7 @@ function describeLane(lane, time) {
   return `${lane.name}: unread for ${lane.cost.unread_s.toFixed(1)} s in total. At ${inSeconds(time)}: ${[...members, `lag ${totalLag(lane, time)}`].join("; ")}.`;
 }
 
-// What this run shows: at most one remark of each kind, with the place of its call-out.
+// Remarks about this run: at most one of each kind, with its call-out position.
 function remarksOn(lanes, end) {
   const found = new Map();
   lanes.forEach((lane, index) => {
@@ -78,7 +78,7 @@ function remarksOn(lanes, end) {
 
 // ---- layout ----------------------------------------------------------------------------------------
 
-// Where everything is. Rows shrink so that the picture fits into `maxHeight`, as far as text allows.
+// Compute the layout. Rows shrink so that the picture fits into `maxHeight`, as far as text allows.
 function layOutGroup(story, lanes, width, maxHeight) {
   const isWide = width >= 640, isAlone = lanes.length === 1;
   const left = isWide ? 92 : 24, right = width - (isWide ? 206 : 30);
@@ -115,7 +115,7 @@ function memberAt(layout, px, py) {
   return "";
 }
 
-// ---- signs -------------------------------------------------------------------------------------------
+// ---- symbols -----------------------------------------------------------------------------------------
 
 function ownerBar(p, x, y, w, h, member, state, isChosen = false) {
   if (!member) return p.hatch(x, y, w, h, "ink-2", 4);
@@ -129,7 +129,7 @@ function ownerBar(p, x, y, w, h, member, state, isChosen = false) {
 
 const revokedMark = (p, x, y, h) => p.line(x, y - 0.5, x, y + h + 0.5, { stroke: "rule", stroke_width: 2.6 });
 
-// `hexagon`, small enough for the head of a lane.
+// A smaller `hexagon` that fits in a lane header.
 function generationMark(p, x, y, number) {
   p.path(["M", x, y - 9, "L", x + 9, y - 4.5, "V", y + 4.5, "L", x, y + 9, "L", x - 9, y + 4.5, "V", y - 4.5, "Z"],
     { fill: "read-soft", stroke: "read", stroke_width: 1.2 });
@@ -140,7 +140,7 @@ const pollGapBar = (p, x, y, w, h) => p.rect(x, y, w, h, { rx: 2, fill: "cell", 
 
 // ---- the whole run -------------------------------------------------------------------------------------
 
-// What does not depend on the playhead, as one shape.
+// Draw everything that does not depend on the playhead, as one shape.
 function drawRun(layout, chosen) {
   const { story, x, bottom, left, right } = layout, p = new Picture(layout.width);
   p.group(() => {
@@ -170,7 +170,7 @@ function drawOwners(p, layout, lane, index, chosen) {
   p.text(0, y + 16, shortened(lane.name, isWide ? left - 6 : width - 110, 12, true), "ink", 12, { bold: 1, halo: "surface" });
   p.text(width, y + 16, `${lane.cost.unread_s.toFixed(1)} s unread`, "ink", isWide ? 14 : 12, { bold: 1, text_anchor: "end", halo: "surface" });
   p.text(right + 28, first - 6, "lag", "ink-3", 11, { text_anchor: "end" });
-  if (isWide && !layout.isAlone) // the members' rows are not those of the partitions
+  if (isWide && !layout.isAlone) // member rows do not line up with partition rows
     p.rect(right + 37, first - 1, width - right - 37, layout.laneTop(index + 1) - first - 2, { rx: 5, fill: "raised" });
   const place = at => Math.max(left + 9, Math.min(right - 4, x(at)));
   lane.generations.forEach(([at, number], i) => {
@@ -234,7 +234,7 @@ function drawGroup(layout, run, time, chosen) {
     if (isWide) lane.members.forEach((member, i) => drawMemberNow(p, layout, lane, member, layout.memberTop(index, i), time, chosen));
   });
   if (isAlone) p.text(right + 28, bottom - 14, `${totalLag(layout.lanes[0], time)}`, "ink", 11, { text_anchor: "end", bold: 1 });
-  for (const { kind, index, from, until, row: i } of layout.remarks) // beside a gap that it would hide
+  for (const { kind, index, from, until, row: i } of layout.remarks) // keep the call-out from hiding the gap
     p.anchor(kind, x(until) - x(from) > 40 ? x(until) - 16 : x(from) - 15, layout.partitionTop(index, i) + row / 2);
   return p;
 }

@@ -2,10 +2,10 @@
 
     view = GroupView([(3_000, "join", "C"), (9_000, "kill", "B")])
     view                            # as a cell's last line: play it, add members, kill them
-    view.costs["eager"].unread_s    # how long partitions had no living owner
-    view.run.acts                   # including what the reader has clicked
+    view.costs["eager"].unread_s    # how long partitions had no live owner
+    view.run.acts                   # including the reader's clicks
 
-    GroupView(sim)                  # a group of your own run, view only
+    GroupView(sim)                  # a group from your own run, view only
 
 After each click the kernel plays the run again from its seed, once for each protocol.
 """
@@ -33,9 +33,9 @@ class GroupView(Played, files="group_view"):
     """Partitions with their owners over time, lag, members, heartbeats and generations.
 
     `source` is a list of acts `(ms, what, member)`, where `what` is "join", "leave", "kill", "slow"
-    or "mend". `options` are those of GroupRun: `members`, `partitions`, `seconds`, `records_per_s`,
-    `seed` and `configs`. Or `source` is a simulator or a trace, and `group` selects the group to
-    show.
+    or "mend". `options` are passed to GroupRun: `members`, `partitions`, `seconds`,
+    `records_per_s`, `seed` and `configs`. Alternatively, `source` is a simulator or a trace, and
+    `group` selects the group to show.
 
     The playhead starts at `at_ms`, or in the longest period in which a partition was unread.
     """
@@ -70,7 +70,7 @@ class GroupView(Played, files="group_view"):
         self._play([run])
         self.caption = f"seed {run.seed}"
         configs = (f"`{name.replace('_', '.')}` = {value}" for name, value in run.configs.items())
-        self.settings = ", ".join([f"{run.records_per_s} records a second", *configs])
+        self.settings = ", ".join([f"{run.records_per_s} records per second", *configs])
 
     @property
     def run(self) -> GroupRun:
@@ -86,8 +86,8 @@ class GroupView(Played, files="group_view"):
             used = {name for _, _, name in acts}
             member = next((name for name in NAMES[run.members :] if name not in used), "")
             if not member:
-                raise ValueError(f"a run can have {len(NAMES)} members at most")
-        if what in ("kill", "leave"):  # its later acts cannot happen any more
+                raise ValueError(f"a run can have at most {len(NAMES)} members")
+        if what in ("kill", "leave"):  # its later acts are no longer possible
             acts = [act for act in acts if act[2] != member or act[0] <= at_ms]
         self._play([*self._runs, replace(run, acts=(*acts, (at_ms, what, member)))])
 
@@ -125,7 +125,7 @@ class GroupView(Played, files="group_view"):
                 self.undo()
             elif request["what"] != "hello":
                 self.act(request["at_ms"], request["what"], request["member"])
-        except Exception as failure:  # the browser waits for a response in any case
+        except Exception as failure:  # the browser always needs a response
             error = str(failure)
         self.response = {"id": request.get("id"), "error": error}
 

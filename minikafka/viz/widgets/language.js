@@ -1,13 +1,13 @@
-// The picture of LANGUAGE.md: every sign, drawn by the same functions as in the widgets.
+// The figure in LANGUAGE.md: every symbol, drawn by the same functions as in the widgets.
 //
 //     ideas ▭▭▭▭▭▭      six, each with its colour and a shape that works without colour
-//     signs ▭▭▭▭▭▭      what each thing looks like, a cell for each
+//     signs ▭▭▭▭▭▭      one cell for each
 //           ▭▭▭▭▭▭
 //
 // viz/engine.py prepends glyphs.js to this file.
 
 const IDEAS = [
-  ["Written", "write", "producers, batches that fill, a write that lands", "a nib: points out or down"],
+  ["Written", "write", "producers, open batches, new writes", "a nib: points out or down"],
   ["Committed", "commit", "high watermark, in sync, acknowledged", "solid post, round badge, tick"],
   ["Read", "read", "consumers, positions, lag, groups", "a notch, a pointer from below"],
   ["Decided", "rule", "leaders, epochs, votes, heartbeats", "crown, ribbon, circle, diamond"],
@@ -15,7 +15,7 @@ const IDEAS = [
   ["Waiting", "edge", "parked requests, timers, not committed", "no colour: a hatch, an arc"],
 ];
 
-// Cells of a log from x on, committed, and one more of another kind.
+// Draw committed log cells starting at x. The last cell can be of another kind.
 function cells(p, x, y, count, last = "committed") {
   for (let i = 0; i < count; i++) batchBox(p, i === count - 1 ? last : "committed", x + i * 16, y, 16, 18);
 }
@@ -50,7 +50,7 @@ const SIGNS = [
     cells(p, x - 24, y - 16, 3);
     pin(p, x + 1, y + 2, y + 16);
   }],
-  ["Batch", "an outline round its records", (p, x, y) => {
+  ["Batch", "an outline around its records", (p, x, y) => {
     p.rect(x - 42, y - 17, 84, 34, { rx: 4, fill: "surface", stroke: "edge", stroke_width: 1.3 });
     for (let i = 0; i < 3; i++) p.rect(x - 37 + i * 25.5, y - 11, 23, 22, { rx: 2.5, fill: "cell" });
   }],
@@ -63,7 +63,7 @@ const SIGNS = [
   ["Key", "one shape per key, or text if there are many", (p, x, y) =>
     [0, 1, 2, 3].forEach(i => keyShape(p, i, x - 30 + i * 20, y))],
   ["Control record", "a pill: C commit, A abort", (p, x, y) => controlPill(p, x - 31, y - 14, 62, 28, "251", "C")],
-  ["Offset", "a place in the order, counted from 0", (p, x, y) => [41, 42, 43].forEach((offset, i) => {
+  ["Offset", "a position in the log, counted from 0", (p, x, y) => [41, 42, 43].forEach((offset, i) => {
     batchBox(p, "committed", x - 39 + i * 26, y - 10, 26, 20);
     p.text(x - 26 + i * 26, y + 4, `${offset}`, "ink", 11, { text_anchor: "middle" });
   })],
@@ -97,10 +97,10 @@ const SIGNS = [
     cut(p, x, y);
   }],
   ["Parked request", "a hatched bar that says why it ended", (p, x, y) => parked(p, x - 44, y - 9, 88, 17, "")],
-  ["Closed because", "full, linger, slot free, flush, memory, close", (p, x, y) =>
+  ["Close reason", "full, linger, slot free, flush, memory, close", (p, x, y) =>
     ["full", "linger", "slot", "flush", "memory", "close"].forEach((why, i) => closedBecause(p, x - 50 + i * 20, y, why, 0.85))],
   ["Acknowledged", "a tick: the record is safe", (p, x, y) => { p.line(x - 34, y, x + 2, y, { stroke: "edge" }); tick(p, x + 14, y); }],
-  ["Producer", "points out", (p, x, y) => {
+  ["Producer", "a pointed tag", (p, x, y) => {
     tag(p, x - 38, y - 13, 76, { h: 26 });
     p.text(x - 30, y + 4, "till", "write-text", 12, { bold: 1 });
   }],

@@ -1,4 +1,4 @@
-// The log strip, live: plays the story of some logs, moment by moment.
+// The live log strip. It plays the story of one or more logs, moment by moment.
 //
 //     story (columns from viz/story.py) ─► look(moment) ─► glide ─► Strip.draw ─► patch the SVG
 //                 ▲                                                                │
@@ -11,11 +11,11 @@
 // Each partition has its own axis, because the offsets of two partitions are unrelated. All lanes have the
 // same scale, so that their lengths can be compared.
 //
-// Not done: offsets beyond 2**53, which a browser's numbers cannot tell apart.
-// Not done: two fingers on a touch screen do not zoom; the buttons do.
+// Not done: offsets beyond 2**53, which JavaScript numbers cannot represent exactly.
+// Not done: pinch to zoom on a touch screen; use the buttons instead.
 
 const ZOOM_MS = 240;
-const KEY_SHAPES = 4, LENSES = 3; // with more lanes than this only one is unfolded
+const KEY_SHAPES = 4, LENSES = 3; // with more than LENSES lanes, only one is unfolded
 const IDEA = {
   produce: "write", append: "write", high_watermark: "commit", batch_acknowledged: "commit",
   position: "read", crashed: "lost", truncate: "lost", dropped: "lost", recovered: "lost",
@@ -90,7 +90,7 @@ function draw(story, common, span, shown, before = null) {
     strips.push(strip);
     y = strip.bottom;
   });
-  if (!strips.length) picture.text(0, y += 24, "No partition in this run.", "ink-3", 14);
+  if (!strips.length) picture.text(0, y += 24, "No partitions in this run.", "ink-3", 14);
   picture.height = y + (common.isCluster ? 12 : 2); // a call-out may be below a folded lane
   picture.strips = strips;
   return picture;
@@ -120,7 +120,7 @@ class LogStrip extends Player {
     this.versions = versions(this.story);
     this.cachedViews = []; // lane -> its cached view and version
     this.glide = new Glide();
-    this.span = null; // offsets in a window; null: as many as fit all files
+    this.span = null; // offsets per window; null fits all files
     this.scrollTargets = {}; // lane -> { offset, share }: a window that the reader moved
     this.focus = {}; // lane -> offset in the middle of its lens
     this.held = false;
@@ -165,7 +165,7 @@ class LogStrip extends Player {
       element("div", {}, ...keys, foldingSection("Legend", false, this.buildLegend()), this.numbers));
   }
 
-  // Which partition a key goes to, and why.
+  // The table that shows how each key maps to a partition.
   buildKeyTable() {
     const shapes = keysOf(this.story), table = element("div", { class: "mk-keys" });
     for (const { text, hash, partition } of this.story.keys)
@@ -196,11 +196,11 @@ class LogStrip extends Player {
     if (lanes.some(lane => Object.keys(lane.readers).length))
       add("a consumer’s next offset", p => pointer(p, 15, 5));
     if (lanes.some(lane => lane.epoch.value.length))
-      add("leader of the partition, and its epoch", p => { crown(p, 7, 9); ribbon(p, 15, 2, "e"); });
+      add("partition leader and its epoch", p => { crown(p, 7, 9); ribbon(p, 15, 2, "e"); });
     if (lanes.some(lane => lane.in_sync.value.length))
-      add("a replica that is in sync", p => badge(p, 15, 11, "1", true), 22);
+      add("in-sync replica", p => badge(p, 15, 11, "1", true), 22);
     if (lanes.some(lane => lane.in_sync.value.includes(0)))
-      add("a replica that is out of sync", p => badge(p, 15, 11, "1", false), 22);
+      add("out-of-sync replica", p => badge(p, 15, 11, "1", false), 22);
     return list;
   }
 
@@ -217,7 +217,7 @@ class LogStrip extends Player {
   buildKeys() {
     const lanes = this.story.lanes.length > 1 ? [", ", kbd("↑ ↓"), " choose a lane"] : [];
     return [kbd("space"), " plays, ", kbd("← →"), " step, ", kbd("+ − 0"), " zoom, ", kbd(", ."), " move the lens",
-      ...lanes, " · point at a strip to move its lens, click to hold it, drag to move the strip"];
+      ...lanes, " · hover over a strip to move its lens, click to pin it, drag to move the strip"];
   }
 
   // -- drawing ----------------------------------------------------------------------------------
@@ -242,7 +242,7 @@ class LogStrip extends Player {
     this.showMoment(moment, views);
   }
 
-  // A lane at a moment; looked up again only when it may have changed.
+  // A lane's view at a moment. It is cached until the lane may have changed.
   look(index, moment) {
     const version = this.versions[index][moment], known = this.cachedViews[index];
     if (known?.version === version && !known.view?.flights.length) return known.view;
@@ -275,7 +275,7 @@ class LogStrip extends Player {
 
   events() { return this.places.map((place, i) => [place, IDEA[this.story.moments.kind[i]]]); }
 
-  // -- words ------------------------------------------------------------------------------------
+  // -- text -------------------------------------------------------------------------------------
 
   showMoment(moment, views) {
     const { text, kind } = this.story.moments;
@@ -312,8 +312,8 @@ class LogStrip extends Player {
     return Math.max(near, Math.min(all, this.span ?? fit));
   }
 
-  // Show `factor` times as many offsets. The offset at a `share` of lane `index` keeps its place; other
-  // windows stay at the log's end, or around their middle when the reader moved them.
+  // Show `factor` times as many offsets. The offset at fraction `share` of lane `index` stays in place;
+  // other windows stay at the log's end, or zoom around their centre if the reader has moved them.
   zoom(factor, index = null, share = 0.5) {
     const before = this.offsets, lanes = { ...this.scrollTargets, ...(index === null ? {} : { [index]: null }) };
     this.span = before * factor;
@@ -386,7 +386,7 @@ class LogStrip extends Player {
     this.setFocus({ [index]: offset });
   }
 
-  // The lane under the pointer and the offset there; null outside of the strips.
+  // The lane under the pointer and the offset there; null outside the strips.
   pointed(event) {
     const [x, y] = pointIn(this.svg, this.size, event);
     const index = this.strips.findIndex(s => y >= s.yTag && y <= s.yReaders);

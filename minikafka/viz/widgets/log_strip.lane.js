@@ -1,11 +1,11 @@
 // One lane of a log strip: a partition's log on its broker.
 //
-//     ┌ tag: records on their way ┐                      a row per thing, from top to bottom,
+//     ┌ tag: records on their way ┐                      one row per item, from top to bottom,
 //                         HW 6 ◄▌▐► LEO 8                so nothing can collide:
 //     orders-0  …0000.log  …0004.log                       tag, flags, file tabs, batches,
 //     ♛ broker  [▭▭▭▭    ][▭▭▨▨ ┊                          index entries, log start, a row
 //     index       •  •      •                              per reader, and the lens: some
-//               log start 0    ╲   ╲                       records large, with key and value
+//               log start 0    ╲   ╲                       enlarged records, with key and value
 //               billing 2 ▲──lag 4──┤ ╲
 //               ╔0╗╔1╗ … ╔6╗╔7╗┊8 next
 //
@@ -34,7 +34,7 @@ class Strip {
     this.yLens = this.yReaders + this.pitch * readers + (layout.isTight ? 13 : 26);
     this.bottom = mix(Math.max(this.yReaders + (readers ? 17 : 4), this.yTab + 56),
       this.yLens + layout.lens + (layout.isTight ? 5 : readers ? 27 : 8));
-    // If room is short, a partition that never gets a record takes only one line.
+    // If space is tight, a partition that never gets a record takes only one line.
     this.isOneLine = layout.isTight && !layout.isCluster && !lane.log_end.value.some(end => end > 0);
     if (this.isOneLine) this.bottom = this.yReaders = y + 17;
   }
@@ -203,7 +203,7 @@ class Strip {
     paint.text(middle, y + 6, lines[1], ...style);
   }
 
-  // Whether this lane's largest offset fits `count` times. Showing only the small offsets would confuse.
+  // Whether this lane's largest offset fits `count` times. Showing only the small offsets would be confusing.
   isWide(view, room, count = 1) {
     return room >= count * textWidth(`${whole(view.log_end)}`, 11) + (count - 1) * textWidth("..", 11);
   }
@@ -233,7 +233,7 @@ class Strip {
     }
   }
 
-  // The index has an entry for some batches: a pin below each.
+  // Draw a pin below each batch that has an index entry.
   pins(view) {
     const { base, end, indexed } = this.lane.batches, stop = this.offset(this.layout.width + 20);
     let before = -Infinity;

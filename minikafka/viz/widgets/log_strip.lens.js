@@ -116,7 +116,7 @@ class Lens {
   }
 }
 
-// A key around (x, y) in at most `room`: its shape and its name, or the name alone.
+// Draw a key centred on (x, y), at most `room` wide: its shape and name, or just the name.
 function drawKey(paint, keys, key, x, y, room, isHatched) {
   const shape = keys.indexOf(key), letters = [...key];
   const wordings = [key, letters.slice(0, 5).join("") + "…", letters.slice(0, 3).join("") + "…", ""];

@@ -7,7 +7,7 @@
 //                                                            moved it, it ends at the log end
 
 const NEVER_ENDED = -1, ABSENT = -1;
-const FAR_PX = 44, NEAR_PX = 76; // a record's largest width at first, and when zoomed in
+const FAR_PX = 44, NEAR_PX = 76; // maximum record width: initial, and zoomed in
 
 function at(steps, moment) {
   let low = 0, high = steps.moment.length;
@@ -30,10 +30,10 @@ function look(story, index, moment, time = story.moments.time_us[moment]) {
     cut_from: lane.cut[moment] ?? -1, flights: flightsAt(story, index, moment, time),
     down: at(lane.down, moment) === 1, epoch: at(lane.epoch, moment),
     is_paused: at(lane.down, moment) === 2, follows: at(lane.follows, moment), in_sync: at(lane.in_sync, moment),
-    // Where the longest of the partition's logs ends: replicas show the same offsets.
+    // The end of the partition's longest log, so that all replicas show the same offsets.
     reach: Math.max(...replicasOf(story, index).map(i => at(story.lanes[i].log_end, moment) ?? 0)),
   };
-  // Another broker that leads in a later epoch has deposed this one.
+  // This broker is deposed if another one leads in a later epoch.
   view.is_deposed = story.lanes.some(other => other.name === lane.name
     && (at(other.epoch, moment) ?? -1) > view.epoch);
   lane.segments.base.forEach((base, i) => {
@@ -122,7 +122,7 @@ function describe(story, views) {
     ];
     sentences.push(words.join(", ") + (view.down ? "; broker down" : view.is_paused ? "; broker paused" : "") + ".");
   });
-  return sentences.join(" ") || "No partition yet.";
+  return sentences.join(" ") || "No partitions yet.";
 }
 
 // ---- windows -----------------------------------------------------------------------------------
@@ -144,14 +144,14 @@ function spans(story, room) {
   return { near: Math.min(fit, room / NEAR_PX), fit, all: Math.max(fit, all) };
 }
 
-// Where a window begins. A target `{ offset, share }` keeps an offset at a share of the window's width,
-// but no window reaches beyond the log's ends.
+// Where a window begins. A target `{ offset, share }` keeps an offset at a fixed fraction of the
+// window's width, but no window extends beyond the log's ends.
 function windowStart(lane, end, span, scrollTarget = null) {
   const latest = Math.max(lane.first, end - span);
   return scrollTarget ? Math.max(lane.first, Math.min(latest, scrollTarget.offset - scrollTarget.share * span)) : latest;
 }
 
-// Where a lens begins: at the end of what its window shows, or around the offset in `focus`.
+// A lens's start. The lens sits at the end of its window, or is centred on `focus`.
 function lensStart(view, capacity, to, focus = null) {
   const latest = Math.max(view.first, Math.floor(Math.min(view.log_end, to)) - capacity);
   return focus === null ? latest : Math.max(view.first,

@@ -29,7 +29,7 @@ class LogStrip(Played, files="log_strip"):
     are folded.
 
     `topics` selects the topics (by default, all but internal ones). `look_for` replaces the
-    sentences that are made from the trace. The playhead starts at the end of the trace.
+    sentences generated from the trace. The playhead starts at the end of the trace.
     """
 
     def __init__(
@@ -75,7 +75,7 @@ class LogStrip(Played, files="log_strip"):
 
 
 def what_to_look_for(story: Story) -> list[LookFor]:
-    """Sentences about this run: the first example of each kind that it has."""
+    """Sentences about this run, describing the first example of each feature."""
     kinds = (_files, _followers, _truncations, _appends, _lags, _log_starts, _index_entries)
     return [look for kind in kinds if (look := next(kind(story), None))][:MAX_LOOK_FOR]
 

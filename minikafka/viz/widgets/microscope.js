@@ -2,13 +2,13 @@
 // released.
 //
 //     slider ─► knobs ─► kernel ─► story ─► microscope.story.js ─► microscope.picture.js ─► here
-//                  └──► the stored grid, if no kernel answers ──►┘
+//                  └──► the stored grid, if no kernel replies ──►┘
 //
 // To detect a kernel, the widget sets `asked`. A kernel copies the value to `answered`.
 
 const PLAY_MS = 14_000, MIN_SPAN = 1_000, SETTINGS_LINE = 11, KNOB_LETTERS = 20, FRONT_SLIDERS = 3;
 
-// ---- the picture without a browser --------------------------------------------------------------
+// ---- static rendering ---------------------------------------------------------------------------
 
 function chosenBatch(layout, selected) {
   const side = layout.sides.find(each => each.name === selected?.[0]), batch = side?.batches[selected[1]];
@@ -123,7 +123,7 @@ class Microscope extends Player {
   }
 
   buildKeys() {
-    return [kbd("space"), " plays, ", kbd("← →"), " step, ", kbd("↑ ↓"), " select a batch, ", kbd("A B"), " go to a side, ",
+    return [kbd("space"), " plays, ", kbd("← →"), " step, ", kbd("↑ ↓"), " select a batch, ", kbd("A B"), " switch sides, ",
       kbd("Esc"), " deselects, ", kbd("+ − 0"), " zoom, ", kbd("PgUp PgDn"), " move the window"];
   }
 
@@ -138,7 +138,7 @@ class Microscope extends Player {
       p.rect(1, 2, 20, 16, { fill: "surface", stroke: "write" });
       p.line(22, 18, 22, 10, { stroke: "ink", stroke_width: 2.6 });
     });
-    add("it waits for an in-flight slot", p => p.hatch(1, 6, 28, 8, "edge", 4));
+    add("waiting for an in-flight slot", p => p.hatch(1, 6, 28, 8, "edge", 4));
     add("the producer compresses and sends it", p => packing(p, 3, 27, 10, 8, 2.5));
     add("in flight; the box is the time at the broker", p => { p.line(0, 10, 30, 10, { stroke: "ink-2" }); p.rect(11, 7, 9, 6, { fill: "surface", stroke: "ink-2" }); });
     add("a Produce request and its response", p => { p.line(4, 2, 14, 18, { stroke: "write", stroke_width: 1.5 }); p.line(18, 18, 28, 2, { stroke: "commit", stroke_width: 1.5 }); });
@@ -180,7 +180,7 @@ class Microscope extends Player {
 
   moves({ name }) { return this.isLive || Boolean(this.model.get("stored").names?.includes(name)); }
 
-  // The sliders that are always shown: the settings that differ, then those that the section is about.
+  // The sliders that are always shown: the settings that differ, then those listed in `sliders`.
   frontOf(movable) {
     const names = new Set([...this.story.differ, ...this.model.get("sliders")]);
     const front = [...names].flatMap(name => movable.filter(each => each.name === name));
@@ -251,7 +251,7 @@ class Microscope extends Player {
     input.style.setProperty("--mk-part", `${100 * input.value / (stops.length - 1)}%`);
   }
 
-  // A slider was released.
+  // Handle the release of a slider.
   turn({ name, sides }, value) {
     const knobs = { ...this.story.knobs };
     for (const side of sides) knobs[side] = { ...knobs[side], [name]: value };
@@ -290,7 +290,7 @@ class Microscope extends Player {
     if (!hasOwnKeys || isPlay) super.onKey(event);
   }
 
-  // Select the next batch: first those of A, then those of B.
+  // Select the next batch, going through A's batches and then B's.
   walk(by) {
     const all = this.layout.sides.flatMap(side => side.batches.map(batch => ({ side, batch }))), now = this.selected;
     const at = all.findIndex(each => each.batch === now?.batch);

@@ -117,7 +117,7 @@ class Plot {
       if (from === null || !this.shows(from, until)) return;
       const x0 = this.near(from), x1 = this.near(Math.min(until, this.view.time));
       picture.rect(x0, y, x1 - x0, 11, { fill: "surface", stroke: "edge" });
-      const words = fitting([`the program is late: ${lateWords(side.measured)}`, "the program is late", "late"], x1 - x0 - 12, 11);
+      const words = fitting([`program delayed: ${lateWords(side.measured)}`, "program delayed", "late"], x1 - x0 - 12, 11);
       const used = words ? textWidth(words, 11) + 10 : 0;
       picture.hatch(x0 + used, y, x1 - x0 - used, 11, "edge", 4.5);
       picture.text(x0 + 5, y + 9.4, words, "ink", 11);
@@ -140,10 +140,10 @@ class Plot {
     const signs = [], words = [], s = Math.min(1, side.tall / 24);
     for (const batch of side.batches) {
       if (!this.shows(batch.opened, batch.over)) continue;
-      const { y, h, middle } = this.place(side, batch), x0 = this.near(batch.opened), shut = Math.min(batch.closed, view.time);
-      const x1 = Math.max(x0 + 1.5, this.near(shut));
+      const { y, h, middle } = this.place(side, batch), x0 = this.near(batch.opened), openUntil = Math.min(batch.closed, view.time);
+      const x1 = Math.max(x0 + 1.5, this.near(openUntil));
       boxes.push("M", x0, y, "H", x1, "V", y + h, "H", x0, "Z");
-      this.staircase(fills, side, batch, y, h, shut, x1);
+      this.staircase(fills, side, batch, y, h, openUntil, x1);
       if (batch.closed > view.time) continue;
       const post = Math.max(2.5, Math.min(h, h * batch.wire / side.settings.batch_size));
       posts.push("M", x1 + 1, y + h, "V", y + h - post);
@@ -176,14 +176,14 @@ class Plot {
     for (const [x, y, text] of words) picture.text(x, y, text, "ink", 11, { halo: "surface" });
   }
 
-  // How full the batch is: a step for every record, batch.size at the top.
-  staircase(points, side, batch, y, h, shut, x1) {
+  // Draw the batch's fill level: one step per record, with batch.size at the top.
+  staircase(points, side, batch, y, h, openUntil, x1) {
     const each = (batch.size - HEADER_BYTES) / batch.count, most = Math.max(side.settings.batch_size, batch.size);
     const level = n => y + h - Math.max(1.5, h * (HEADER_BYTES + n * each) / most);
     points.push("M", this.near(batch.opened), y + h);
     for (let n = 1; n <= batch.count; n++) {
       const at = side.taken[batch.first + n - 1];
-      if (at > shut) break;
+      if (at > openUntil) break;
       points.push("H", this.near(at), "V", level(n));
     }
     points.push("H", x1, "V", y + h, "Z");
@@ -196,7 +196,7 @@ class Plot {
     if (batch.arrived <= this.view.time) rings.push("M", x - r, y, "A", r, r, 0, 1, 1, x + r, y, "A", r, r, 0, 1, 1, x - r, y);
   }
 
-  // Messages between the machines: slanted by the time they take.
+  // Draw the messages between machines. The slope shows the travel time.
   wires(side) {
     const { view } = this, sent = [], acks = [], asks = [], answers = [], under = side.broker + LANE_TALL;
     const line = (points, t0, y0, t1, y1) => {
@@ -240,7 +240,7 @@ class Plot {
     if (marks.length) picture.path(marks, { fill: "ink" });
   }
 
-  // The upper, hatched bar shows fetched records that wait for a poll. The lower bar shows their processing.
+  // The upper, hatched bar shows fetched records waiting for a poll. The lower bar shows their processing.
   buffer(side) {
     const { picture, view } = this, y = side.consumer + 3, yProcessing = side.consumer + 12, words = [];
     for (const fetch of side.fetches) {
@@ -399,7 +399,8 @@ function histogram(p, { x, y, w, h, title, latencies, scale, spread, fill, highe
   p.text(x + w, base + 12, ends, "ink-2", 11, { text_anchor: "end" });
 }
 
-// The four large numbers, each [value, unit, wordings]: those of the consumer if the comparison is about it.
+// The four large numbers, each [value, unit, labels]. They describe the consumer if fetch settings are
+// compared.
 function keyNumbers(story, { measured: m, settings }) {
   const short = v => v >= 100 ? thousands(whole(v)) : v >= 10 ? v.toFixed(1) : v.toFixed(2);
   const latency = ({ p50, p99 }, until) => [[short(p50), "ms", [`median ${until}`, `p50 ${until}`, "median"]], [short(p99), "ms", [`p99 ${until}`, "p99"]]];
@@ -441,7 +442,7 @@ function legendLine(picture, { sides, width, bottom }) {
   const counted = holds => sides.map(side => `${sides.length > 1 ? `${side.label} ` : ""}${side.batches.filter(holds).length}`).join(", ");
   const addReason = (words, holds, draw) => { if (sides.some(side => side.batches.some(holds))) add(`${words}: ${counted(holds)}`, draw); };
   add("closed because", null);
-  addReason("linger.ms is 0 (no sign)", isAtOnce, null);
+  addReason("linger.ms is 0 (no symbol)", isAtOnce, null);
   for (const why of Object.keys(CLOSE_REASONS))
     addReason(CLOSE_REASONS[why], batch => batch.why === why && !isAtOnce(batch), (px, py) => closedBecause(picture, px, py, why, 0.7));
   if (sides.some(side => side.settings.acks !== "0"))

@@ -50,8 +50,8 @@ STOPS: dict[str, Sequence[Any]] = {
     "mb_per_s": (1, 10, 125, 1_250),
     "fsync_ms": (0, 0.1, 1, 5),
 }
-"""The values of each slider. A widget adds the values that it was given. Any other setting gets a
-slider if A and B differ in it."""
+"""Each slider's stops. A widget adds the values that it was given. Any other setting gets a slider
+if A and B differ in it."""
 
 BATCHING = ("linger_ms", "batch_size")
 FETCHING = ("fetch_min_bytes", "fetch_max_wait_ms")
@@ -205,7 +205,7 @@ class Microscope(Played, files="microscope"):
             self.store()
         return super().get_state(key, drop_defaults)
 
-    # --- what programs read --------------------------------------------------------------------
+    # --- Python interface -- --------------------------------------------------------------------
     @property
     def result(self) -> Compared:
         """The numbers beside the picture."""
@@ -242,7 +242,8 @@ class Microscope(Played, files="microscope"):
 
 
 def _is_same(run: Run, settings: Settings) -> bool:
-    """Whether a larger `batch.size` changes nothing: no batch was full, and memory has room."""
+    """Whether a larger `batch.size` changes nothing: no batch was full, and memory did not run
+    out."""
     larger = settings["batch_size"]
     return (
         {**run.settings, "batch_size": larger} == settings

@@ -72,7 +72,7 @@ function instantsOf(story, sides, end) {
   return [...found].filter(at => at >= 0 && at <= end).sort((x, y) => x - y);
 }
 
-// ---- in words ----------------------------------------------------------------------------------
+// ---- descriptions ------------------------------------------------------------------------------
 
 const ms = us => `${(us / 1000).toFixed(us < 10_000 ? 2 : 1)} ms`;
 const whichRecords = (first, count) => count === 1 ? `record ${first}` : `records ${first} to ${first + count - 1}`;
@@ -86,15 +86,15 @@ export function headline(story) {
 
 const because = counts => Object.entries(counts).map(([why, count]) => `${count} ${CLOSE_REASONS[why] ?? why}`).join(", ");
 
-// What a late program waited for: memory, unless it calls flush() itself.
-const lateWords = ({ batches }) => batches.flush ? "send() or flush() blocks" : "send() blocks, buffer.memory is used up";
+// Why a program was blocked: it waited for memory, unless it calls flush() itself.
+const lateWords = ({ batches }) => batches.flush ? "send() or flush() blocks" : "send() blocks as buffer.memory is full";
 
 function sideWords({ label, measured: m, settings }, names) {
   const own = names.map(name => `${knobName(name)} = ${knobText(name, settings[name])}`).join(", ");
-  return `${label}${own ? ` (${own})` : ""}: ${plural(m.records, "record")}, ${thousands(whole(m.records_per_second))} a second, in ` +
+  return `${label}${own ? ` (${own})` : ""}: ${plural(m.records, "record")}, ${thousands(whole(m.records_per_second))} per second, in ` +
     `${plural(m.requests, "request")} of ${sizeText(m.sent_bytes)} in total. ${settings.acks === "0" ? "Sent" : "Acknowledged"} after ${m.acknowledged.p50} ms at the median, ` +
     `${m.acknowledged.p99} ms at p99; polled after ${m.polled.p50} ms and ${m.polled.p99} ms. Batches closed because: ${because(m.batches)}.` +
-    (m.blocked_ms ? ` The program was late for ${whole(m.blocked_ms)} ms: ${lateWords(m)}.` : "");
+    (m.blocked_ms ? ` The program was delayed by ${whole(m.blocked_ms)} ms: ${lateWords(m)}.` : "");
 }
 
 export function inWords({ story }) {
@@ -107,7 +107,7 @@ const isAboutConsumer = ({ differ }) => differ.length > 0 && differ.every(name =
 const FETCH_ENDS = { bytes: "waited for enough bytes", timeout: "timed out", "at once": "returned at once" };
 const stillWaiting = ({ fetches, fetches_because }) => fetches > Object.values(fetches_because).reduce((a, b) => a + b, 0);
 
-// What to look for in this run, each [anchor, first words, the rest].
+// The "Look for" items for this run, each [anchor, first words, the rest].
 export function looksOf({ story }) {
   const sides = ["a", "b"].filter(name => story[name]).map(name => ({ name, label: name.toUpperCase(), ...story[name].measured }));
   const isConsumer = isAboutConsumer(story), listed = (counts, format) => Object.entries(counts).sort((x, y) => y[1] - x[1]).map(format).join(", ");
@@ -117,7 +117,7 @@ export function looksOf({ story }) {
     : [name, `${label} sends ${plural(m.records, "record")} in ${plural(m.requests, "request")}.`,
       `Why its batches closed: ${listed(m.batches, ([why, count]) => `${CLOSE_REASONS[why] ?? why} (${count})`)}.`]);
   for (const side of sides.filter(each => each.blocked_ms))
-    looks.push([`${side.name}.wire`, `The program of ${side.label} waits for ${whole(side.blocked_ms)} ms:`, `${lateWords(side)}.`]);
+    looks.push([`${side.name}.wire`, `${side.label}’s program waits for ${whole(side.blocked_ms)} ms:`, `${lateWords(side)}.`]);
   if (sides.length < 2) return looks;
   const isPolled = isConsumer || sides.some(({ name }) => story.knobs[name].acks === "0");
   const median = side => (isPolled ? side.polled : side.acknowledged).p50 * 1000, [fast, slow] = sides.sort((x, y) => median(x) - median(y));
@@ -126,18 +126,18 @@ export function looksOf({ story }) {
     : [`${fast.label} is faster.`, `${half}; ${slow.label} needs ${ms(median(slow))}.`]]];
 }
 
-// With linger.ms 0 and a free slot, a batch closes at once. It gets no sign.
+// With linger.ms 0 and a free slot, a batch closes immediately and gets no symbol.
 const isAtOnce = ({ why, opened, closed }) => why === "linger" && closed - opened < 100;
 
 // Describe a batch from its first record to its last poll.
 function batchWords(side, batch) {
   const wire = batch.wire < batch.size ? ` (${sizeText(batch.wire)} on the wire)` : "", waited = batch.sent - batch.closed, worked = batch.left - batch.sent;
   const parts = [`${side.label}, batch ${batch.index + 1}: ${whichRecords(batch.first, batch.count)}, ${sizeText(batch.size)}${wire}.`,
-    isAtOnce(batch) ? "Closed at once, linger.ms is 0." : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${CLOSE_REASONS[batch.why] ?? batch.why}.`];
+    isAtOnce(batch) ? "Closed at once because linger.ms is 0." : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${CLOSE_REASONS[batch.why] ?? batch.why}.`];
   if (waited > 100) parts.push(`Waited ${ms(waited)} for a slot.`);
   if (worked > 100) parts.push(`The producer took ${ms(worked)} to ${side.settings.compression_type === "none" ? "" : "compress and "}send it.`);
   parts.push(side.settings.acks === "0" ? `Sent at ${ms(batch.left)}, never acknowledged.`
-    : `In flight ${ms(batch.acked - batch.left)}, ${ms(batch.answered - batch.arrived)} of it at the broker; acknowledged at ${ms(batch.acked)}.`);
+    : `In flight for ${ms(batch.acked - batch.left)}, ${ms(batch.answered - batch.arrived)} of it at the broker; acknowledged at ${ms(batch.acked)}.`);
   if (batch.fetch?.parked != null) parts.push(`Its fetch was parked for ${ms(batch.fetch.answered - batch.fetch.parked)} (${batch.fetch.why}).`);
   if (batch.polled !== undefined) parts.push(`Polled at ${ms(batch.polled)}.`);
   return parts.join(" ");

@@ -1,6 +1,6 @@
-// Show a widget on a page without Jupyter. An anywidget's module needs only a small model.
+// Show a widget on a page without Jupyter. An anywidget module needs only a small model.
 
-// `save` sends the reader's changes to a kernel, and `update` applies the changes of the kernel.
+// `save` sends the reader's changes to a kernel, and `update` applies the kernel's changes.
 function createModel(state, save = () => {}) {
   const listeners = {};
   let unsaved = {};

@@ -24,7 +24,7 @@ function workSign(p, x, y, isNew, isNow) {
   p.path(points, { stroke: ink, stroke_width: 1.5 });
 }
 
-// Records that wait, in a box with their number.
+// A box that shows the number of queued records.
 function queueBox(p, x, y, count) {
   p.rect(x - 9, y - 8, 18, 16, { rx: 2, fill: "surface", stroke: "edge", stroke_width: 1.1 });
   p.hatch(x - 9, y - 8, 18, 16, "edge", 5);
@@ -40,12 +40,12 @@ function layout(state, width) {
   return { width, w, body, isWide, height: second[1] + tall, sides: [[0, 0], second] };
 }
 
-// A side has its systems (`places`), the programs between them, a head and a foot with its numbers.
+// A side has its systems (`places`), the programs between them, a header, and a footer with its numbers.
 class Side {
   constructor(picture, state, side, where, [x, y], view) {
     Object.assign(this, { picture, state, side, view, x, y, w: where.w, body: where.body, top: y + HEAD });
     this.places = {};
-    this.taken = []; // positions of the signs
+    this.taken = []; // symbol positions
     this.now = side.programs.find(one => one.todo);
   }
 
@@ -89,7 +89,7 @@ class Side {
     }
   }
 
-  // Draw a program as a line. Its style shows whether it runs.
+  // Draw a program as a line. Its style shows whether it is running.
   line(one, [x0, y0], [x1, y1]) {
     const { picture, state, view } = this, at = p => [mix(x0, x1, p), mix(y0, y1, p)];
     const isChosen = one.from === view.selected || one.to === view.selected;
@@ -104,7 +104,7 @@ class Side {
     }
   }
 
-  // Draw the signs for waiting records, lost records and pending work, at free places above all lines.
+  // Draw the symbols for waiting records, lost records and pending work, in free spots above all lines.
   signs(one, [x0, y0], [x1, y1]) {
     const { picture } = this;
     const free = (from, w) => {
@@ -150,7 +150,7 @@ class PointToPoint extends Side {
   }
 }
 
-// Sources above, the log between, targets below, each with its position in the log.
+// Sources are at the top and the log is in the middle. Targets are below, each at its log position.
 class OneLog extends Side {
   queueAt = 0.17;
   workAt = 0.42;
@@ -162,7 +162,7 @@ class OneLog extends Side {
     this.xEnd = this.x + w - TAG - 46; // where the next record goes
     this.yLane = this.top + state.sources.length * ROW + 10;
     const landed = side.programs.reduce((sum, p) => sum + (p.to === LOG ? p.carried : 0), 0);
-    this.end = mix(state.end - landed, state.end, this.view.p); // as drawn: it grows while records land
+    this.end = mix(state.end - landed, state.end, this.view.p); // animated: grows as records arrive
     this.landing = this.view.p < 1 ? state.end - landed : state.end;
     const appendPoint = [this.xEnd + this.cell / 2, this.yLane - 10];
     const writers = side.programs.filter(p => p.to === LOG).map(p => [p, [this.x + TAG, this.yOf(state.sources, p.from, this.top)], appendPoint]);
@@ -231,7 +231,7 @@ function draw(state, where, view) {
   return picture;
 }
 
-// Moments of a story, one below the other, each [caption, acts, second].
+// Draw several moments stacked vertically. Each is [caption, acts, second].
 export function still({ start, frames, width }) {
   const picture = new Picture(width), labels = [];
   for (const [caption, acts, tick] of frames) {
@@ -259,13 +259,13 @@ class Pipelines {
     this.acts = [...model.get("acts")];
     this.state = run(model.get("start"), this.acts, model.get("tick"));
     this.selected = this.state.targets[1]?.name ?? systems(this.state)[0]?.name ?? "";
-    this.chosen = []; // what was selected before each act
+    this.chosen = []; // the selection before each act
     this.p = 1; // how much of the last second has passed
     this.playing = false;
     this.speed = 1;
     this.frame = 0;
     this.words = "";
-    this.calm = matchMedia("(prefers-reduced-motion: reduce)");
+    this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
     this.build(root);
     this.watch = new ResizeObserver(([entry]) => this.resize(entry.contentRect.width));
     this.watch.observe(this.figure);
@@ -312,8 +312,8 @@ class Pipelines {
 
   buildSide() {
     const rules = [
-      ["A source makes one record per second.", "Point to point, it sends the record to every target through a separate pipeline. With a log, it writes the record once."],
-      [`A buffer holds ${BUFFER} records`, `in the memory of its source. When it is full, ${this.sourceNames("drops")} drop the next record; ${this.sourceNames("waits")} stop and wait.`],
+      ["A source produces one record per second.", "Point to point, it sends the record to every target through a separate pipeline. With a log, it writes the record once."],
+      [`A buffer holds ${BUFFER} records`, `in its source’s memory. When it is full, ${this.sourceNames("drops")} drop the next record; ${this.sourceNames("waits")} stop and wait.`],
       ["A target reads the log at its own pace,", `up to ${READ} records per second. The log keeps everything, so a new target starts at offset 0. A pipeline carries up to ${CARRIED} records per second.`],
       ["Programs take time to write.", `A new system or a new database needs new programs. Each side has a team that writes one in ${WORK} s. A connection stops until its program is ready.`],
       ["The log never breaks in this model.", "A real log can. Later chapters show how replication protects it."],
@@ -335,10 +335,10 @@ class Pipelines {
     add("a record in transit", p => { p.line(0, 10, 30, 10, { stroke: "edge" }); p.circle(15, 10, 3, { fill: "write" }); });
     add("a program to be written", p => workSign(p, 15, 10, true, false));
     add("a program to be changed; filled while in progress", p => { workSign(p, 8, 10, false, false); workSign(p, 22, 10, false, true); });
-    add("records that wait in a buffer", p => queueBox(p, 15, 10, 3));
+    add("records waiting in a buffer", p => queueBox(p, 15, 10, 3));
     add("records lost", p => cross(p, 15, 10, 5));
     add("a broken connection", p => { p.line(0, 10, 30, 10, { stroke: "edge" }); cut(p, 15, 10); });
-    add("a source that waits", p => { for (const x of [12, 17]) p.line(x, 5, x, 15, { stroke: "ink", stroke_width: 2.4 }); });
+    add("a blocked source", p => { for (const x of [12, 17]) p.line(x, 5, x, 15, { stroke: "ink", stroke_width: 2.4 }); });
     add("a target’s position and lag", p => {
       pointer(p, 6, 6);
       p.line(6, 10, 28, 10, { stroke: "read", stroke_width: 2.4 });
@@ -352,7 +352,7 @@ class Pipelines {
       kbd("S"), " swaps its database, ", kbd("Delete"), " removes it · ", kbd("A"), " adds a source, ", kbd("T"), " a target · ", kbd("Z"), " undo"];
   }
 
-  // -- what the reader does -----------------------------------------------------------------------
+  // -- actions ------------------------------------------------------------------------------------
 
   act(verb, name) {
     if (!name) return;
@@ -380,7 +380,7 @@ class Pipelines {
     this.state = run(this.model.get("start"), this.acts, last[0]);
     this.p = 1;
     this.selected = this.chosen.pop() ?? systems(this.state)[0]?.name ?? "";
-    this.words = `Undone: ${last[1]} ${last[2]}. It is ${last[0]} s again.`;
+    this.words = `Undone: ${last[1]} ${last[2]}. Back at ${last[0]} s.`;
     this.saveState();
     this.redraw();
   }
@@ -453,7 +453,7 @@ class Pipelines {
     this.frame = 0;
     if (!(this.width > 40)) return;
     this.advance(now);
-    const where = layout(this.state, this.width), p = this.calm.matches && this.p < 1 ? 0.75 : this.p;
+    const where = layout(this.state, this.width), p = this.reducedMotion.matches && this.p < 1 ? 0.75 : this.p;
     const picture = draw(this.state, where, { p, selected: this.selected });
     this.places = picture.places;
     this.looks.show(looksOf(this.state), picture);

@@ -1,4 +1,4 @@
-// The model of the widget `Pipelines`: systems joined point to point, and the same through one log.
+// The model behind `Pipelines`: the same systems, connected point to point and through one log.
 //
 //     start, acts ─► run(until a second) ─► state
 //
@@ -9,7 +9,7 @@
 // A program moves records between two systems. Both sides have the same buffers and rules; only the
 // connections differ.
 //
-// The state depends only on the reader's actions and their times. So undo runs the model again without the
+// The state depends only on the reader's actions and their times, so undo runs the model again without the
 // last action.
 //
 // This is not Kafka. The log has one partition and one replica, commits at once, keeps everything and never
@@ -93,7 +93,7 @@ function second(state) {
   }
 }
 
-// A team writes one program after the other.
+// A team writes one program at a time.
 function work(side) {
   const next = side.programs.find(one => one.todo);
   if (next && --next.todo === 0) finish(side, next);
@@ -136,7 +136,7 @@ function run(start, acts, tick) {
   return state;
 }
 
-// ---- in words ----------------------------------------------------------------------------------
+// ---- descriptions ------------------------------------------------------------------------------
 
 const formula = (state, sign) => {
   const [n, m] = [state.sources.length, state.targets.length];
@@ -153,14 +153,14 @@ function cost(state, [, verb, name]) {
     add: `Add ${name}: point to point, ${pipelines} must be written; with one log, ${programs}.`,
     remove: `Remove ${name}: point to point, ${pipelines} ${many === 1 ? "is" : "are"} removed; with one log, ${programs}.`,
     swap: `Swap the database of ${name}: point to point, ${pipelines} must change; with one log, ${programs}.`,
-    break: isSource(name) ? `Break ${name}: it makes no more records, and its buffered records are lost.`
+    break: isSource(name) ? `Break ${name}: it stops producing records, and its buffered records are lost.`
       : `Break ${name}: point to point, ${plural(many, "source")} cannot send; with one log, only its own position stops.`,
-    repair: isSource(name) ? `Repair ${name}: it makes records again.`
+    repair: isSource(name) ? `Repair ${name}: it produces records again.`
       : `Repair ${name}: point to point, it gets the buffered records; with one log, it continues from its position.`,
   }[verb];
 }
 
-// What to look for at this second, each [anchor, first words, the rest].
+// The "Look for" items for this second, each [anchor, first words, the rest].
 function looksOf(state) {
   const problems = (side, more = []) => [
     todo(side) && `The team has ${plural(todo(side), "program")} to write.`, side.lost && `Sources have lost ${plural(side.lost, "record")}.`,

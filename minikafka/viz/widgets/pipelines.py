@@ -4,9 +4,9 @@
     Pipelines(sources=2, targets=3)     # start with fewer systems
     Pipelines(acts=[(8, "break", "search"), (20, "repair", "search")], seconds=30)
 
-The model runs in the browser. Sources make records, buffers fill, and a team writes one program at
-a time. The reader adds, removes, breaks and repairs systems, and swaps their databases. The model
-is simpler than Kafka; widgets/pipelines.model.js lists its rules and the differences.
+The model runs in the browser. Sources produce records, buffers fill, and a team writes one program
+at a time. The reader adds, removes, breaks and repairs systems, and swaps their databases. The
+model is simpler than Kafka; widgets/pipelines.model.js lists its rules and the differences.
 
 The static picture and the text show two moments: the start and a later one.
 """
@@ -66,7 +66,7 @@ class Pipelines(Widget, files="pipelines"):
 
     def __repr__(self) -> str:
         n, m = self.start["sources"], self.start["targets"]
-        return f"Pipelines({n} × {m} against {n} + {m})"
+        return f"Pipelines({n} × {m} versus {n} + {m})"
 
     def svg(self, width: int = 720) -> str:
         """The start, and the current moment below it."""
@@ -85,6 +85,6 @@ class Pipelines(Widget, files="pipelines"):
         """The start and the current moment. Without any action, show the effect of a break."""
         start: Moment = (f"At the start, after {START} s", [], START)
         if self.acts:
-            return [start, (f"And after {self.tick} s", self.acts, self.tick)]
+            return [start, (f"After {self.tick} s", self.acts, self.tick)]
         broken: Act = (START, "break", "search")
         return [start, ("search breaks, and 12 s pass", [broken], START + 12)]

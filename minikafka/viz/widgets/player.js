@@ -3,22 +3,22 @@
 //     track (ms of playing) ─► moment, time ─► paint        play · step · scrub · keys move the head
 //
 // The playhead does not move in virtual time. Gaps between events range from microseconds to minutes, so a
-// linear clock would show only waiting. Instead, each gap lasts between LEAST_MS and MOST_MS on the screen.
+// linear clock would show only waiting. Instead, each gap lasts between MIN_GAP_MS and MAX_GAP_MS on the screen.
 // The clock shows the run's own time, and the picture depends only on that.
 //
 // A subclass builds its parts (`buildPicture`, `root`, `now`), then calls `begin`. It has
 // `layOut(width)`, `paint(now, jump)`, `events()` for the track's ticks, `isMoving(now)` and `keys()`.
 
-const LEAST_MS = 340, MOST_MS = 1100, LONGEST_MS = 120_000;
+const MIN_GAP_MS = 340, MAX_GAP_MS = 1100, LONGEST_MS = 120_000;
 const STEP_MS = 600;
 const SPEEDS = [0.5, 1, 2, 4];
 
-// Where each moment lies on the track, in milliseconds of playing at normal speed.
+// Each moment's track position, in milliseconds of playback at normal speed.
 function timeline(times) {
   const gaps = times.slice(1).map((t, i) => t - times[i]);
   const waits = gaps.filter(gap => gap > 0).sort((a, b) => a - b);
   const usual = waits[waits.length >> 1] ?? 1;
-  const long = gaps.map(gap => LEAST_MS + (MOST_MS - LEAST_MS) * gap / (gap + 4 * usual));
+  const long = gaps.map(gap => MIN_GAP_MS + (MAX_GAP_MS - MIN_GAP_MS) * gap / (gap + 4 * usual));
   const total = long.reduce((a, b) => a + b, 0), squeeze = Math.min(1, LONGEST_MS / (total || 1));
   const places = [0];
   for (const ms of long) places.push(places.at(-1) + ms * squeeze);
@@ -28,7 +28,7 @@ function timeline(times) {
 // Animated numbers, such as the positions of flags, pointers, windows and the lens.
 class Glide {
   constructor() { this.values = new Map(); }
-  // The value of `name` now, on its way to `target`; `jump` goes there at once.
+  // The current value of `name` as it animates towards `target`. `jump` skips the animation.
   to(name, target, now, jump, ms = 180) {
     let it = this.values.get(name);
     if (!it || jump) {
@@ -70,7 +70,7 @@ class Player {
     this.frame = 0;
     this.playing = false;
     this.jump = true;
-    this.calm = matchMedia("(prefers-reduced-motion: reduce)");
+    this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
   }
 
   begin() {
@@ -121,7 +121,7 @@ class Player {
     const sign = (name, label, act) => button(icon(name), act, { label, class: `mk-${name}` });
     this.playButton = sign("play", "Play", () => this.toggle());
     this.range = element("input", { type: "range", min: 0, max: Math.max(1, Math.round(this.end)),
-      step: 1, "aria-label": "Instant of the run" });
+      step: 1, "aria-label": "Playback position" });
     this.range.addEventListener("input", () => {
       this.pause();
       this.seek(this.range.value === this.range.max ? this.end : +this.range.value);
@@ -184,7 +184,7 @@ class Player {
 
   advance(now) {
     const elapsed = this.before === null ? 0 : Math.min(100, now - this.before);
-    if (this.calm.matches) { // reduced motion: play becomes step
+    if (this.reducedMotion.matches) { // with reduced motion, step instead of playing
       if (this.before === null) { this.before = now; return; }
       if (now - this.before < STEP_MS / this.speed) return;
       this.before = now;
@@ -246,7 +246,7 @@ class Player {
     this.frame = 0;
     if (!this.layout) return;
     if (this.playing) this.advance(now);
-    this.paint(now, this.jump || this.calm.matches);
+    this.paint(now, this.jump || this.reducedMotion.matches);
     this.jump = false;
     if (this.playing || this.isMoving(now)) this.redraw();
   }
@@ -265,7 +265,7 @@ class Player {
     const act = {
       " ": onButton ? null : () => this.toggle(),
       ArrowRight: () => this.step(1), ArrowLeft: () => this.step(-1),
-      PageDown: () => this.step(1), PageUp: () => this.step(-1), // a presenter's remote
+      PageDown: () => this.step(1), PageUp: () => this.step(-1), // presentation remotes
       Home: () => { this.pause(); this.seek(0); this.savePosition(); },
       End: () => { this.pause(); this.seek(this.end); this.savePosition(); },
       ...this.keys(),

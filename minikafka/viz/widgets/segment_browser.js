@@ -99,7 +99,7 @@ class SegmentBrowser extends Player {
       "aria-label": "The selected batch" });
     this.root = chrome(this.model, "mk-segments", this.buildKeys(), this.buildAsk(),
       frameBody(this.buildSide(), this.figure, this.buildBar(), this.now, foldingSection("Files", false, this.files)), this.detail);
-    this.range.setAttribute("aria-label", "Step of the search");
+    this.range.setAttribute("aria-label", "Search step");
     this.root.addEventListener("keydown", event => { if (!event.target.closest(".mk-ask input")) this.onKey(event); });
     this.svg.addEventListener("click", event => this.choose(this.placeAt(event)));
     this.svg.addEventListener("pointermove", event => { this.svg.style.cursor = this.placeAt(event) ? "pointer" : ""; });
@@ -117,7 +117,7 @@ class SegmentBrowser extends Player {
         if (input.value !== "" && Number.isSafeInteger(+input.value)) this.ask(this.model.get("by"), +input.value);
       });
     this.hint = element("output", { class: "mk-hint" });
-    const by = element("div", { class: "mk-by", role: "group", "aria-label": "Kind of search" }, ...this.buttons);
+    const by = element("div", { class: "mk-by", role: "group", "aria-label": "Search type" }, ...this.buttons);
     return element("div", { class: "mk-ask" }, by, this.number, this.slider, this.hint);
   }
 
@@ -132,7 +132,7 @@ class SegmentBrowser extends Player {
   buildLegend() {
     const list = element("div", { class: "mk-legend" });
     const add = (words, paintIt) => list.append(glyph(30, 18, paintIt), element("span", {}, words));
-    add("a step of the search, and what was compared", p => {
+    add("a search step and its comparison", p => {
       p.line(1, 9, 29, 9, { stroke: "edge" });
       callOut(p, "1", 15, 9);
     });
@@ -158,7 +158,7 @@ class SegmentBrowser extends Player {
       kbd("↑ ↓"), " select a batch, ", kbd("Enter"), " shows its header, ", kbd("Esc"), " returns to the search"];
   }
 
-  // -- asking -------------------------------------------------------------------------------------------
+  // -- search form --------------------------------------------------------------------------------------
 
   limits(by) {
     const { segments, log_start, log_end } = this.directory;
@@ -200,7 +200,7 @@ class SegmentBrowser extends Player {
     const [low, high] = this.limits(by), name = isTime ? "Timestamp in ms" : "Offset";
     for (const input of [this.number, this.slider]) {
       input.hidden = by === "recovery";
-      input.setAttribute("aria-label", input === this.slider ? `${name}, by sliding` : name);
+      input.setAttribute("aria-label", input === this.slider ? `${name} slider` : name);
       if (input === this.slider) { input.min = low; input.max = high; }
       if (+input.value !== value || input.value === "") input.value = value;
     }
@@ -210,7 +210,7 @@ class SegmentBrowser extends Player {
     this.hint.textContent = hints[by];
   }
 
-  // -- choosing -----------------------------------------------------------------------------------------
+  // -- selection ----------------------------------------------------------------------------------------
 
   seek(place, jump) { this.chosen = null; super.seek(place, jump); }
   play() { this.chosen = null; super.play(); }

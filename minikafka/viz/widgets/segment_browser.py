@@ -1,10 +1,10 @@
 """The segment browser as a widget: a partition's directory, and how an offset is found in it.
 
-    SegmentBrowser("/tmp/kafka/orders-0")                      # of any Kafka broker, running or not
-    SegmentBrowser("orders-0", files=broker.files)             # of a simulated broker's disk
+    SegmentBrowser("/tmp/kafka/orders-0")                      # from any broker, running or not
+    SegmentBrowser("orders-0", files=broker.files)             # from a simulated broker's disk
     SegmentBrowser(path, offset=1234)                          # opens with this search
     SegmentBrowser(path, timestamp_ms=1_700_000_000_000)       # or with this one
-    SegmentBrowser(path, recovery=True)                        # what a start after a crash would do
+    SegmentBrowser(path, recovery=True)                        # what crash recovery would do
 
 The widget reads the files once and never writes them. The search runs in the browser, so the reader
 can search again without a kernel. Viewers without JavaScript show SVG, and terminals show text.

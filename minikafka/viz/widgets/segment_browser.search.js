@@ -1,10 +1,10 @@
-// The search that a broker makes in a partition's directory, step by step, over columns.
+// A broker's search through a partition's directory, reproduced step by step from the column data.
 //
 //     file names ─► .timeindex ─► .index ─► headers in the .log ─► batch
 //     bisect        bisect        bisect    hop by hop             (its records, for a timestamp)
 //
 // It makes the same probes as Log.read, Log.offset_for_timestamp and SparseIndex.slot_of (log/). Each probe
-// is a step with a description and a count of bytes read. `recovery` shows a start after a crash.
+// is a step with a description and a count of bytes read. `recovery` shows crash recovery.
 
 const HEADER_BYTES = 61, FEW_HOPS = 6, FEW_FILES = 6;
 const CODECS = ["none", "gzip", "snappy", "lz4", "zstd"];
@@ -23,13 +23,13 @@ function timeWords(ms, isShort = false) {
   return isShort ? text.slice(11, 23) : `${text.slice(0, 10)} ${text.slice(11, 23)}`;
 }
 
-// Shorter forms of a timestamp: without its hours, then without its minutes.
+// Shorter forms of a timestamp: without hours, then without minutes.
 function timeWordings(ms) {
   const words = timeWords(ms, true);
   return words.includes(":") ? [0, 3, 6].map(skip => words.slice(skip)) : [words, words.replace(/\.\d+ s$/, " s")];
 }
 
-// ---- columns to things ---------------------------------------------------------------------------
+// ---- columns to objects --------------------------------------------------------------------------
 
 function summed(differences) {
   let sum = 0;
@@ -43,8 +43,8 @@ function opened(directory) {
     const segment = { ...s, at, batches: batchesOf(s),
       index: offsets.map((relative, i) => ({ key: s.base + relative, relative, to: positions[i] })),
       time_index: times.map((time, i) => ({ key: time, relative: relatives[i], to: s.base + relatives[i] })) };
-    segment.isWhole = s.begin === 0 && s.end === s.log_bytes; // read from its first byte to its last
-    segment.hasTail = Boolean(s.damage) && s.end < s.log_bytes && s.end >= s.damage.position; // no batch begins there
+    segment.isWhole = s.begin === 0 && s.end === s.log_bytes; // the entire file was read
+    segment.hasTail = Boolean(s.damage) && s.end < s.log_bytes && s.end >= s.damage.position; // trailing non-batch bytes
     const noted = segment.isWhole ? -1 : segment.time_index.at(-1)?.key ?? -1;
     segment.largest = segment.batches.reduce((most, batch) => Math.max(most, batch.max_timestamp), noted);
     segment.index.forEach(entry => { entry.fault = faultOf(segment, entry); });
@@ -66,7 +66,7 @@ function batchesOf(s) {
   });
 }
 
-// The batch that begins at this byte; -1 where none does, or none was read.
+// The batch that begins at this byte; -1 if there is none or it was not read.
 function batchAt(segment, position) {
   const { batches } = segment;
   let low = 0, high = batches.length;
@@ -77,10 +77,10 @@ function batchAt(segment, position) {
   return batches[low]?.position === position ? low : -1;
 }
 
-// What is wrong with an index entry, as a lookup would notice it.
+// The error that a lookup would find in an index entry, if any.
 function faultOf(segment, entry) {
   if (entry.to < 0 || entry.to > segment.log_bytes)
-    return `points to byte ${thousands(entry.to)}, the file ends at ${thousands(segment.log_bytes)}`;
+    return `points to byte ${thousands(entry.to)}, but the file ends at ${thousands(segment.log_bytes)}`;
   if (segment.hasTail && entry.to >= segment.end) return "points into the torn bytes";
   if (entry.to < segment.begin || entry.to >= segment.end) return "";
   const batch = segment.batches[batchAt(segment, entry.to)];
@@ -115,13 +115,13 @@ function byName(run, offset) {
   return low - 1;
 }
 
-// The last entry whose key is at most `target`; -1 if none is (SparseIndex.slot_of).
+// The last entry whose key is at most `target`; -1 if there is none (SparseIndex.slot_of).
 function slotOf(run, segment, which, target) {
   const entries = segment[which], isTime = which === "time_index", count = entries.length;
   const words = key => isTime ? timeWords(key, true) : `${key}`;
   let low = 0, high = count;
   if (!count) run.addStep(which, "empty", segment[`${which}_bytes`] < 0
-    ? "The file is missing: start at the first batch" : "No entry yet: start at the first batch");
+    ? "The file is missing: start at the first batch" : "No entries yet: start at the first batch");
   while (low < high) {
     const middle = (low + high) >> 1, { key } = entries[middle], isRight = key <= target;
     const compared = `${words(key)} ${isRight ? "≤" : ">"} ${words(target)}`;
@@ -139,7 +139,7 @@ function find(run, segment, offset) {
   let position = entry ? entry.to : 0;
   run.addStep("index", "jump", entry
     ? `entry ${slot + 1}: the batch that ends with ${entry.key} is at byte ${thousands(position)}: go there`
-    : "no entry before it: begin at byte 0", { slot, position, brief: `byte ${thousands(position)}` });
+    : "no earlier entry: start at byte 0", { slot, position, brief: `byte ${thousands(position)}` });
   if (entry?.fault) {
     position = 0;
     run.addStep("index", "lie", `The entry is wrong: ${entry.fault}. The broker rebuilds both indexes and searches again`,
@@ -177,12 +177,12 @@ function hops(run, segment, first, end, why, brief) {
   for (let i = 1; i < stops.length; i++) hop(stops[i - 1], stops[i]);
 }
 
-// ---- the three questions ------------------------------------------------------------------------------
+// ---- the three modes ----------------------------------------------------------------------------------
 
 function searchOffset(directory, offset) {
   const run = new Steps(directory), { log_start, log_end, segments } = directory;
   if (offset < log_start || offset > log_end) {
-    const holds = log_end > log_start ? `The log holds ${log_start} to ${log_end - 1}` : "The log holds no record";
+    const holds = log_end > log_start ? `The log holds ${log_start} to ${log_end - 1}` : "The log is empty";
     const behind = directory.cut && offset > log_end ? ", and recovery will cut off the rest" : "";
     run.addStep("names", "out", `${holds}${behind}: OFFSET_OUT_OF_RANGE`,
       { brief: "OFFSET_OUT_OF_RANGE" });
@@ -195,7 +195,7 @@ function searchOffset(directory, offset) {
   for (let at = byName(run, offset); at < segments.length; at++) {
     run.segment = at;
     const isNext = run.steps.some(step => step.kind === "next");
-    const why = isNext ? "it holds the next records" : "the last name that is not larger";
+    const why = isNext ? "it holds the next records" : "the nearest name at or below it";
     run.addStep("names", "file", `open ${fileName(segments[at].base)}: ${why}`,
       { low: at, high: at + 1, middle: at, brief: fileName(segments[at].base) });
     const found = find(run, segments[at], offset);
@@ -209,7 +209,7 @@ function searchOffset(directory, offset) {
 
 function offsetFound(run, segment, batch, offset) {
   const holds = batch.base > offset
-    ? `${offset} is gone (compacted); the next one left is in ${spanOf(batch)}`
+    ? `${offset} is gone (compacted); the next record is in ${spanOf(batch)}`
     : `${spanOf(batch)} holds ${offset}`;
   const bad = batch.bad ? ` The broker does not check the batch, but a consumer rejects it: ${batch.bad}` : "";
   run.addStep("log", "found", `${holds}: read from byte ${thousands(batch.position)} on.${bad}`,
@@ -219,7 +219,7 @@ function offsetFound(run, segment, batch, offset) {
 }
 
 function searchTimestamp(directory, timestamp) {
-  const segments = staying(directory), target = timeWords(timestamp, true);
+  const segments = survivingSegments(directory), target = timeWords(timestamp, true);
   const run = new Steps({ ...directory, segments });
   for (let at = 0; at < segments.length; at++) {
     let until = at;
@@ -236,12 +236,12 @@ function searchTimestamp(directory, timestamp) {
     run.addStep("names", "next", `${fileName(segment.base)}: no readable record is new enough`,
       { low: at, high: at + 1, middle: at, brief: "none here" });
   }
-  run.addStep("names", "end", `No record is from ${target} or later: the broker returns offset -1`);
+  run.addStep("names", "end", `No record at or after ${target}: the broker returns offset -1`);
   return run.done(null, `no record from ${target} or later`);
 }
 
 // The segments as recovery would leave them. A search by time ignores the rest.
-function staying({ segments, cut, is_set_aside }) {
+function survivingSegments({ segments, cut, is_set_aside }) {
   if (is_set_aside) return [];
   if (!cut) return segments;
   const last = segments[cut.segment], batches = last.batches.filter(batch => batch.position < cut.position);
@@ -265,7 +265,7 @@ function inSegment(run, segment, timestamp) {
   const start = Math.max(entry ? entry.to : segment.base, run.d.log_start);
   run.addStep("time_index", "jump", entry
     ? `entry ${slot + 1}: up to offset ${entry.to} no record is newer than ${timeWords(entry.key, true)}: continue at ${start}`
-    : `no entry before it: begin at offset ${start}`, { slot, brief: `offset ${start}` });
+    : `no earlier entry: start at offset ${start}`, { slot, brief: `offset ${start}` });
   let at = find(run, segment, start);
   const trusted = entry && at >= 0 ? trusts(run, segment, entry, slot) : true;
   if (!trusted) at = segment.batches.length ? 0 : -1;
@@ -282,7 +282,7 @@ function inSegment(run, segment, timestamp) {
   return null;
 }
 
-// The time entry must be that of the batch which holds its offset (Segment._trusted_time_entry).
+// The time entry must match the batch that holds its offset (Segment._trusted_time_entry).
 function trusts(run, segment, entry, slot) {
   const holder = segment.batches.find(batch => batch.last >= entry.to);
   if (!segment.isWhole || holder?.max_timestamp === entry.key) return true;
@@ -313,17 +313,17 @@ function timeFound(run, segment, batch, timestamp) {
   record ? `offset ${record[0]}` : `in ${spanOf(batch)}`);
 }
 
-// The recovery of a log that was not closed: check all unflushed bytes, and cut at the first damage.
+// Recover a log after an unclean shutdown: check all unflushed bytes, and cut at the first damage.
 function recovery(directory) {
   const run = new Steps(directory), { segments, cut, checked_from, recovery_point, log_end } = directory;
   if (!segments.length) {
-    run.addStep("names", "end", "No file: the log begins empty at offset 0");
+    run.addStep("names", "end", "No files: the log starts empty at offset 0");
     return run.done(null, "nothing to recover");
   }
   run.segment = cut ? cut.segment : segments.length - 1;
   const name = fileName(segments[checked_from].base);
   const row = at => ({ low: at, high: at + 1, middle: at });
-  const why = directory.was_closed ? `Closed cleanly: check only that ${name} ends with a whole batch`
+  const why = directory.was_closed ? `Closed cleanly: check only that ${name} ends with a complete batch`
     : recovery_point === null ? "No checkpoint says what was flushed: check every byte of every file"
       : `Flushed up to ${recovery_point}: check all files from ${name} on`;
   run.addStep("names", "point", why, { ...row(checked_from), brief: `check from ${name} on` });
@@ -343,7 +343,7 @@ function wholeFiles(run, first, end) {
   const fits = (from, until) => {
     const name = fileName(segments[from].base), read = segments.slice(from, until).reduce((sum, s) => sum + s.log_bytes, 0);
     run.addStep("names", "fits", until === from + 1
-      ? `${name}: ${batchesText(segments[from].batches.length)}, whole, in order, all CRCs match`
+      ? `${name}: ${batchesText(segments[from].batches.length)}, complete, in order, all CRCs match`
       : `${until - from} files from ${name} on: all CRCs match`,
     { low: from, high: until, middle: (from + until - 1) / 2, brief: "all CRCs match", read });
   };
@@ -369,7 +369,7 @@ function ask(directory, by, value) {
   return { ...result, looks: looksOf(directory, by, result) };
 }
 
-// What to look for in this search, each [anchor, first words, the rest].
+// The "Look for" items for this search, each [anchor, first words, the rest].
 function looksOf({ segments, cut, log_end }, by, { steps, found, segment: at, outcome, read }) {
   const looks = [], segment = segments[at], stepsOf = (part, kind) => steps.filter(step => step.part === part && step.kind === kind && step.segment === at);
   if (by === "recovery" && segment)
@@ -380,7 +380,7 @@ function looksOf({ segments, cut, log_end }, by, { steps, found, segment: at, ou
       ? `The name ${fileName(segment.base)} says that it starts at offset ${segment.base}.` : `Its newest record is from ${timeWords(segment.largest, true)}.`]);
     for (const part of ["time_index", "index"]) {
       const [jump] = stepsOf(part, "jump");
-      if (jump && segment[part].length) looks.push([part, `The ${part === "index" ? "offset" : "time"} index leads to ${jump.brief}.`,
+      if (jump && segment[part].length) looks.push([part, `The ${part === "index" ? "offset" : "time"} index points to ${jump.brief}.`,
         `The binary search reads ${stepsOf(part, "probe").length} of ${counted(segment[part].length, "entry", "entries")}.`]);
     }
     const skipped = stepsOf("log", "hop").reduce((sum, step) => sum + step.until - step.batch, 0);

@@ -30,7 +30,7 @@ class Sheet {
   constructor(directory, view, width, mostRows = Infinity) {
     this.d = directory; this.view = view; this.width = width; this.mostRows = mostRows;
     this.picture = new Picture(width);
-    this.picture.places = []; // what can be clicked: [x, y, w, h, {segment, batch}]
+    this.picture.places = []; // clickable areas: [x, y, w, h, {segment, batch}]
     this.y = 0;
     this.done = view.steps.slice(0, view.moment);
     const chosen = view.chosen ?? {};
@@ -58,15 +58,15 @@ class Sheet {
     return this.picture;
   }
 
-  // The steps of a part of the picture.
+  // The steps that belong to one part of the picture.
   steps(part) {
     return this.all.filter(step => step.part === part && (part === "names" || step.segment === this.final));
   }
 
-  // The steps that mark a batch of the shown file.
+  // The steps that mark a batch in the displayed file.
   marks() { return this.all.filter(step => step.batch !== undefined && step.segment === this.final); }
 
-  // The last step of this kind that has been made.
+  // The last completed step of this kind.
   made(part, kind) { return this.steps(part).filter(step => step.kind === kind && step.isDone).at(-1); }
 
   heading() {
@@ -79,12 +79,12 @@ class Sheet {
     const bytesRead = this.isBrowsing || !this.done.length ? ""
       : fitting([`${read} read so far`, `${read} read`], this.width * 0.42, 11, true);
     p.text(this.width, 13, bytesRead, "read-text", 11, { bold: 1, text_anchor: "end" });
-    const long = d.log_end > d.log_start ? [`${where} · ${size}`, where] : [`no record · ${size}`, "no record"];
+    const long = d.log_end > d.log_start ? [`${where} · ${size}`, where] : [`no records · ${size}`, "no records"];
     p.text(at, 13, fitting(long, this.width - at - textWidth(bytesRead, 11, true) - 10, 11), "ink-2", 11);
     this.y = 20;
   }
 
-  // -- halving ------------------------------------------------------------------------------------
+  // -- binary search ------------------------------------------------------------------------------
 
   // Draw a row per step: the remaining range, the step's number at its middle, and a description.
   ladder(rows, edge, middleOf = i => (edge(i) + edge(i + 1)) / 2) {
@@ -238,12 +238,12 @@ class Sheet {
     const p = this.picture, isTime = part === "time_index", y = this.y, jump = this.made(part, "jump"), fault = this.made(part, "lie");
     if (!entries.length) {
       freeSlot(p, 0.5, y, 130, CELL);
-      p.text(10, y + 19, "no entry", "ink-2", 11);
+      p.text(10, y + 19, "no entries", "ink-2", 11);
     }
     const words = entry => isTime ? timeWordings(entry.key) : [`${entry.key}`];
     const middle = { text_anchor: "middle" };
     const thin = cell < 5;
-    if (thin) this.teeth();
+    if (thin) this.entryTicks();
     entries.forEach((entry, i) => {
       const x = edge(i), isTarget = jump?.slot === i;
       if (thin && !isTarget && !entry.fault) return;
@@ -261,14 +261,14 @@ class Sheet {
   }
 
   // Draw ticks instead of entries if there are too many.
-  teeth() {
+  entryTicks() {
     const p = this.picture, y = this.y, points = [];
     p.rect(0.5, y, this.width - 1, CELL, { rx: 2, fill: "surface", stroke: "edge" });
     for (let x = 5; x < this.width - 2; x += 5) points.push("M", x, y + CELL - 9, "V", y + CELL - 1);
     p.path(points, { stroke: "edge", stroke_width: 0.8 });
   }
 
-  // Label the selected entry from outside if it is too narrow.
+  // Put the selected entry's label beside it if the entry is too narrow.
   beside(entry, part, x, cell) {
     const p = this.picture, { y } = this;
     const words = `${part === "time_index" ? timeWords(entry.key, true) : entry.key} → ${thousands(entry.to)}`;
@@ -577,7 +577,7 @@ class Sheet {
     if (file.name.endsWith(".timeindex")) return this.describeEntries(file, s.time_index, 12);
     if (file.name.endsWith(".index")) return this.describeEntries(file, s.index, 8);
     if (!file.name.endsWith(".log")) return file.summary;
-    if (s.damage) return s.damage.readable ? "damaged in the middle" : "torn at its end";
+    if (s.damage) return s.damage.readable ? "damaged in the middle" : "torn at the end";
     return s.at === this.d.segments.length - 1 ? "open for appends" : "closed";
   }
 

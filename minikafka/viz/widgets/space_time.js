@@ -2,7 +2,7 @@
 //
 //     space_time.story.js ─► space_time.plan.js ─► space_time.picture.js ─► here, beside space_time.side.js
 //
-// The picture shows a window of the run, which moves on when the playhead leaves it. The reader can also move
+// The picture shows a window of the run, which advances when the playhead leaves it. The reader can also move
 // it in the overview, or with the keys.
 
 const GLIDE_MS = 240, NEAR_PX = 12, AHEAD = 0.12, GRIP_PX = 7;
@@ -140,7 +140,7 @@ class SpaceTime extends Player {
     };
   }
 
-  // Tab walks the messages once there is a selection, and leaves the picture at either end.
+  // Tab steps through the messages once there is a selection, and leaves the picture at either end.
   onKey(event) {
     const isTab = event.key === "Tab" && event.target === this.root && this.model.get("selected") >= 0;
     if (isTab && this.walk(event.shiftKey ? -1 : 1)) event.preventDefault();
@@ -149,7 +149,7 @@ class SpaceTime extends Player {
     else super.onKey(event);
   }
 
-  // Select the next shown message. Returns whether there was one.
+  // Select the next visible message. Returns whether there was one.
   walk(by) {
     const { messages } = this.shown, now = this.model.get("selected");
     const at = messages.findIndex(message => message.index === now), next = at < 0 ? (by > 0 ? 0 : messages.length - 1) : at + by;
@@ -195,12 +195,12 @@ class SpaceTime extends Player {
       if (grip) this.spanTo(grip === "to" ? from : Math.min(now, to - 20), grip === "to" ? Math.max(now, from + 20) : to);
       else this.slide(start + now - time);
     };
-    const ends = ["pointerup", "pointercancel"]; // a finger may go on to scroll the page
+    const ends = ["pointerup", "pointercancel"]; // a touch may turn into a page scroll
     const stop = ({ type }) => {
       this.svg.removeEventListener("pointermove", move);
       for (const kind of ends) this.svg.removeEventListener(kind, stop);
       if (type === "pointercancel") this.spanTo(from, to);
-      this.dragged = type === "pointerup"; // then a click follows
+      this.dragged = type === "pointerup"; // a click event will follow
     };
     this.svg.setPointerCapture(event.pointerId);
     this.svg.addEventListener("pointermove", move);
@@ -270,7 +270,7 @@ class SpaceTime extends Player {
   // Move the window. If the playhead is before it, move the playhead to its end.
   slide(from, isGliding = false) {
     const { from: next, to } = windowAt(this.story, this.span, from);
-    this.glide = isGliding && !this.calm.matches ? { from: this.shownFrom ?? this.from, began: null } : null;
+    this.glide = isGliding && !this.reducedMotion.matches ? { from: this.shownFrom ?? this.from, began: null } : null;
     this.from = next;
     if (this.time < next) this.go(placeAfter(this.times, to) - 1);
     this.redraw();
@@ -373,7 +373,7 @@ class SpaceTime extends Player {
   }
 
   showPiece() {
-    this.piece.textContent = this.bytes.piece ? pieceSentence(this.bytes.piece) : "Point at a field or a byte, or use the arrow keys.";
+    this.piece.textContent = this.bytes.piece ? pieceSentence(this.bytes.piece) : "Hover over a field or a byte, or use the arrow keys.";
   }
 
   whyNoBytes({ size_bytes }) {

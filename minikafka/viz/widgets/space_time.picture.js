@@ -2,15 +2,14 @@
 //
 //     plan ─► draw(view) ─► patch the SVG
 //
-//     whole run ┃ ▂▁▂▂▁▂▂▁[▂▁▂]▂▂▁▂▂▁▂▂▁▂▂▁▂▂▁▂    only when a part of it is in view
+//     whole run ┃ ▂▁▂▂▁▂▂▁[▂▁▂]▂▂▁▂▂▁▂▂▁▂▂▁▂▂▁▂    only when part of it is in view
 //     producer  ┃ ▭ fills ▭ in flight ─────────┐
 //               ┃   ╲ Produce      ack ╱
 //     broker-1  ┃    ▪ LEO 3  ⚑ HW 3   ⏸ Fetch waits …
 //               ┃            ╱ Fetch        ╲ 88 B
 //     consumer  ┃           ▲ next 0         ▲ next 3
 //
-// A view is an instant, a window of time, and what is selected. `still` is the picture without a
-// browser.
+// A view consists of an instant, a time window and a selection. `still` draws the static picture.
 
 const SMALL = 14; // a bar this narrow has no label
 
@@ -29,7 +28,7 @@ function ticksIn({ from, to }, count) {
   return found;
 }
 
-// The arrows that touch a window. Arrows are sorted by their start.
+// The arrows that overlap a window. Arrows are sorted by their start.
 function arrowsIn(common, { from, to }) {
   const found = [];
   for (let i = placeAfter(common.starts, from - common.longest - 1); i < common.arrows.length; i++) {
@@ -40,7 +39,7 @@ function arrowsIn(common, { from, to }) {
   return found;
 }
 
-// The path of an event's sign, with its left edge at x and its middle at y.
+// The path of an event's symbol, with its left edge at x and its middle at y.
 function markPoints({ kind, idea }, x, y) {
   if (kind === "append") return ["M", x, y - 4, "H", x + 7, "V", y + 3, "H", x, "Z"];
   if (kind === "high_watermark")
@@ -72,7 +71,7 @@ class Strokes {
 class Diagram {
   constructor(common, view, picture) {
     this.common = common; this.view = view; this.picture = picture; this.focus = view.focus;
-    this.shift = LEFT - view.from * common.scale; // from pixels of the run to pixels of the picture
+    this.shift = LEFT - view.from * common.scale; // converts run coordinates to picture coordinates
     this.right = common.width - 2;
   }
 
@@ -134,7 +133,7 @@ class Diagram {
     }
   }
 
-  // Draw all messages sent so far. Returns the single arrows, which can get labels.
+  // Draw all messages sent so far. Returns the unbundled arrows, which can get labels.
   arrows() {
     const { common, view } = this, seen = arrowsIn(common, view).filter(arrow => arrow.t0 <= view.time);
     const drawn = seen.map(arrow => ({ arrow, part: this.part(arrow.message) })).filter(({ part }) => this.isWanted(part));
@@ -175,7 +174,7 @@ class Diagram {
     } else if (p > 0) arrowHead(paint, ...from, ...tip, message.idea, part ? 7.5 : 5.5);
   }
 
-  // `taken`: where the selection's own arrows are.
+  // `taken` holds the positions of the selection's arrows.
   bundles(taken) {
     for (const bundle of this.common.bundles) {
       const { message, t0, t1, y0, y1, count, until } = bundle;
@@ -263,7 +262,7 @@ class Diagram {
       const p = 0.14 + (x1 - x0 > 400 ? 0.1 : 0), x = shift + x0 + (x1 - x0) * p;
       if (this.reach(arrow).p > p && x > LEFT && x < this.right) places.set(message, [x, y0 + (y1 - y0) * p]);
     }
-    for (const wait of common.shown.waits) { // before its bar, or behind it
+    for (const wait of common.shown.waits) { // before or after its bar
       if (wait.place < 0 || !this.part(wait) || !this.isSeen(wait.since, wait.until)) continue;
       const from = this.x(wait.since), to = this.x(Math.min(wait.until, this.view.time)), x = from - 10 > LEFT ? from - 10 : to + 10;
       if (x > LEFT && x < this.right)
@@ -272,7 +271,7 @@ class Diagram {
     let free = -Infinity;
     for (const mark of common.shown.marks) {
       if (!this.isSeen(mark.at, mark.at)) continue;
-      if (mark.x === null || shift + mark.x + 9 > this.right) { // no room for its sign, so the number goes below
+      if (mark.x === null || shift + mark.x + 9 > this.right) { // no room for its symbol, so the number goes below
         if (!this.part(mark)) continue;
         const at = Math.max(this.x(mark.at), free);
         if (at > LEFT && at < this.right) places.set(mark, [at, common.lanes.get(mark.lane).bottom]);
@@ -323,7 +322,7 @@ class Diagram {
   }
 }
 
-// The static picture at a time.
+// The static picture at a given time.
 export function still({ story, time = story.end, width, selected = -1, hidden, onlyLinked = false }) {
   const shown = shownOf(story, hidden ?? { kinds: [...story.chatter, ...story.pulse], nodes: [] }), span = stretch(story, shown);
   const focus = focusOf(story, shown, selected), at = focus ? focus.chosen.sent + span / 5 : time;

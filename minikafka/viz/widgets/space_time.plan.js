@@ -3,13 +3,13 @@
 //     shown + width + span ─► plan: lanes, arrows with their labels, bars, marks
 //                             in pixels of the whole run; a view slides over it
 //
-// Labels keep their places as long as the scale is the same, so nothing jumps during playback. If too many
+// Labels stay in place as long as the scale is the same, so nothing jumps during playback. If too many
 // arrows are in view, those with the same route and time are bundled and counted.
 
 const LEFT = 92, RIGHT = 16, PAD = 5, AXIS = 24, BAND = 13;
 const ROOMY = 40, BUNDLED = 150, BUNDLE_PX = 40, DENSE_LANES = 6, AWAY = 14;
 const ALONG = [0.5, 0.36, 0.64, 0.24, 0.76, 0.14, 0.86];
-const DECIDED = new Set(["leads", "isr_changed", "quorum_role", "truncate"]);
+const DECISION_KINDS = new Set(["leads", "isr_changed", "quorum_role", "truncate"]);
 const BANDS = { write: "Produce", read: "Fetch", commit: "followers", rule: "other" };
 
 const wholeOf = story => Math.max(1, story.end);
@@ -31,8 +31,8 @@ function plan(story, shown, width, span) {
 
 // ---- lanes and their waiting bars --------------------------------------------------------------
 
-// Put each bar into the first free row after the rows `above`. A bar that finds no row is counted at the last
-// placed bar.
+// Put each bar into the first free row after the rows `above`. A bar that does not fit is added to the last
+// placed bar's count.
 function packed(bars, most, above) {
   const last = [];
   let latest = null;
@@ -68,7 +68,7 @@ function placeLanes(common, widestGap) {
   common.height = (placed.at(-1)?.bottom ?? common.top) + 6;
 }
 
-// How many messages pass between a lane and the next.
+// The number of messages that cross each gap between lanes.
 function throughGaps(shown) {
   const place = new Map(shown.lanes.map((lane, i) => [lane, i])), found = shown.lanes.map(() => 0);
   for (const { source, target } of shown.messages) {
@@ -78,8 +78,8 @@ function throughGaps(shown) {
   return found;
 }
 
-// Give each event a sign, and a label if that ends before the next event. A cluster's decisions take priority
-// over other labels.
+// Give each event a symbol, and a label if one fits before the next event. A cluster's decisions take
+// priority over other labels.
 function placeMarks({ shown, scale, lanes }) {
   for (const lane of lanes.keys()) {
     const marks = shown.marks.filter(mark => mark.lane === lane);
@@ -87,7 +87,7 @@ function placeMarks({ shown, scale, lanes }) {
     marks.forEach((mark, i) => {
       while (next < marks.length && (next <= i || marks[next].at <= mark.at)) next += 1;
       const x = mark.at * scale, at = Math.max(x, free), drift = at - x;
-      const rival = DECIDED.has(mark.kind) ? marks.findIndex((other, j) => j > i && DECIDED.has(other.kind)) : next;
+      const rival = DECISION_KINDS.has(mark.kind) ? marks.findIndex((other, j) => j > i && TO_CONTROLLER.has(other.kind)) : next;
       const limit = marks[rival] ? marks[rival].at * scale - 4 : Infinity;
       mark.words = drift < 80 ? fitting([mark.title, mark.title.split(": ").at(-1)], limit - at - 12, 11, true) : "";
       mark.x = mark.words || drift <= 14 ? at : null; // left out if there is no room; zooming shows it
@@ -170,8 +170,8 @@ class Boxes {
 const hits = ([x, y, w, h], [ox, oy, ow, oh]) => x < ox + ow + 5 && ox < x + w + 5 && y < oy + oh + 1 && oy < y + h + 1;
 const xAt = ({ x0, y0, x1, y1 }, y) => x0 + (x1 - x0) * (y - y0) / (y1 - y0 || 1);
 
-// Finds places for arrow labels that avoid other labels, the lanes and, if there is room, other arrows. It
-// tries the longest wording first.
+// Finds positions for arrow labels that avoid other labels, the lanes and, if there is room, other arrows.
+// It tries the longest wording first.
 class Words {
   constructor(common) {
     this.common = common;
@@ -182,7 +182,7 @@ class Words {
     this.right = wholeOf(common.story) * common.scale + RIGHT - 2;
   }
 
-  // A place for an arrow's label that `isFree` also accepts, or null.
+  // A position for an arrow's label that `isFree` also accepts, or null.
   find(arrow, isFree = () => true) {
     const { title, more, is_answer } = arrow.message;
     const wordings = this.common.isRoomy && more ? [[title, more], [title, ""]] : [[title, more]];
@@ -201,7 +201,7 @@ class Words {
     return null;
   }
 
-  // The stretches between lanes that an arrow passes, from its source on.
+  // The gaps between lanes that an arrow crosses, starting at its source.
   gapsOf({ y0, y1 }) {
     const low = Math.min(y0, y1), high = Math.max(y0, y1);
     const found = this.common.gaps.filter(([top, bottom]) => top >= low - 1 && bottom <= high + 1);
@@ -222,7 +222,7 @@ class Words {
   }
 }
 
-// ---- the whole run, small ------------------------------------------------------------------------
+// ---- overview ------------------------------------------------------------------------------------
 
 // The overview: message counts per idea over time, lost messages, and crashes.
 function overviewOf(story, shown, width) {
@@ -241,8 +241,8 @@ function overviewOf(story, shown, width) {
   return { bands, crashes, scale, top: 0, bottom: 4 + bands.length * (BAND + 3) + 3 };
 }
 
-// The initial span. In a busy run, it holds about as many messages as fit. In a cluster, it skips a beginning
-// with only periodic messages.
+// The initial span. In a busy run, it holds about as many messages as fit. In a cluster, it skips an initial
+// stretch that has only periodic messages.
 function stretch(story, shown) {
   const count = shown.messages.length, since = story.end - (shown.messages[0]?.sent ?? 0);
   if (count > ROOMY) return Math.max(20, wholeOf(story) * ROOMY * 0.75 / count);

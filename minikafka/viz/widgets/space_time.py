@@ -27,10 +27,10 @@ MAX_LINES = 24
 class SpaceTime(Played, files="space_time"):
     """Shows the messages and waits of a run over time, with their causes and effects.
 
-    `since_ms` and `until_ms` count from the beginning of the trace. `nodes` selects nodes by name.
-    `with_chatter` also shows client setup (ApiVersions, Metadata, …) and a cluster's heartbeats and
-    metadata fetches. `look_for` replaces the sentences about the run with (opening words, remaining
-    text) pairs.
+    `since_ms` and `until_ms` are measured from the beginning of the trace. `nodes` selects nodes by
+    name. `with_chatter` also shows client setup (ApiVersions, Metadata, …) and a cluster's
+    heartbeats and metadata fetches. `look_for` replaces the sentences about the run with (opening
+    words, remaining text) pairs.
 
     `hidden_kinds`, `hidden_nodes` and `only_linked` are the reader's filters. You can set them too.
     """

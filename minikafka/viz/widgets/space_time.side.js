@@ -9,7 +9,8 @@ function causesAndEffects(story, { steps }) {
     ...(steps[own] ? [stepList(story, "What followed?", steps.slice(own), own + 1)] : [])];
 }
 
-// What to look for, each [anchor, first words, the rest]: the author's sentences, or facts about the shown messages.
+// The "Look for" items, each [anchor, first words, the rest]: the author's sentences, or facts about the visible
+// messages.
 function looksOf({ lanes }, { messages, waits }, given) {
   if (given.length) return given.map(([first, rest]) => ["", first, rest]);
   const looks = [], counts = new Map(), route = ({ source, target }) => `from ${lanes[source].name} to ${lanes[target].name}`;
@@ -35,7 +36,7 @@ function stepOf({ lanes }, thing, number) {
     element("b", {}, thing.title), ...(what ? [`, ${what}`] : []), element("small", {}, `${where} · ${timeText(whenOf(thing))}`)));
 }
 
-// The signs that this story has.
+// The legend, with only the symbols that this story uses.
 function legendOf({ messages, waits, marks }) {
   const list = element("div", { class: "mk-legend" });
   const add = (isUsed, words, paintIt) => isUsed && list.append(glyph(30, 18, paintIt), element("span", {}, words));
@@ -47,19 +48,19 @@ function legendOf({ messages, waits, marks }) {
   const has = kind => marks.some(mark => mark.kind === kind), hasIdea = idea => messages.some(message => message.idea === idea);
   add(hasIdea("write"), "writes: Produce and its response", p => arrow(p, "write"));
   add(hasIdea("read"), "reads: Fetch and its response", p => arrow(p, "read"));
-  add(hasIdea("commit"), "followers copy: Fetch and its response", p => arrow(p, "commit"));
+  add(hasIdea("commit"), "replication: Fetch and its response", p => arrow(p, "commit"));
   add(hasIdea("rule"), "any other message", p => arrow(p, "rule"));
   add(messages.some(message => message.is_answer), "a ring marks a response", p => {
     arrow(p, "edge");
     p.circle(3.5, 3.5, 2.6, { fill: "surface", stroke: "ink-2", stroke_width: 1.3 });
   });
   add(messages.some(message => message.arrived === LOST), "lost in transit", p => { p.line(2, 3, 15, 9, { stroke: "edge", stroke_width: 1.4 }); cross(p, 15, 9, 5); });
-  add(waits.some(wait => wait.row === "waiting"), "a request waits", p => parked(p, 1, 2, 28, 14, ""));
-  add(waits.some(wait => wait.row !== "waiting"), "a batch fills, or is in flight", p =>
+  add(waits.some(wait => wait.row === "waiting"), "a waiting request", p => parked(p, 1, 2, 28, 14, ""));
+  add(waits.some(wait => wait.row !== "waiting"), "a batch filling or in flight", p =>
     p.rect(1, 3, 28, 12, { rx: 2, fill: "surface", stroke: "write", stroke_width: 1.1 }));
   add(has("append"), "appended: the log ends here (LEO)", sign("append"));
   add(has("high_watermark"), "committed up to here (HW)", sign("high_watermark"));
-  add(has("leads"), "a change of the leader or the ISR", sign("leads"));
+  add(has("leads"), "a leader or ISR change", sign("leads"));
   add(has("position"), "a consumer’s next offset", sign("position"));
   return list;
 }

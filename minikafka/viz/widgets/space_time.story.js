@@ -1,6 +1,6 @@
 // Filters a space-time story, and finds the causes and effects of a message.
 //
-//     story ─► shownOf(hidden) ─► space_time_picture.js
+//     story ─► shownOf(hidden) ─► space_time.picture.js
 //           └► linked(message): events before ─► the message ─► events after
 //
 // In the trace, an event's cause is the event that was being handled. Here, the causes of a message also
@@ -23,9 +23,9 @@ function placeAfter(sorted, number) {
   return low;
 }
 
-// ---- what is shown -----------------------------------------------------------------------------
+// ---- filtering ---------------------------------------------------------------------------------
 
-// `hidden` has kinds of messages and names of nodes. A lane stays as long as something happens in it.
+// `hidden` lists message kinds and node names. A lane stays visible as long as something happens in it.
 function shownOf(story, { kinds, nodes }) {
   const gone = new Set(nodes), without = new Set(kinds);
   const isThere = lane => !gone.has(story.lanes[lane].name);
@@ -40,7 +40,7 @@ function shownOf(story, { kinds, nodes }) {
     parked: numbers(parked.map(wait => wait.since)), ended: numbers(parked.map(wait => wait.until)) };
 }
 
-// The median travel time. Lost messages are drawn with it.
+// The median travel time, which is used to draw lost messages.
 function usual(story) {
   const taken = story.messages.filter(m => m.arrived >= 0).map(m => m.arrived - m.sent).sort((a, b) => a - b);
   return taken[taken.length >> 1] || Math.max(1, story.end / 20);
@@ -62,7 +62,7 @@ function kindsOf(story) {
   return [...found.values()].sort((a, b) => (a.name === "chatter") - (b.name === "chatter"));
 }
 
-// The story at an instant, in words.
+// Describe the story at an instant.
 function describe(story, shown, time) {
   const sent = placeAfter(shown.sent, time), lost = placeAfter(shown.lost, time);
   const waiting = placeAfter(shown.parked, time) - placeAfter(shown.ended, time);
@@ -104,7 +104,7 @@ function linked(story, message) {
   return found;
 }
 
-// The selected message with its causes and effects, in order of time.
+// The selected message with its causes and effects, in chronological order.
 function focusOf(story, shown, selected) {
   const chosen = story.messages[selected];
   if (!chosen) return null;

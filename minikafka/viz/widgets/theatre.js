@@ -6,7 +6,7 @@
 //
 // theatre.stage.js has the controls, and theatre.tree.js has the tree of forks and the tokens.
 
-// The still picture of one time. Without a time, a run with a fault gets four small pictures.
+// The still picture at a given time. Without a time, a run with a fault gets four small pictures.
 export function still({ story, time, width, partitions = [] }) {
   const frames = time ? null : framesOf(story), state = lookAt(story, time || story.end);
   const { height, shapes } = frames ? drawFrames(story, frames, width) : drawTheatre(state, arrange(story, width, partitions));
@@ -14,7 +14,7 @@ export function still({ story, time, width, partitions = [] }) {
   return { width, height, shapes: flat(shapes), anchors: {}, label };
 }
 
-// Still pictures of many times, for an animated figure. Coarse timers keep its file small.
+// Still pictures at a series of times, for an animated figure. Coarse timers keep its file small.
 export function film({ story, times, width }) {
   const layout = arrange(story, width);
   return times.map(time => {
@@ -59,7 +59,7 @@ class Theatre extends ForkingStage {
   keys() { return { g: () => this.nextPartitions(), ...super.keys() }; }
 }
 
-// The legend, with only the signs that this scene uses.
+// The legend, with only the symbols that this scene uses.
 function signsOf(scene) {
   const list = element("div", { class: "mk-legend" });
   const add = (words, paintIt, high = 18) => list.append(glyph(30, high, paintIt), element("span", {}, words));
@@ -67,15 +67,15 @@ function signsOf(scene) {
   if (scene.replicas.length) {
     add("leader epoch", p => ribbon(p, 3, 1, "e1"));
     add("in-sync replica (ISR)", p => badge(p, 15, 11, "1", true), 22);
-    add("replica that is out of sync", p => badge(p, 15, 11, "1", false), 22);
+    add("out-of-sync replica", p => badge(p, 15, 11, "1", false), 22);
     add("committed, up to the high watermark (HW)", p => { batchBox(p, "committed", 2, 3, 12, 13); p.line(15, 1, 15, 18, { stroke: "commit", stroke_width: 2.6 }); });
     add("not known to be committed", p => batchBox(p, "written", 2, 3, 26, 13));
     add("next free offset (LEO)", p => freeSlot(p, 2, 3, 26, 13));
   }
   add("timer; it expires when full", p => timerRing(p, 15, 12, 7, 0.4, ""), 24);
   add("request and response", p => { p.circle(9, 9, 4.8, { fill: "write" }); p.circle(22, 9, 4.8, { fill: "surface", stroke: "write", stroke_width: 2 }); });
-  if (scene.producers.length) add("batch without an ack", p => p.rect(10, 4, 10, 10, { rx: 2, fill: "write-soft", stroke: "write", stroke_width: 1.3 }));
-  if (Object.keys(scene.groups).length) add("generation of the group", p => hexagon(p, 15, 14, "1"), 28);
+  if (scene.producers.length) add("unacknowledged batch", p => p.rect(10, 4, 10, 10, { rx: 2, fill: "write-soft", stroke: "write", stroke_width: 1.3 }));
+  if (Object.keys(scene.groups).length) add("group generation", p => hexagon(p, 15, 14, "1"), 28);
   return list;
 }
 

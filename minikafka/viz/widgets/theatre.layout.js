@@ -1,16 +1,16 @@
-// The places of a cluster's nodes, and the curves between them.
+// The positions of a cluster's nodes, and the curves between them.
 //
 //     ( 1 )  ( 2 )  ( 3 )     controllers: roles, terms, votes, timers
 //     ┌────┐ ┌────┐ ┌────┐    brokers: the logs of one or two partitions
 //     └────┘ └────┘ └────┘
 //      shop ▷     ▷ billing   clients
 //
-// Brokers become narrow before they wrap, so seven of them fit into one row.
+// Brokers shrink before they wrap, so seven of them fit into one row.
 
 const EDGE = 7, GAP = 11, AIR = 46, ROW_GAP = 30, RING = 30, CELL = 25, BAND_TALL = 146, HEAD_TALL = 28, CLIENT_TALL = 54;
 const NARROW_BOX = 170, NARROWEST_BOX = 92, NARROWEST_CLIENT = 120;
 const CONTROL = ["Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot"]; // between controllers
-const DECIDED = ["BrokerHeartbeat", "BrokerRegistration", "AlterPartition", "AllocateProducerIds", "Envelope"]; // from brokers to controllers
+const TO_CONTROLLER = ["BrokerHeartbeat", "BrokerRegistration", "AlterPartition", "AllocateProducerIds", "Envelope"]; // from brokers to controllers
 
 const pairsOf = names => names.flatMap((from, i) => names.slice(i + 1).map(to => [from, to]));
 const squareAround = (x, y, r) => ({ x: x - r, y: y - r, w: 2 * r, h: 2 * r });
@@ -52,11 +52,11 @@ function arrange(scene, width, wanted = [], showsQuorum = true, tallest = FRAME_
 // The curve that a message of this kind follows; null if one of its ends is not drawn.
 function wayBetween(layout, from, to, kind = "", isResponse = false) {
   const { rings, boxes, clients } = layout;
-  if (from === to || (!layout.hasQuorum && (CONTROL.includes(kind) || DECIDED.includes(kind)))) return null;
+  if (from === to || (!layout.hasQuorum && (CONTROL.includes(kind) || TO_CONTROLLER.includes(kind)))) return null;
   const isBetweenBrokers = boxes[from] && boxes[to];
   if (rings[from] && rings[to] && (CONTROL.includes(kind) || !isBetweenBrokers)) return ringWay(rings[from], rings[to]);
   const isDown = isBetweenBrokers ? isResponse : !boxes[from], ring = rings[isDown ? from : to], below = boxes[isDown ? to : from];
-  if (ring && below && (DECIDED.includes(kind) || !isBetweenBrokers)) {
+  if (ring && below && (TO_CONTROLLER.includes(kind) || !isBetweenBrokers)) {
     const ends = [[below.x + below.w / 2, below.y], [ring.x, layout.bandTall]];
     return straight(...(isDown ? ends.reverse() : ends));
   }
@@ -83,7 +83,7 @@ function ringWay(a, b) {
   return { x0: a.x + side * 12, y0: y, bx: (a.x + b.x) / 2, by: y - 30, x1: b.x - side * 12, y1: y };
 }
 
-// The point at share `p` of a curve, and the direction there.
+// The point at fraction `p` of a curve, and the direction there.
 function along({ x0, y0, bx, by, x1, y1 }, p) {
   const q = 1 - p, x = q * q * x0 + 2 * q * p * bx + p * p * x1, y = q * q * y0 + 2 * q * p * by + p * p * y1;
   const dx = 2 * q * (bx - x0) + 2 * p * (x1 - bx), dy = 2 * q * (by - y0) + 2 * p * (y1 - by), long = Math.hypot(dx, dy) || 1;

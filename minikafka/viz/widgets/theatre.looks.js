@@ -1,12 +1,12 @@
 // "Look for": what is about to be decided in a cluster, and why. The sentences come from the state alone,
 // so they work for any run.
 
-const MOST_LOOKS = 4;
-const NEWS_US = 2e6; // how long a new leader or a duplicate is mentioned
+const MAX_LOOKS = 4;
+const RECENT_US = 2e6; // how long a new leader or a duplicate is mentioned
 
 const brokersText = names => `${names.length > 1 ? "Brokers" : "Broker"} ${listOf(names.map(idOf))}`;
 
-// The call-outs, the most urgent first: { at, first, rest }, where `at` is the place of the number.
+// The call-outs, most urgent first: { at, first, rest }, where `at` is the number's position.
 function whatMatters(state, layout) {
   const found = [];
   const add = (at, [urgency, , first, rest]) => found.push({ urgency, at, first, rest });
@@ -22,14 +22,14 @@ function whatMatters(state, layout) {
   });
   found.sort((a, b) => b.urgency - a.urgency);
   const isNew = (look, i) => !found.slice(0, i).some(other => `${other.at}` === `${look.at}` || other.first === look.first || other.rest === look.rest);
-  return found.filter((look, i) => isNew(look, i) && (look.urgency || !found[0].urgency)).slice(0, MOST_LOOKS);
+  return found.filter((look, i) => isNew(look, i) && (look.urgency || !found[0].urgency)).slice(0, MAX_LOOKS);
 }
 
 // Yields [urgency, node, first sentence, the rest]. Urgency 0 describes a healthy cluster.
 function* quorumLooks(state) {
   const { voters, majority, active } = state, running = voters.filter(each => each.life === UP), votesNeeded = `${majority} of ${voters.length} votes`;
   if (!voters.some(state.reachesMajority)) {
-    yield [8, (running[0] ?? voters[0]).name, "The controllers have no majority.", `A decision needs ${votesNeeded}. Until enough controllers are back, no leader and no ISR can change.`];
+    yield [8, (running[0] ?? voters[0]).name, "The controllers have no majority.", `A decision needs ${votesNeeded}. Until enough controllers are back, leaders and ISRs cannot change.`];
     return;
   }
   for (const node of running) {
@@ -47,8 +47,8 @@ function* quorumLooks(state) {
     else if (role === "Follower" && node.isOverdue)
       yield [active ? 1 : 4, name, `Controller ${id} gets no response from ${node.leader}.`, "When its timer expires, it tries to start an election."];
   }
-  if (!active && !running.some(isStanding)) yield [3, running.find(state.reachesMajority).name, "No controller is active.", "The first one to miss the leader starts an election."];
-  if (active) yield [active.term > 1 && state.time - active.since < NEWS_US ? 2 : 0, active.name, `Controller ${active.id} leads term ${active.term}.`, "It is the active controller: it chooses the leader of each partition."];
+  if (!active && !running.some(isStanding)) yield [3, running.find(state.reachesMajority).name, "No controller is active.", "The first one to time out starts an election."];
+  if (active) yield [active.term > 1 && state.time - active.since < RECENT_US ? 2 : 0, active.name, `Controller ${active.id} leads term ${active.term}.`, "It is the active controller: it chooses the leader of each partition."];
 }
 
 function* partitionLooks(state, partition) {
@@ -67,7 +67,7 @@ function* partitionLooks(state, partition) {
     if (own.role === "leads" && own.epoch < epoch && own.life === UP)
       yield [7, broker, `Broker ${idOf(broker)} still acts as the leader of ${name}.`, `It does not know that broker ${idOf(leader)} leads epoch ${epoch}. The records that it accepts now will be deleted.`];
     else if (extra.length)
-      yield [5, broker, `The leader lacks ${extra.length > 1 ? `records ${extra[0]} to ${extra.at(-1)}` : `record ${extra[0]}`} of broker ${idOf(broker)}.`,
+      yield [5, broker, `The leader lacks ${extra.length > 1 ? `records ${extra[0]} to ${extra.at(-1)}` : `record ${extra[0]}`} from broker ${idOf(broker)}.`,
         `Broker ${idOf(broker)} will delete ${them} when it follows the new leader.${extra[0] < own.high ? " Committed data is lost." : ""}`];
     else if (!own.isInSync && own.life === UP && head.life === UP && !state.isBroken(broker, leader))
       yield [3, broker, `Broker ${idOf(broker)} is catching up.`, "It can rejoin the ISR when it has copied the leader's log."];
@@ -82,21 +82,21 @@ function* partitionLooks(state, partition) {
       `No follower has a copy. If another broker becomes the leader now, ${atRisk > 1 ? "they are" : "it is"} lost.`];
   if (head.life === PAUSED || state.isIsolated(leader))
     yield [6, leader, `The leader of ${name} is ${head.life === PAUSED ? "paused" : "isolated"}.`, successors.length
-      ? `HW stays at ${head.high}. The active controller replaces it when its heartbeats have been missing for too long.` : "No in-sync replica can replace it."];
+      ? `HW stays at ${head.high}. The active controller replaces the leader when its heartbeats time out.` : "No in-sync replica can replace it."];
   if (silent.length && head.end > 0)
-    yield [5, leader, `The HW of ${name} waits at ${head.high}.`, `${brokersText(silent)} cannot fetch, but ${silent.length > 1 ? "are" : "is"} still in the ISR. Only the active controller can change the ISR.`];
-  if (scene.beats.some(([at, idea, text]) => idea === "write" && at <= time && time < at + NEWS_US && text.includes(` ${name} `)))
+    yield [5, leader, `The HW of ${name} is stuck at ${head.high}.`, `${brokersText(silent)} cannot fetch, but ${silent.length > 1 ? "are" : "is"} still in the ISR. Only the active controller can change the ISR.`];
+  if (scene.beats.some(([at, idea, text]) => idea === "write" && at <= time && time < at + RECENT_US && text.includes(` ${name} `)))
     yield [5, leader, `${name} has a duplicate.`, "The same batch arrived twice, and the producer is not idempotent."];
-  if (slow.length) yield [3, leader, `Commits of ${name} are slow.`, `The HW waits for ${brokersText(slow).toLowerCase()}, behind a slow link.`];
+  if (slow.length) yield [3, leader, `Commits to ${name} are slow.`, `The HW waits for ${brokersText(slow).toLowerCase()}, behind a slow link.`];
   if (inSync.length === 1 && brokers.length > 1) yield [3, leader, `Only broker ${idOf(leader)} is in sync for ${name}.`, "It commits records alone if min.insync.replicas is 1. Otherwise it rejects acks=all."];
-  if (epoch > 0 && time - since < NEWS_US) yield [2, leader, `Broker ${idOf(leader)} now leads ${name}.`, `Epoch ${epoch} began at ${clockText(since)}. Clients switch to it after an error or a timeout.`];
+  if (epoch > 0 && time - since < RECENT_US) yield [2, leader, `Broker ${idOf(leader)} now leads ${name}.`, `Epoch ${epoch} began at ${clockText(since)}. Clients switch to it after an error or a timeout.`];
   yield [0, leader, `Broker ${idOf(leader)} leads ${name}.`, brokers.length > 1 ? `A record is committed when ${brokersText(inSync).toLowerCase()} have it.` : "It has the only replica."];
 }
 
 // The whole state in one sentence, for screen readers and terminals.
 function describeTheatre(state) {
-  const roles = { Leader: "leads the quorum", Follower: "is a follower in the quorum", Unattached: "knows no leader of the quorum",
-    Prospective: "asks for pre-votes", Candidate: "asks for votes", Resigned: "has resigned as the leader of the quorum" };
+  const roles = { Leader: "leads the quorum", Follower: "is a follower in the quorum", Unattached: "has no known quorum leader",
+    Prospective: "asks for pre-votes", Candidate: "asks for votes", Resigned: "has resigned as quorum leader" };
   const nodes = state.nodes.map(each => `${inWordsOf(each.name)} ${{ [DOWN]: "is down", [PAUSED]: "is paused" }[each.life] ?? roles[each.role] ?? "is up"}`);
   const partitions = state.partitions.map(each => each.isLed ? `broker ${idOf(each.leader)} leads ${each.name} with LEO ${each.replicas[each.leader].end}` : `${each.name} has no leader`);
   return `${clockText(state.time)}: ${[...nodes, ...partitions].join("; ")}.`;

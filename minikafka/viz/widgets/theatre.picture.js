@@ -1,6 +1,6 @@
-// Draws the state of a cluster (theatre.state.js) at the places of a layout (theatre.layout.js).
+// Draws the state of a cluster (theatre.state.js) using a layout (theatre.layout.js).
 
-const MOST_LABELS = 5, MOST_BATCHES = 5, CROSS_US = 250_000;
+const MAX_LABELS = 5, MAX_BATCHES = 5, CROSS_US = 250_000;
 const HIGHLIGHT = { fill: "none", stroke: "read", stroke_width: 3 };
 const THIN = { stroke: "edge", stroke_width: 1, stroke_opacity: 0.55 };
 
@@ -22,10 +22,10 @@ function drawTheatre(state, layout, selected = null) {
   return p;
 }
 
-// Each label takes the first free place around its message or link. Without one, it is left out.
+// Each label takes the first free position around its message or link. If there is none, it is omitted.
 function drawLabels(p, layout) {
   const taken = [...layout.occupied, ...p.marks];
-  for (const { x, y, words, colour } of p.labels.slice(0, MOST_LABELS)) {
+  for (const { x, y, words, colour } of p.labels.slice(0, MAX_LABELS)) {
     const w = textWidth(words, 11), h = 13;
     const places = [[x - w / 2, y - 21], [x - w / 2, y + 8], [x + 10, y - 7], [x - w - 10, y - 7], [x + 10, y - 15], [x + 10, y + 2]];
     const free = places.map(([left, top]) => ({ x: left, y: top, w, h }))
@@ -49,7 +49,7 @@ function drawQuorum(p, state, layout, selected) {
   for (const node of voters) p.group(() => drawController(p, state, layout, node, node.name === selected?.node));
 }
 
-// A large cluster has too many links to draw them all. These are always drawn.
+// A large cluster has too many links to draw them all. Links that pass this test are always drawn.
 const isNotable = (state, from, to, selected) => state.isBroken(from, to) || state.isSlow(from, to) || (selected?.from === from && selected.to === to);
 
 // A cut link has two slashes. If only one direction is cut, a label names it.
@@ -156,7 +156,7 @@ function drawLog(p, state, partition, broker, { x, y, w }, isNarrow) {
   }
   const epochWide = own.epoch < 0 ? 0 : ribbon(p, isNarrow ? x : at, y + (isNarrow ? 46 : 3), `e${own.epoch}`) + 5;
   if (!isNarrow) p.text(x + w, y + 14, fitting([`LEO ${own.end}`], x + w - at - epochWide, 11, true), "ink", 11, { bold: 1, text_anchor: "end" });
-  // All replicas show the same range of offsets, so a replica that lags has a shorter strip.
+  // All replicas show the same range of offsets, so a lagging replica has a shorter strip.
   const cell = Math.max(CELL, textWidth(`${partition.reach}`, 11) + 7), fits = Math.max(1, Math.floor(w / cell) - (isNarrow ? 0 : 1));
   const reach = state.shown(partition.name, partition.reach), from = Math.max(0, reach - fits), top = y + 21, tall = 19, place = offset => x + (offset - from) * cell;
   const alone = ownRecords(partition, broker.name);
@@ -208,16 +208,16 @@ function drawClient(p, state, layout, name) {
   if (hasGeneration) hexagon(p, x + w - 20, y + h / 2, `${group[1]}`);
   const names = partitionsOf(state, name).sort((a, b) => layout.shown.includes(b) - layout.shown.includes(a));
   const lines = isRunning ? names.map(each => (isProducer ? producerLine : consumerLine)(state, name, each)).filter(Boolean) : [];
-  if (!lines.length) lines.push({ words: !isRunning ? ["not running"] : isProducer ? ["no batch is waiting", "idle"] : ["no partition"] });
+  if (!lines.length) lines.push({ words: !isRunning ? ["not running"] : isProducer ? ["no pending batches", "idle"] : ["no partition"] });
   lines.slice(0, 2).forEach(({ words, colour = "ink-2", batches = 0 }, i) => {
-    const count = Math.min(batches, room > 200 ? MOST_BATCHES : room > 140 ? 2 : 0), low = y + 33 + 14 * i, indent = count && 13 * count + 3;
+    const count = Math.min(batches, room > 200 ? MAX_BATCHES : room > 140 ? 2 : 0), low = y + 33 + 14 * i, indent = count && 13 * count + 3;
     const more = i && lines.length > 2 ? ` (+${lines.length - 2})` : "", wordings = words.map(each => each + more);
     for (let n = 0; n < count; n++) p.rect(left + 13 * n, low - 9, 10, 10, { rx: 2, fill: "write-soft", stroke: "write", stroke_width: 1.3 });
     p.text(left + indent, low, fitting(wordings, room - indent, 11) || shortened(wordings.at(-1), room - indent, 11), colour, 11);
   });
 }
 
-// The trace counts the records of a batch when it closes. An open batch has at least one.
+// The trace counts a batch's records when it closes. An open batch has at least one.
 function producerLine(state, client, name) {
   const [, closed = [], isOpen] = rowAt(state.scene.waiting[client][name], state.time) ?? [], sizes = isOpen ? [...closed, 1] : closed;
   const batches = sizes.length, count = sizes.reduce((a, b) => a + b, 0);
@@ -243,7 +243,7 @@ function drawMessages(p, state, layout, selected) {
     if (arrived >= 0 ? time >= arrived : arrived === DROPPED && time > sent + CROSS_US) continue;
     const way = wayBetween(layout, from, to, kind, isResponse);
     if (!way) continue;
-    const isCut = state.isCut(from, to), isHeld = isCut || (arrived - sent > HELD * usual && !state.isSlow(from, to));
+    const isCut = state.isCut(from, to), isHeld = isCut || (arrived - sent > DELAY_FACTOR * usual && !state.isSlow(from, to));
     let part = (time - sent) / (arrived >= 0 && !isHeld ? arrived - sent : usual);
     if (isHeld) part = arrived >= 0 && arrived - time < usual ? 1 - 0.6 * (arrived - time) / usual : Math.min(part, 0.36);
     else if (arrived < 0) part = Math.min(part, 0.5);

@@ -15,7 +15,7 @@ const STAGE_PX = 600, STAGE_WINDOW_PX = 1280; // the height of the picture and t
 const isSame = (a, b) => ["node", "from", "to", "message"].every(name => a?.[name] === b?.[name]);
 const keyButton = (words, key, act, more = {}) => button(words, act, { label: words, "aria-keyshortcuts": key, ...more });
 
-// The acts that are possible for a selection: [words, key, the act in a token (viz/replay.py)].
+// The acts available for a selection: [label, key, token notation (viz/replay.py)].
 function actsFor({ node, from, to, message, isResponse }, state) {
   if (message) return [["drop", "k", `l${message}`], ["delay by 1 s", "p", `d${message}-${DELAY_MS}`], !isResponse && ["duplicate", "u", `r${message}`]].filter(Boolean);
   const isFaulty = (a, b) => state.isBroken(a, b) || state.isSlow(a, b);
@@ -84,7 +84,7 @@ class View {
     ].filter(Boolean));
   }
 
-  // The message, node or link at a point of the picture.
+  // The message, node or link at a point in the picture.
   thingAt(x, y, withMessages) {
     const { boxes, rings } = this.layout, distance = each => Math.hypot(x - each.x, y - each.y);
     const nearest = (things, measure) => things.map(each => [measure(each), each]).filter(([far]) => far < NEAR_PX).sort((a, b) => a[0] - b[0])[0]?.[1];
@@ -98,15 +98,15 @@ class Stage extends Player {
   constructor(model, scenes, pace) {
     super(model, [0]);
     this.pace = pace;
-    this.selected = null; // { node }, { from, to } or { message }, with its view and its place there
+    this.selected = null; // { node }, { from, to } or { message }, with its view and its position in it
     this.pending = null; // the id of the request that the kernel is working on
-    this.isLive = false; // whether a kernel has answered
+    this.isLive = false; // whether a kernel has responded
     this.note = "";
     this.views = scenes.map(() => new View(() => this.redraw()));
     this.figure = this.views[0].figure; // all views have the same width
     this.hasMessages = scenes.length === 1; // a message exists in only one run
     this.bar = this.buildBar();
-    this.bar.append(this.undoButton = button("undo", () => this.undo(), { label: "Undo the last act" }));
+    this.bar.append(this.undoButton = button("undo", () => this.undo(), { label: "Undo the last action" }));
     this.menu = element("div", { class: "mk-menu", role: "group" });
     this.hint = element("p", { role: "status" });
     this.acts = element("div", { class: "mk-acts", role: "group", "aria-label": "Break it" }, this.buttons = element("div"), this.hint);
@@ -114,7 +114,7 @@ class Stage extends Player {
     this.load(scenes);
   }
 
-  // Put the widget on the page. `listeners` handle changes of the subclass's own traits.
+  // Put the widget on the page. `listeners` handle changes to the subclass's own traits.
   open(parent, kind, keys, parts, listeners) {
     const { model } = this, greeting = `${Math.random()}`;
     this.root = chrome(model, `mk-stage ${kind}`, [kbd("space"), " play, ", kbd("← →"), " step, ", kbd("+ −"), " speed, ",
@@ -150,7 +150,7 @@ class Stage extends Player {
     this.end = this.places.at(-1);
     this.range.max = Math.max(1, Math.round(this.end));
     this.flights = scenes.flatMap(scene => scene.messages.filter(([sent, arrived, from, to, , , , , kind]) =>
-      arrived > sent && arrived - sent <= HELD * usualLatency(scene) && from !== to && !kind.endsWith("Heartbeat"))).sort((a, b) => a[0] - b[0]);
+      arrived > sent && arrived - sent <= DELAY_FACTOR * usualLatency(scene) && from !== to && !kind.endsWith("Heartbeat"))).sort((a, b) => a[0] - b[0]);
     this.seek(this.place);
     this.layAgain();
   }
@@ -159,7 +159,7 @@ class Stage extends Player {
 
   get time() { return Math.round(this.place * 1000); }
 
-  // Acts and tokens have whole milliseconds. Rounding up keeps everything that the reader has seen.
+  // Acts and tokens use whole milliseconds. Rounding up keeps everything that the reader has seen.
   get wholeMs() { return Math.min(Math.ceil(this.time / 1000), Math.floor(this.end)); }
 
   seek(place, jump) {
@@ -168,13 +168,13 @@ class Stage extends Player {
   }
 
   play() {
-    if (this.pending) return void (this.resumes = true); // the rest of the fork is not there yet
+    if (this.pending) return void (this.resumes = true); // the rest of the fork has not arrived yet
     this.select(null);
     super.play();
   }
 
   advance(now) {
-    if (this.pace !== AUTO || this.calm.matches) {
+    if (this.pace !== AUTO || this.reducedMotion.matches) {
       this.speed = this.pace === AUTO ? 1 : this.pace;
       return super.advance(now);
     }
@@ -184,7 +184,7 @@ class Stage extends Player {
     if (sent > time && this.playing) this.place = Math.min(this.place, sent / 1000);
   }
 
-  faster() { this.setPace((PACES.indexOf(this.pace) + 1) % PACES.length); } // the button cycles
+  faster() { this.setPace((PACES.indexOf(this.pace) + 1) % PACES.length); } // cycles through the speeds
 
   setPace(index) {
     this.pace = PACES[index] ?? this.pace;
@@ -373,7 +373,7 @@ class Stage extends Player {
     this.hint.textContent = this.note || (!this.isLive ? this.idleHint : this.hasMessages ? "Click a node, a link or a message." : "Click a node or a link to break it in both runs.");
     this.hint.className = this.note && this.isError ? "mk-trouble" : "";
     if (!this.canUndo && document.activeElement === this.undoButton) this.root.focus({ preventScroll: true });
-    if (this.undoButton.hidden === this.canUndo) { // the track gets another width
+    if (this.undoButton.hidden === this.canUndo) { // the track's width changes
       this.undoButton.hidden = !this.canUndo;
       if (this.layout) this.drawTicks();
     }
@@ -396,7 +396,7 @@ class Stage extends Player {
     const found = {
       z: () => this.undo(), f: () => this.toggleFullScreen(), Escape: () => this.select(null),
       "+": () => this.setPace(Math.max(1, pace - 1)), "-": () => this.setPace(pace ? pace + 1 : PACES.indexOf(0.01)), 0: () => this.setPace(0),
-      b: toggle, ".": toggle, // the third button of a presenter's remote sends one of these
+      b: toggle, ".": toggle, // the third button of a presentation remote sends one of these
       l: () => this.selectLink(), m: this.hasMessages && (() => this.selectMessage()),
       ...(this.hasElections && { a: () => this.act("a"), s: () => this.act("t") }),
     };

@@ -1,10 +1,10 @@
-// The state of a cluster at one time, looked up in the columns of viz/scene.py.
+// The state of a cluster at a given time, looked up in the columns of viz/scene.py.
 
 const UP = 0, DOWN = 1, PAUSED = 2, DROPPED = -1; // as in scene.py
-const HELD = 5; // a message counts as delayed if it takes this many times the usual latency
+const DELAY_FACTOR = 5; // a message counts as delayed if it takes this many times the usual latency
 const OVERDUE_US = 700_000; // a healthy quorum fetches every 500 ms
 
-// The last row of a column at a time; the first item of a row is the time from which it is valid.
+// The row of a column that applies at a given time. Each row begins with its start time.
 function rowAt(rows, time) {
   let low = 0, high = rows?.length ?? 0;
   while (low < high) {
@@ -46,7 +46,7 @@ function lookAt(scene, time) {
   };
 }
 
-// A controller's timer: the share that has passed (0 to 1), and the time that is left.
+// A controller's timer: the elapsed fraction (0 to 1) and the remaining time.
 function timerAt(scene, name, role, since, time) {
   const heard = key => Math.max(since, scene.heard[key]?.findLast(each => each <= time) ?? 0);
   const running = (start, end) => ({ timer: Math.min(1, (time - start) / (end - start)), left_us: Math.max(0, end - time), isOverdue: time - start > OVERDUE_US });
@@ -76,7 +76,7 @@ function partitionAt(scene, name, time, brokers) {
       life: brokers.find(broker => broker.name === each.broker)?.life ?? UP,
     };
   }
-  if (scene.replicas.filter(each => each.name === name).length === 1) // the trace does not say when an only replica leads again
+  if (scene.replicas.filter(each => each.name === name).length === 1) // the trace does not say when a sole replica leads again
     for (const only of Object.values(replicas)) only.role = "leads";
   const epoch = Math.max(-1, ...Object.values(replicas).map(each => each.epoch));
   const leader = Object.keys(replicas).find(broker => replicas[broker].role === "leads" && replicas[broker].epoch === epoch) ?? null;
@@ -99,7 +99,7 @@ function ownRecords(partition, broker) {
   return found.filter(offset => offset >= leader.end ? own.epoch < partition.epoch || own.life === DOWN : true);
 }
 
-// The vote of each voter for a candidate: "counted", "sent" or "missing".
+// Each voter's vote for a candidate: "counted", "sent" or "missing".
 function votesFor(state, broker) {
   const votes = ["counted"];
   for (const other of state.nodes) {
@@ -118,7 +118,7 @@ function partitionsOf({ scene, time }, client) {
   return Object.keys(columns).filter(name => rowAt(columns[name], time)).sort();
 }
 
-// The median time that a message takes.
+// The median message latency.
 function usualLatency(scene) {
   if (!scene.usual_us) {
     const took = scene.messages.filter(([, arrived]) => arrived >= 0).map(([sent, arrived]) => arrived - sent).sort((a, b) => a - b);
@@ -127,7 +127,7 @@ function usualLatency(scene) {
   return scene.usual_us;
 }
 
-// The cost of the faults up to a time (Price in scene.py).
+// The cost of the faults up to a given time (Price in scene.py).
 function priceAt(scene, time) {
   const seconds = rows => rows.map(([since, until]) => Math.max(0, Math.min(until, time) - since) / 1e6);
   return {

@@ -23,7 +23,7 @@ class ForkingStage extends Stage {
 
   get canUndo() { return this.model.get("fork") > 0; }
 
-  // Show the selected run, or a preview of its fork, at the same time.
+  // Show the selected run, or a preview of its fork, without moving the playhead.
   reload(encoded = this.model.get("scenes")[this.model.get("fork")]) {
     if (!encoded || !this.current) return; // the rest of the update follows
     if (encoded !== this.encoded) this.load(JSON.parse(this.encoded = encoded));
@@ -73,7 +73,7 @@ class ForkingStage extends Stage {
     for (const { parent, at_ms } of forks.slice(1)) picture.circle(x(at_ms), y(parent), 4.5, { fill: "surface", stroke: "ink", stroke_width: 1.8 });
     sizeTo(svg, width, forks.length * FORK_TALL, size);
     svg.setAttribute("aria-hidden", "true");
-    svg.addEventListener("click", event => { // go to that run and time; a circle is the exact time of its fork
+    svg.addEventListener("click", event => { // go to that run and time; a circle marks the exact time of its fork
       const [left, top] = pointIn(svg, size, event), row = Math.floor(top / FORK_TALL);
       this.goFork(row);
       this.seek(forks.find(each => each.parent === row && Math.abs(x(each.at_ms) - left) < 7)?.at_ms ?? (left - 6) / (width - 12) * this.end);

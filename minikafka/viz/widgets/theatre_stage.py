@@ -6,7 +6,7 @@
       {"act": "5000k3"}                    ─►     plays to the end
       adds it to the tree, and plays on    ◄─     scenes, forks
 
-So the reader sees a fault without waiting for the rest of the run.
+This way, the reader sees a fault without waiting for the rest of the run.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from minikafka.viz.replay import (
 from minikafka.viz.scene import Scene
 from minikafka.viz.widgets.base import Widget
 
-MOST_FORKS = 12
+MAX_FORKS = 12
 """With more runs than this, the oldest side branches are removed. The selected run and its
 ancestors always stay, so undo always works."""
 PREVIEW_MS = 50
@@ -42,7 +42,7 @@ PREVIEW_MS = 50
 
 
 class Run(NamedTuple):
-    """One node of the tree. It has a simulator and a scene for each theatre."""
+    """A node in the fork tree. It has a simulator and a scene for each theatre."""
 
     sims: Sequence[Simulator]
     scenes: Sequence[Scene]
@@ -95,13 +95,13 @@ class Stage(Widget):
         self.play(self._with(act))
 
     def play(self, acts: Sequence[str | Act]) -> None:
-        """Select the run with exactly these acts. If that raises, the tree does not change."""
+        """Select the run with exactly these acts. On an error, the tree does not change."""
         chosen, runs = parse_acts(acts), dict(self._runs)
         for count in range(1, len(chosen) + 1):
             if (path := chosen[:count]) not in runs:
                 self._check(path[-1], runs[path[:-1]])
                 runs[path] = Run.of([side.play(path) for side in self._sides])
-        while len(runs) > max(MOST_FORKS, len(chosen) + 1):
+        while len(runs) > max(MAX_FORKS, len(chosen) + 1):
             needed = {chosen, *(each[:-1] for each in runs)}
             del runs[removed := next(each for each in runs if each not in needed)]
             for side in self._sides:
@@ -158,7 +158,7 @@ class Stage(Widget):
     @traitlets.observe("request")
     def _on_request(self, _: object = None) -> None:
         collecting = gc.isenabled()
-        gc.disable()  # a collection visits the traces of all runs, so it waits for the response
+        gc.disable()  # a collection would scan every run's trace, so defer it until we respond
         try:
             with self.hold_sync():
                 self.response = {"id": self.request.get("id"), "error": "", **self._respond()}

@@ -60,7 +60,7 @@ class TwoTheatres(Stage, files="two_theatres"):
         if isinstance(story, str):
             take = Take.parse(story)
             if len(take.sides) != 2 or a is not None or b is not None:
-                raise ValueError("pass only a token of two runs, such as shop~acks=1~acks=all.7.0")
+                raise ValueError("pass only a two-run token, such as shop~acks=1~acks=all.7.0")
             story, (a, b) = find(take.story.partition("~")[0]), settings_in(take.story)
         elif isinstance(a, Mapping) and isinstance(b, Mapping):
             take = Take(name_of(story) + settings_text(a) + settings_text(b), seed)

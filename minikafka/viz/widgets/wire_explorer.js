@@ -1,4 +1,4 @@
-// The wire explorer. It shows a frame's bytes beside its fields, the changes of each version, and the
+// The wire explorer. It shows a frame's bytes beside its fields, the changes in each version, and the
 // broker's response when one byte is corrupt.
 //
 //     00 00 00 87 00 00 00 0d │ size       135        the result for each byte:   … … … × × × × ×
@@ -10,9 +10,9 @@
 const STILL_ROWS = 26, STILL_BYTES = 8;
 const CELL = 15, MAP_ROW_PX = 42, PER_ROW = [64, 48, 40, 32, 24, 16];
 
-// The possible results of a corrupt byte, each with its sign, colours and description.
+// The possible results of a corrupt byte, each with its symbol, colours and description.
 const KINDS = {
-  same: ["=", "surface", "ink", "accepted unnoticed"],
+  same: ["=", "surface", "ink", "silently accepted"],
   differs: ["≠", "write-soft", "write-text", "got a different response"],
   refused: ["!", "rule-soft", "rule-text", "rejected with an error code"],
   checksum: ["Σ", "rule", "inv", "rejected by the checksum"],
@@ -73,7 +73,7 @@ const SHORT = {
 const kindsOf = (results, mask) => results.masks[mask].answers.map(number => results.answers[number].kind);
 const countsOf = kinds => Object.keys(KINDS).map(kind => [kind, kinds.filter(each => each === kind).length]).filter(([, count]) => count);
 
-// ---- without a browser -------------------------------------------------------------------------
+// ---- static rendering --------------------------------------------------------------------------
 
 export function still({ frame, width, selected = [], results = null, mask = "" }) {
   if (results) return stillMap(frame, width, results, mask);
@@ -181,13 +181,13 @@ class WireExplorer {
     this.every = button(["Corrupt every byte ", kbd("A")], () => this.set("revealed", !this.model.get("revealed")));
     this.resultsBox = element("div", { class: "mk-corruptions" },
       element("div", { class: "mk-tools" }, element("h3", {}, "One wrong byte"),
-        element("div", { class: "mk-choice", role: "group", "aria-label": "What is changed" }, ...this.masks), this.corrupt, this.every),
+        element("div", { class: "mk-choice", role: "group", "aria-label": "Bits to flip" }, ...this.masks), this.corrupt, this.every),
       element("div", { class: "mk-verdict" }, element("div", {}, this.mapBox, this.counts), this.answer));
     return this.resultsBox;
   }
 
   buildKeys() {
-    return ["point at a byte or a field, click to hold it · ", kbd("↑ ↓"), " fields (in the bytes: lines) · ", kbd("← →"),
+    return ["hover over a byte or field, click to pin it · ", kbd("↑ ↓"), " fields (in the bytes: lines) · ", kbd("← →"),
       " bytes", ...(this.frames.length > 1 ? [" · ", kbd("V"), " newer version, ", kbd("⇧ V"), " older"] : []),
       ...(Object.keys(this.model.get("corruptions")).length ? [" · ", kbd("C"), " corrupts the byte, ", kbd("A"), " every byte, ", kbd("L"), " changes which bits flip"] : [])];
   }
@@ -313,17 +313,17 @@ class WireExplorer {
 
   // Describe the fields that a version adds and removes.
   versionSentence(frame, before) {
-    if (!before) return "the oldest version that can hold this message";
+    if (!before) return "the oldest version that can encode this message";
     const named = change => [...new Set(this.view.rows.filter(row => row.change === change).map(row => `\`${row.piece.name}\``))];
     const added = named("new"), gone = named("gone"), sizeChange = frame.tree.end - before.tree.end;
     const shorter = this.view.rows.filter(row => row.change < 0).length;
-    const size = sizeChange ? `${plural(Math.abs(sizeChange), "byte")} ${sizeChange > 0 ? "longer" : "shorter"} than` : "as long as";
+    const size = sizeChange ? `${plural(Math.abs(sizeChange), "byte")} ${sizeChange > 0 ? "longer" : "shorter"} than` : "the same size as";
     const what = [added.length ? `adds ${added.join(", ")}` : "", gone.length ? `drops ${gone.join(", ")}` : "",
       shorter ? `shortens ${plural(shorter, "length")}` : ""].filter(Boolean);
     return `${size} v${before.version}: ${what.join(", ") || "the same fields appear in this message"}`;
   }
 
-  // The reader pointed at something or chose it.
+  // Handle a hover or selection change.
   moved() {
     const { row } = this.view, path = row === null ? [] : this.view.rows[row].path;
     if (path.join() !== this.model.get("selected").join()) {

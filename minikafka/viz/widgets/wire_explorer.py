@@ -1,7 +1,7 @@
 """The wire explorer as a widget: a frame's bytes beside its fields.
 
     message = sim.trace.of("sent")[5].what      # a Request or a Response
-    WireExplorer(message)                       # in every version that can hold it
+    WireExplorer(message)                       # in every version that can encode it
     WireExplorer(capture.frames[3])             # a captured frame (runtime/capture.py)
     WireExplorer(frame)                         # the bytes of a request
     WireExplorer(message, ask=broker.ask)       # with the responses to corrupt bytes
@@ -147,7 +147,7 @@ def _version_of(frame: bytes) -> int:
 
 
 def _in_all_versions(message: Request | Response) -> list[tuple[int, bytes, Piece]]:
-    """The version, bytes and pieces of the message in each version that can hold it."""
+    """The version, bytes and pieces of the message in each version that can encode it."""
     found = []
     body = message.body
     every = range(body.VERSIONS.min, body.VERSIONS.max + 1)
