@@ -13,7 +13,7 @@ from minikafka.wire.errors import KafkaError
 
 
 @pytest.mark.parametrize(
-    ("answer", "hint"), [(1_000_000, "one second"), (20_000, "times seconds"), ("10 MB", "not '10")]
+    ("answer", "hint"), [(1_000_000, "one second"), (20_000, "Multiply the rate"), ("10 MB", "not '10")]
 )
 def test_how_much_memory(answer: Any, hint: str) -> None:
     verdict = check("04.1", answer)
@@ -28,7 +28,7 @@ def test_how_much_memory(answer: Any, hint: str) -> None:
         ({"linger_ms": 50, "batch_size": 65_536}, "too high"),
         ({"linger_ms": -1, "batch_size": 16_384}, "linger.ms"),
         ({"linger": 5}, "unknown microscope setting"),
-        ({"linger_ms": 20, "batch_size": 65_536, "latency_ms": 0}, "machines stay"),
+        ({"linger_ms": 20, "batch_size": 65_536, "latency_ms": 0}, "hardware is fixed"),
         ({"linger_ms": 19, "batch_size": 65_536, "acks": "0"}, "nothing is acknowledged"),
     ],
 )

@@ -35,7 +35,7 @@ def test_the_leaders_rule(answer: Any, hint: str) -> None:
         (3, 3, "all", "no more orders were acknowledged"),
         (2, 2, "all", "no more orders were acknowledged"),
         (1, 1, "all", "only one broker had"),
-        (4, 2, "all", "there are 3 brokers"),
+        (4, 2, "all", "and there are 3"),
         (3, 0, "all", "min.insync.replicas"),
         (3, 2, "most", "acks"),
     ],

@@ -49,7 +49,7 @@ log_start_offset    orders-0: the log now starts at 3 (retention.ms)
 segment_deleted     orders-0: …0000.log is deleted (retention.ms)
 produce             till sends 2 records to orders-0
 append              orders-0: 2 records at 9..10, 85 B
-crashed             broker-1 crashes: what it had flushed stays on its disk
+crashed             broker-1 crashes: only flushed data is sure to survive
 started             broker-1 starts
 recovered           orders-0 is recovered up to 9; 9..10 lost
 truncate            orders-0 is truncated to 8; 8 lost

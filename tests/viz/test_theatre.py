@@ -283,7 +283,7 @@ def test_a_producer_shows_the_batch_that_it_cannot_send() -> None:
     producer.send("t", b"tea")
     sim.run(3_000)
     assert "no leader for 1 or more records" in Theatre(sim, at_ms=1_000).svg()
-    assert "no batch is waiting" in Theatre(sim, at_ms=3_000).svg()  # it has expired
+    assert "no pending batches" in Theatre(sim, at_ms=3_000).svg()  # it has expired
 
 
 def test_it_fits_on_a_projector(browser: Any, theatre: Theatre, tmp_path: Path) -> None:
