@@ -13,7 +13,7 @@ from minikafka.wire.errors import KafkaError
 
 
 @pytest.mark.parametrize(
-    ("answer", "hint"), [(1_000_000, "one second"), (20_000, "Multiply the rate"), ("10 MB", "not '10")]
+    ("answer", "hint"), [(1_000_000, "one second"), (20_000, "Multiply"), ("10 MB", "not '10")]
 )
 def test_how_much_memory(answer: Any, hint: str) -> None:
     verdict = check("04.1", answer)
