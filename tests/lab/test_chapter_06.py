@@ -35,7 +35,7 @@ def test_the_leaders_rule(answer: Any, hint: str) -> None:
         (3, 3, "all", "no more orders were acknowledged"),
         (2, 2, "all", "no more orders were acknowledged"),
         (1, 1, "all", "only one broker had"),
-        (4, 2, "all", "there are 3 brokers"),
+        (4, 2, "all", "and there are 3"),
         (3, 0, "all", "min.insync.replicas"),
         (3, 2, "most", "acks"),
     ],
@@ -52,7 +52,7 @@ def test_settings(copies: int, least: int, acks: Any, hint: str) -> None:
         (1, [], "nothing has happened"),
         (1, ["4000k1"], "the same leader as before"),
         (1, ["4000k3"], "What keeps the followers from copying"),
-        ("all", ["4000i3"], "must ask for acks=1"),
+        ("all", ["4000i3"], "must use acks=1"),
     ],
 )
 def test_losing_one(acks: Any, acts: list[str], hint: str) -> None:
