@@ -167,6 +167,7 @@ class Minikafka(Server):
     """Our broker, started with the command that a user would type."""
 
     name = "minikafka"
+    log_level = "INFO"
 
     def command(self) -> list[str]:
         configs = {"group.initial.rebalance.delay.ms": "0", **self.configs}
@@ -174,6 +175,7 @@ class Minikafka(Server):
         return [
             *(sys.executable, "-m", "minikafka", "broker", "--node-id", "1"),
             *("--listen", self.address, "--data", str(self.data), *settings),
+            *("--log-level", self.log_level),
         ]
 
 
@@ -240,7 +242,9 @@ class ApacheKafka(Server):
 def side_by_side(beside_apache: bool = True) -> Iterator[dict[str, Server]]:
     """Start our broker, and optionally Apache Kafka, in a temporary directory."""
     with tempfile.TemporaryDirectory(prefix="minikafka-bench-") as place, ExitStack() as stack:
-        servers: dict[str, Server] = {"minikafka": Minikafka(Path(place, "minikafka"))}
+        ours = Minikafka(Path(place, "minikafka"))
+        ours.log_level = "WARN"  # the same level as Apache Kafka: see `java`
+        servers: dict[str, Server] = {"minikafka": ours}
         if beside_apache:
             servers["apache"] = ApacheKafka(Path(place, "apache"), jvm=FAST)
         for server in servers.values():

@@ -220,6 +220,7 @@ class ClassicGroup:
             return None
         member = Member(member_id, instance_id, client.client_id, client.host)
         self._add(member, request, reply)
+        self._extend_session(member, now)  # sets a timer that can be kept after the join
         self._extend_session(member, now, NEW_MEMBER_TIMEOUT_MS)
         self._rebalance(now)
         return None
@@ -238,9 +239,10 @@ class ClassicGroup:
         """Whether the client and all members have an assignor in common."""
         if self.state is State.EMPTY:
             return bool(request.protocol_type and request.protocols)
-        return request.protocol_type == self.protocol_type and any(
-            map(self._is_supported, protocols_of(request))
-        )
+        for protocol in request.protocols:
+            if self._is_supported(protocol.name):
+                return request.protocol_type == self.protocol_type
+        return False
 
     def _is_supported(self, protocol: str) -> bool:
         """Whether all members support this assignor."""
@@ -404,6 +406,8 @@ class ClassicGroup:
         Ties are broken by name, not by member order: a static member that restarts changes that
         order, and must not cause a rebalance.
         """
+        if len(self._supporters) == 1:
+            return next(iter(self._supporters))
         votes = Counter(
             next(filter(self._is_supported, member.protocols)) for member in self.members.values()
         )

@@ -134,7 +134,8 @@ def _server_socket(host: str, port: int) -> socket.socket:
         return socket.create_server(
             ("::", port), family=socket.AF_INET6, backlog=BACKLOG, dualstack_ipv6=True
         )
-    found = socket.getaddrinfo(host or "0.0.0.0", port, type=socket.SOCK_STREAM)
+    name = host.encode("ascii" if host.isascii() else "idna")  # the idna codec is slow to import
+    found = socket.getaddrinfo(name or b"0.0.0.0", port, type=socket.SOCK_STREAM)
     family, _, _, _, address = min(found, key=lambda one: one[0] != socket.AF_INET)
     return socket.create_server(address, family=family, backlog=BACKLOG)
 

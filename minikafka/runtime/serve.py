@@ -26,6 +26,10 @@ from minikafka.trace import Trace
 if TYPE_CHECKING:
     from minikafka.broker.cluster_file import Membership
 
+YOUNG_OBJECTS = 10_000
+"""The garbage collector's threshold. With Python's default, it would run several times in a busy
+turn and scan requests that are about to be freed anyway."""
+
 OTHER_DESCRIPTORS = 24
 """Descriptors other than log files and connections: standard streams, listeners, the poller, …"""
 
@@ -92,6 +96,7 @@ def run_broker(
         bytes(4 << 20)
         gc.collect()
         gc.freeze()  # these objects live as long as the broker, so the collector can skip them
+        gc.set_threshold(YOUNG_OBJECTS)
         on_ready(", ".join(map(_reachable, broker.advertised_at)))
         driver.run()
 

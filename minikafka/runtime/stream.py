@@ -260,6 +260,12 @@ class Connection:
             events |= READ
         return events or (QUIET if self.channel.muted else HANG_UP)
 
+    def is_idle(self) -> bool:
+        """Whether the connection is only waiting for the next frame, which is the usual state."""
+        return self.events == READ and not (
+            self.out or self.ended or self.channel.waiting or self.reader.has_more
+        )
+
     def is_over(self) -> bool:
         """Whether the peer has sent its last request and has received all immediate responses.
 

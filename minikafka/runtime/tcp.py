@@ -453,6 +453,8 @@ class Driver:
                     continue
                 if connection.unanswered:
                     self._later += ((left, NO_CAUSE) for left in connection.departed())
+            if connection.is_idle():
+                continue
             if connection.is_over():
                 self._drop(connection)
                 self._report_later(Closed(connection.channel, "closed by the peer"))
