@@ -22,6 +22,7 @@ Not done: validating ignored configs. Their values are shown as given.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from enum import IntEnum
 from functools import cache
@@ -75,12 +76,16 @@ FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.value
 """Maps a topic default's main broker name to its names in all units, in priority order."""
 
 
+def read_lines(name: str) -> list[str]:
+    """Read a file in this package. Importing `importlib.resources` would add 8 ms to the start."""
+    with open(os.path.join(os.path.dirname(__file__), name), encoding="utf-8") as file:
+        return file.read().splitlines()
+
+
 @cache
 def other_keys() -> list[ConfigKey]:
     """Kafka's broker configs that have no effect here."""
-    from importlib.resources import files  # the import takes 8 ms
-
-    rows = files("minikafka.broker").joinpath("kafka_configs.txt").read_text().splitlines()
+    rows = read_lines("kafka_configs.txt")
     return [
         ConfigKey(
             name, ConfigType[kind], SPECIAL_DEFAULTS.get(default, default), "Has no effect here."

@@ -18,7 +18,7 @@ import re
 from collections.abc import Iterator, Mapping, Set
 
 from minikafka.broker.config import BrokerConfig
-from minikafka.broker.described import other_keys
+from minikafka.broker.described import other_keys, read_lines
 from minikafka.broker.listeners import PLAINTEXT, PROTOCOL_MAP, elements, only
 from minikafka.config import ConfigError, most_similar
 from minikafka.properties import read_properties
@@ -50,10 +50,8 @@ def read_file(
 
     `more` overrides the file. It follows the same rules, but all its names must be known.
     """
-    from importlib.resources import files  # takes 8 ms, and is needed only with a file
-
     given = {**read_properties(source), **more}
-    ignored_names = files("minikafka.broker").joinpath("without_effect.txt").read_text().split("\n")
+    ignored_names = ["", *read_lines("without_effect.txt")]  # "=value" has an empty name
     others = {key.name for key in other_keys()}.union(ignored_names) - OLDER_NAMES.keys()
     known = others | BrokerConfig.TABLE.keys.keys() | OLDER_NAMES.keys()
     without_effect = [

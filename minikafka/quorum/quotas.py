@@ -15,7 +15,6 @@ infinity for fractional quotas; minikafka rejects both.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from ipaddress import ip_address
 from math import isfinite
 
 from minikafka.quorum.image import QuotaEntity
@@ -79,6 +78,8 @@ def _keys_of(entity: QuotaEntity) -> dict[str, int | None]:
         raise _refused("an ip cannot be combined with a user or client-id")
     address = entity[0][1]
     if address is not None:
+        from ipaddress import ip_address  # slow to import, and rarely needed
+
         try:
             ip_address(address)
         except ValueError:
