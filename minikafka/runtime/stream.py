@@ -108,12 +108,13 @@ class FrameReader:
                 break
             size = frame_size(data, position, self._limit)
             position += SIZE_BYTES
-            if position + size > end:
+            after = position + size
+            if after > end:
                 self.has_more = False
                 self._begin(size, data[position:])
                 return
-            yield bytearray(data[position : position + size])
-            position += size
+            yield bytearray(data[position:after])
+            position = after
         else:
             self.has_more = True
         if position < end:

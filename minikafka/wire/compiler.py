@@ -189,6 +189,8 @@ class _StringLengths(_Uvarints):
 
 UVARINT = _Uvarints()
 STRING_LENGTH = _StringLengths()
+SHORT = [bytes([length + 1]) for length in range(127)]
+"""The one-byte compact lengths. A list is faster than the tables above."""
 
 
 class _Layouts(dict[int, Layout]):
@@ -573,7 +575,8 @@ class _Encoder(_Source):
             return
         self.flush()
         is_string = isinstance(kind, VariableKind) and kind.name == "string"
-        self(f"out.append({'STRING_LENGTH' if is_string else 'UVARINT'}[len({name}) + 1])")
+        table = "STRING_LENGTH" if is_string else "UVARINT"
+        self(f"out.append(SHORT[n] if (n := len({name})) < 127 else {table}[n + 1])")
 
     def array(self, element: Kind, value: str, depth: int, compact: bool) -> None:
         a = f"a{depth}"
@@ -650,6 +653,7 @@ def _many(code: str) -> _Layouts:
 # ---------------------------------------------------------------------- compiling
 
 _CALLED: dict[str, Any] = {
+    "SHORT": SHORT,
     "STRING_LENGTH": STRING_LENGTH,
     "UVARINT": UVARINT,
     "hand_on": hand_on,

@@ -136,7 +136,7 @@ def encode_response(response: Response) -> list[Part]:
     parts: list[Any] = encode(body, version)
     size = len(parts[0]) if len(parts) == 1 else sum(map(len, parts))
     # Encoding a ResponseHeader message would take half the time of a small response.
-    if _has_tags(type(body), version):
+    if version in body.FLEXIBLE and type(body) is not ApiVersionsResponse:  # as in `_has_tags`
         parts[0] = _FLEXIBLE_RESPONSE.pack(size + 5, response.correlation_id) + parts[0]
     else:
         parts[0] = _RESPONSE.pack(size + 4, response.correlation_id) + parts[0]

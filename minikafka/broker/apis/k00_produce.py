@@ -35,7 +35,6 @@ from minikafka.wire.messages.produce import (
 if TYPE_CHECKING:
     from minikafka.broker.broker import Broker
     from minikafka.log.files import Bytes
-    from minikafka.log.log import Appended
 
 NONE = int(ErrorCode.NONE)
 ZSTD = int(Compression.ZSTD)
@@ -86,10 +85,12 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
                 continue
             broker.changed(partition)
             size_bytes += len(records)
-            result = acceptance(data.index, appended)
+            first, last, time_ms, log_start, _, _, _ = appended
+            # Keyword arguments would double the cost of an object, and every request creates three.
+            result = PartitionProduceResponse(data.index, NONE, first, time_ms, log_start)
             results.append(result)
-            if acks == ACKS_ALL and appended.last_offset >= partition.high_watermark:
-                waiting.append(Waiting(result, partition, appended.last_offset + 1))
+            if last >= partition.high_watermark and acks == ACKS_ALL:
+                waiting.append(Waiting(result, partition, last + 1))
         if results:
             topics.append(TopicProduceResponse(topic.name, topic.topic_id, results))
     throttle_ms = 0
@@ -146,18 +147,6 @@ def check_records(records: Bytes | None, version: int, transactional_id: str | N
                 "a transactional batch without a transactional id",
             )
         raise KafkaError(ErrorCode.INVALID_TXN_STATE, "no transaction is in progress")
-
-
-def acceptance(index: int, appended: Appended) -> PartitionProduceResponse:
-    """The response for a partition whose records were appended."""
-    # Keyword arguments would double the cost of an object, and every request creates three.
-    return PartitionProduceResponse(
-        index,
-        NONE,
-        appended.base_offset,
-        appended.log_append_time_ms,
-        appended.log_start_offset,
-    )
 
 
 def refusal(
