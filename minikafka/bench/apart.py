@@ -1,9 +1,9 @@
-"""Runs a function in a separate process, so that a load does not share the caller's GIL.
+"""Runs a function in a separate process, so that the workload does not share the caller's GIL.
 
     apart(load.measure, "127.0.0.1:9092", "topic", 200_000_000)
 
 Arguments and results are JSON values. The new process imports only the function's module. It exits
-when the function returns, which also ends any threads and queues of a client library.
+when the function returns, which also ends any client library threads and queues.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def apart(function: Callable[P, T], *arguments: P.args, **more: P.kwargs) -> T:
-    """Return the function's result. Raises RuntimeError with the stderr of a failed process."""
-    place = [function.__module__, function.__name__]
+def apart(function: Callable[P, T], *arguments: P.args, **keywords: P.kwargs) -> T:
+    """Return the function's result. Raises RuntimeError with the process's stderr on failure."""
+    target = [function.__module__, function.__name__]
     done = subprocess.run(
-        [sys.executable, "-m", __name__, *place, json.dumps([arguments, more])],
+        [sys.executable, "-m", __name__, *target, json.dumps([arguments, keywords])],
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
     )
     if done.returncode != 0:
-        raise RuntimeError(f"{'.'.join(place)} failed:\n{done.stderr[-2000:]}")
+        raise RuntimeError(f"{'.'.join(target)} failed:\n{done.stderr[-2000:]}")
     result: T = json.loads(done.stdout)
     return result
 
 
 if __name__ == "__main__":
-    arguments, more = json.loads(sys.argv[3])
-    print(json.dumps(getattr(import_module(sys.argv[1]), sys.argv[2])(*arguments, **more)))
+    arguments, keywords = json.loads(sys.argv[3])
+    print(json.dumps(getattr(import_module(sys.argv[1]), sys.argv[2])(*arguments, **keywords)))

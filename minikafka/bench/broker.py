@@ -5,11 +5,11 @@
     round 2   minikafka  Apache Kafka  disk
     …
 
-Results from one machine on two days differ more than the two brokers do: other work, the page cache
-and the disk change them by up to half. So results are never compared across runs. Both brokers stay
-up and take turns, and the report gives the ratios of their best rounds and of their medians.
-Comparing Apache Kafka with itself gives ratios from 0.88 to 1.12 for the best of six rounds, so
-trust a smaller difference only if it repeats.
+Results vary more from day to day than between the two brokers: other work, the page cache
+and the disk change them by up to half. Results are therefore never compared across runs. Both
+brokers stay up and take turns, and the report gives the ratios of their best rounds and of their
+medians. Comparing Apache Kafka with itself gives ratios from 0.88 to 1.12 for the best of six
+rounds, so trust a smaller difference only if it repeats.
 
 Each round uses a new topic and deletes it afterwards. The topic is created and its metadata is
 fetched before timing starts, because Apache Kafka needs a second to create one. The load runs in a
@@ -46,7 +46,7 @@ MEASURES = {
     "ack_p50_ms": "acks=all at 1,000/s, p50, ms",
     "ack_p99_ms": "acks=all at 1,000/s, p99, ms",
     "ready_ms": "start to first response, ms",
-    "ready_again_ms": "the same with data, after the load, ms",
+    "ready_again_ms": "restart after the load, ms",
     "rss_idle_mb": "memory when idle, MB",
     "rss_loaded_mb": "memory after the load, MB",
     "write": "sequential write with fsync, MB/s",
@@ -63,7 +63,7 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         return (self.rounds + 1) * (2 if self.beside_apache else 1)
 
 
@@ -127,7 +127,7 @@ def one_round(server: Server, topic: str, size_bytes: int) -> Figures:
 
 
 def disk_write(directory: Path, size_bytes: int) -> float:
-    """MB/s of one file written in pieces of 1 MB and flushed once at the end."""
+    """Throughput in MB/s for writing one file in 1 MB chunks, with one final flush."""
     piece = os.urandom(1_000_000)
     path = directory / "disk"
     started = time.perf_counter()
@@ -184,7 +184,7 @@ def smaller_is_better(measure: str) -> bool:
 
 
 def report(results: dict[str, Any], measures: Mapping[str, str] = MEASURES) -> str:
-    """The results as a table: best of the rounds, median in parentheses."""
+    """The results as a table: the best round, with the median in parentheses."""
     figures, ratios = results["figures"], results["times_better"]
     lines = [
         f"{'best (median)':40}{'minikafka':>20}{'Apache Kafka':>20}{'times better':>20}",
@@ -199,9 +199,7 @@ def report(results: dict[str, Any], measures: Mapping[str, str] = MEASURES) -> s
     machine = results["machine"]
     lines.append(f"{machine['cpus']} CPUs, load {machine['load']:.1f} at the end")
     if APACHE in figures:
-        lines.append(
-            f"Apache Kafka runs with the options of its start script: java {' '.join(FAST)}"
-        )
+        lines.append(f"Apache Kafka runs with its start script's options: java {' '.join(FAST)}")
     return "\n".join(lines)
 
 

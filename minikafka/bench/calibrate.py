@@ -2,20 +2,20 @@
 
     probe    workload                                             fitted parameter
     sleep    a program sleeps                                     late_us: how late it wakes
-    large    as fast as `send` goes, batches of 256 KB            send_us: per record
-    alone    as fast as `send` goes, each record a request        client.request_us
-    wide     as fast as `send` goes, records of 10 KB             client.cpu_bytes_per_us
-    calm     1,000 records a second, each a request               link.latency_us
+    large    full speed, 256 KB batches                           send_us: per record
+    alone    full speed, one record per request                   client.request_us
+    wide     full speed, 10 KB records                            client.cpu_bytes_per_us
+    calm     1,000 records/s, one per request                     link.latency_us
 
-The result of each probe depends mainly on one parameter of the model. That keeps the fit simple:
+The result of each probe depends mainly on one model parameter. That keeps the fit simple:
 run the probes in the simulator, add each probe's error to its parameter, and repeat until the
-parameters converge. No probe is a cell of the grid that evaluates the model (trade.py lists the
-cells that are similar to one).
+parameters converge. The probes are not part of the grid used to evaluate the model (trade.py lists
+the similar cells).
 
 The model does not separate costs that a client cannot tell apart. The broker's share of a round
 trip counts as network latency. The whole cost of a request or a byte at full speed counts as client
-time. So `client.request_us` is twice as high with Apache Kafka as with our broker, although the
-client is the same.
+time. As a result, `client.request_us` is twice as high with Apache Kafka as with our broker,
+although the client is the same.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ SWEEPS, CLOSE = 16, 0.005
 """The fit ends after SWEEPS passes, or when every probe's relative error is below CLOSE."""
 FAR = 0.1
 CONTRADICTION = "The probes contradict each other: was the machine busy with something else?"
-UNSTEADY = 0.3
+JITTER = 0.3
 """The maximum deviation of a one-way latency from the mean, as a fraction of the mean."""
 SLEEPS, SLEEP_US = 200, 500
 WARM = Load(30_000)
@@ -55,7 +55,7 @@ Costs = dict[str, float]
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """A workload whose outcome depends on one parameter of the model.
+    """A workload whose outcome depends on one model parameter.
 
     `cost_us` converts the outcome to a cost per record, request, byte or one-way trip. The
     parameter has the same unit, so an error in the cost equals the error in the parameter.
@@ -91,8 +91,8 @@ def _mean_latency(machines: Machines) -> float:
 
 def _with_latency(machines: Machines, us: float) -> Machines:
     """Set the mean latency. Without jitter, responses synchronise and the fit is unstable."""
-    jitter_us = round(2 * UNSTEADY * us)
-    latency_us = round((1 - UNSTEADY) * us)
+    jitter_us = round(2 * JITTER * us)
+    latency_us = round((1 - JITTER) * us)
     return replace(
         machines, link=replace(machines.link, latency_us=latency_us, jitter_us=jitter_us)
     )
@@ -147,7 +147,7 @@ def measure(address: str) -> Costs:
 
 
 def lateness_us() -> float:
-    """The median time by which `sleep` returns late."""
+    """The median wake-up delay of `sleep`."""
     late = []
     for _ in range(SLEEPS):
         due = time.perf_counter() + SLEEP_US / SECOND_US
@@ -201,10 +201,10 @@ def report(measured: Costs, machines: Machines, fitted: Costs) -> str:
     counted = {"large": "record", "alone": "request", "wide": "KB", "calm": "trip"}
     lines = [f"{'probe':8}{'measured':>12}{'simulated':>12}{'':14}fitted parameter"]
     lines.append(f"{'sleep':8}{measured['sleep']:>9.1f} µs{'':26}late_us = {machines.late_us:.0f}")
-    for name, what in counted.items():
-        each = 1_024 if what == "KB" else 1
+    for name, unit in counted.items():
+        each = 1_024 if unit == "KB" else 1
         pair = "".join(f"{each * costs[name]:>9.2f} µs" for costs in (measured, fitted))
-        lines.append(f"{name:8}{pair}  a {what:10}{fits[name]}")
+        lines.append(f"{name:8}{pair}  per {unit:8}{fits[name]}")
     if not is_close(measured, fitted, FAR):
         lines.append(CONTRADICTION)
     return "\n".join(lines)

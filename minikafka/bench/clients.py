@@ -4,7 +4,7 @@
     round 1   10 B   kafka-python  aiokafka  confluent-kafka  minikafka    the order rotates
     …                each time on our broker and on Apache Kafka, plain and compressed
 
-Results of different runs are not comparable (see `broker.py`). So both brokers stay up, the
+Results of different runs are not comparable (see `broker.py`), so both brokers stay up, the
 libraries take turns, and the report gives the ratios of the best rounds and of the medians. Each
 measurement has its own process and topic (`drivers.py`). All libraries send the same records,
 enough to keep the slowest one busy for a second or two.
@@ -63,7 +63,7 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         return (self.rounds + 1) * len(list(in_turn(self, 0)))
 
     def count(self, length: int) -> int:
@@ -89,7 +89,7 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
 
 
 def in_turn(plan: Plan, number: int) -> Iterator[tuple[Cell, str]]:
-    """The measurements of a round, in order. The libraries of one cell run consecutively."""
+    """The measurements of a round, in order. Within a cell, the libraries run consecutively."""
     names, first = list(LIBRARIES), number % len(LIBRARIES)
     brokers = plan.brokers if number % 2 else plan.brokers[::-1]
     order = product(plan.lengths, plan.codecs, brokers, names[first:] + names[:first])
@@ -105,7 +105,7 @@ def one(server: Server, prefix: str, cell: Cell, library: str, plan: Plan) -> Fi
 
 
 def summary(plan: Plan, found: Found) -> dict[str, Any]:
-    """A row for each cell and direction, in the order of the report."""
+    """A row for each cell and direction, in report order."""
     rows = []
     for broker, codec, way, length in product(plan.brokers, plan.codecs, WAYS, plan.lengths):
         where = {"broker": broker, "codec": codec, "way": way, "length": length}
@@ -147,7 +147,7 @@ def report(results: dict[str, Any]) -> str:
 
 LABEL_WIDTH = 15
 WIDTHS = {OURS: 17} | dict.fromkeys(RIVALS, 22)
-"""The widths of the report's columns, 98 characters in total."""
+"""The report's column widths, 98 characters in total."""
 
 
 def rate(row: dict[str, Any], library: str) -> str:

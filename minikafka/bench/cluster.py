@@ -7,8 +7,8 @@
 Both clusters run with Kafka's defaults, on the same machine and disk, and the topic's three
 partitions have three leaders. There are two kinds of load:
 
-    burst     the data fits in the page cache, so the brokers and the client are the limit
-    disk      timing continues until all three copies are on the disk, which is the limit
+    burst     the data fits in the page cache, so the brokers and the client are the bottleneck
+    disk      timing continues until all three copies are flushed, so the disk is the bottleneck
 
 The report shows the throughput, and the CPU time per MB that the client sent. CPU time and memory
 are totals for the three brokers. Rounds, order and ratios work as in `broker.py`.
@@ -37,7 +37,7 @@ MEASURES = {
     "burst_100_cpu_ms": "the same, CPU ms/MB",
     "burst_1024": "burst, 1 KB records, MB/s",
     "burst_1024_cpu_ms": "the same, CPU ms/MB",
-    "disk_1024": "to the disk, 1 KB records, MB/s",
+    "disk_1024": "to disk, 1 KB records, MB/s",
     "disk_1024_cpu_ms": "the same, CPU ms/MB",
     "ack_p50_ms": "acks=all at 1,000/s, p50, ms",
     "ack_p99_ms": "acks=all at 1,000/s, p99, ms",
@@ -63,12 +63,12 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
 
 
 def report(results: dict[str, Any]) -> str:
-    """The results as a table: best of the rounds, median in parentheses."""
+    """The results as a table: the best round, with the median in parentheses."""
     return broker.report(results, MEASURES)
 
 
 def rss_mb(cluster: Cluster) -> float:
-    """Resident memory of all nodes together."""
+    """The total resident memory of all nodes."""
     return sum(node.rss_bytes() for node in cluster.nodes.values()) / 1e6
 
 
@@ -96,30 +96,30 @@ def one_round(cluster: Cluster, prefix: str, size_bytes: int) -> Figures:
     return figures
 
 
-# --- the load, in a process of its own --------------------------------------------------------
+# --- the load, in a separate process -----------------------------------------------------------
 def produce(
     address: str, topic: str, length: int, size_bytes: int, pids: list[int], places: list[str]
 ) -> Figures:
-    """MB/s of values from the first record to the last acknowledgement, and CPU ms per MB.
+    """Payload MB/s from the first record to the last acknowledgement, and CPU ms per MB.
 
     If `places` lists the brokers' directories, timing continues until all data is on disk.
     """
     client, value = Client(PRODUCER, address, topic, LARGE_BATCHES), b"x" * length
-    every, chunk, chunk_count = (
+    partitions, chunk, chunk_count = (
         range(PARTITIONS),
         copies(value, CHUNK),
         size_bytes // length // CHUNK,
     )
-    for partition in every:  # warm-up: find the leaders and connect
-        client.hand_over(chunk, 1, partition)
+    for partition in partitions:  # warm-up: find the leaders and connect
+        client.enqueue(chunk, 1, partition)
     client.flush()
     with Watch(*pids) as watch:
         for number in range(chunk_count):
-            client.hand_over(chunk, CHUNK, number % PARTITIONS)
+            client.enqueue(chunk, CHUNK, number % PARTITIONS)
         client.flush()
         for place in places:
             flush(place, topic)
-    arrived = sum(client.end_offset(partition) for partition in every)
+    arrived = sum(client.end_offset(partition) for partition in partitions)
     client.close()
     if arrived != chunk_count * CHUNK + PARTITIONS:
         raise RuntimeError(f"{chunk_count * CHUNK + PARTITIONS} records sent, {arrived} arrived")
@@ -128,13 +128,13 @@ def produce(
 
 
 def flush(directory: str, topic: str) -> None:
-    """Flush one broker's log files of a topic to disk."""
+    """Flush one broker's log files for a topic to disk."""
     for path in Path(directory).glob(f"{topic}-*/*.log"):
         with path.open("rb") as file:
             os.fsync(file.fileno())
 
 
 def acknowledgements(address: str, topic: str) -> Figures:
-    """How long single records wait for their acknowledgement."""
+    """The acknowledgement latency of individual records."""
     times = latencies(address, topic)
     return {"ack_p50_ms": times[len(times) // 2], "ack_p99_ms": times[len(times) * 99 // 100]}

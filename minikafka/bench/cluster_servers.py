@@ -73,7 +73,7 @@ class ApacheNode(ApacheKafka):
 fast_apache_node = partial(ApacheNode, jvm=FAST)
 
 Kind = Callable[[Path, int, str], Server]
-"""Makes a node, given its directory, the port for clients and its server.properties."""
+"""Creates a node from its directory, client port and server.properties."""
 THREE: Sequence[Kind] = (MinikafkaNode,) * 3
 
 

@@ -1,4 +1,4 @@
-"""A load that spreads a fixed number of requests over many connections.
+"""A workload that spreads a fixed number of requests over many connections.
 
       connection   1   2   3   4   5   1   2   …        3 in flight on 5 connections
                    ■   ■   ■
@@ -8,9 +8,9 @@ To isolate the cost of connections, the number of requests in flight is the same
 as for five hundred. One difference is outside the broker's control: ten requests on one connection
 need one `recv` and one `send`, but on ten connections they need ten of each.
 
-One client instance per connection would dominate the measurement. So every request is the same
-single-record frame, encoded before timing starts. All responses have the same length, so the load
-counts bytes instead of decoding them.
+One client instance per connection would dominate the measurement, so every request is the same
+single-record frame, encoded before timing starts. All responses have the same length, so the
+benchmark counts bytes instead of decoding them.
 """
 
 from __future__ import annotations
@@ -40,18 +40,18 @@ def requests(
     body = one_record(topic)
     with ExitStack() as stack:
         lines = [stack.enter_context(Line(address)) for _ in range(connection_count)]
-        (answer_bytes,) = {line.ask(body, VERSION)[1] for line in lines}
+        (response_bytes,) = {line.ask(body, VERSION)[1] for line in lines}
         frame, before = lines[0].frame(body, VERSION), lines[0].end_offset(topic)
         with Watch(pid) as watch:
-            exchange([line.sock for line in lines], frame, answer_bytes, in_flight, count)
+            exchange([line.sock for line in lines], frame, response_bytes, in_flight, count)
         added = lines[0].end_offset(topic) - before
     if added != count:
-        raise RuntimeError(f"{count} requests were sent and {added} records arrived")
+        raise RuntimeError(f"{count} requests were sent, but {added} records arrived")
     return {"requests_s": count / watch.wall_s, "cpu_us": 1e6 * watch.cpu_s / count}
 
 
 def exchange(
-    sockets: list[socket.socket], frame: bytes, answer_bytes: int, in_flight: int, count: int
+    sockets: list[socket.socket], frame: bytes, response_bytes: int, in_flight: int, count: int
 ) -> None:
     """Send `count` frames over the sockets in turn. Each response triggers the next frame."""
     by_number = {sock.fileno(): sock for sock in sockets}
@@ -60,9 +60,9 @@ def exchange(
         for number, sock in by_number.items():
             sock.settimeout(None)  # a timeout doubles the system calls
             poller.register(number, select.EPOLLIN)
-        while received_bytes < count * answer_bytes:
-            answered = received_bytes // answer_bytes
-            due = min(count - sent, in_flight - (sent - answered))
+        while received_bytes < count * response_bytes:
+            completed = received_bytes // response_bytes
+            due = min(count - sent, in_flight - (sent - completed))
             each, more = divmod(due, len(sockets))
             for place in range(len(sockets) if each else more):
                 frames = frame * (each + (place < more))

@@ -1,7 +1,7 @@
 """Produces and consumes one topic with four client libraries, each used as its docs recommend.
 
     apart(measure, "minikafka", ADDRESS, TOPIC, 100, 50_000, "none")
-        {"produce": 171_000.0, "consume": 420_000.0}            records a second
+        {"produce": 171_000.0, "consume": 420_000.0}            records per second
 
       produce    first send ────────────► last acknowledgement      (after one warm-up record)
       consume    assign ────────────────► last record returned to the program
@@ -31,7 +31,7 @@ from minikafka.viz.microscope import Arrivals
 
 PARTITION = 0
 TIMEOUT_S = 120
-TOGETHER = 500
+RECORDS_PER_CALL = 500
 """The number of records per call: Kafka's default for max.poll.records."""
 SENDING = {
     "acks": "all",
@@ -103,7 +103,7 @@ class Minikafka:
     def consume(self, address: str, topic: str, inbox: Inbox) -> float:
         from minikafka import Consumer
 
-        configs: dict[str, Any] = {**snake(READING), "max_poll_records": TOGETHER}
+        configs: dict[str, Any] = {**snake(READING), "max_poll_records": RECORDS_PER_CALL}
         with Consumer(address, **configs) as consumer:
             consumer.end_offsets([(topic, PARTITION)])
             started = clock()
@@ -134,7 +134,7 @@ class KafkaPython:
         from kafka import KafkaConsumer, TopicPartition
 
         place = TopicPartition(topic, PARTITION)
-        configs = snake(READING) | {"max_poll_records": TOGETHER}
+        configs = snake(READING) | {"max_poll_records": RECORDS_PER_CALL}
         consumer = KafkaConsumer(bootstrap_servers=address, **configs)
         consumer.end_offsets([place])
         started = clock()
@@ -182,7 +182,7 @@ class AioKafka:
         from aiokafka import AIOKafkaConsumer, TopicPartition
 
         place = TopicPartition(topic, PARTITION)
-        configs = snake(READING) | {"max_poll_records": TOGETHER}
+        configs = snake(READING) | {"max_poll_records": RECORDS_PER_CALL}
 
         async def run() -> float:
             consumer = AIOKafkaConsumer(bootstrap_servers=address, **configs)
@@ -214,8 +214,8 @@ class Confluent:
         producer.produce(topic, FIRST, partition=PARTITION)
         producer.flush(TIMEOUT_S)
         started = clock()
-        while some := [{"value": value} for value in islice(records, TOGETHER)]:
-            producer.produce_batch(topic, some, PARTITION)
+        while messages := [{"value": value} for value in islice(records, RECORDS_PER_CALL)]:
+            producer.produce_batch(topic, messages, PARTITION)
         producer.flush(TIMEOUT_S)
         return clock() - started
 
@@ -229,7 +229,7 @@ class Confluent:
         started = clock()
         consumer.assign([TopicPartition(topic, PARTITION, 0)])
         while inbox.left > 0:  # it would wait if asked for more records than remain
-            found = consumer.consume(min(TOGETHER, inbox.left), 1.0)
+            found = consumer.consume(min(RECORDS_PER_CALL, inbox.left), 1.0)
             inbox.take([message.value() or b"" for message in found])
         taken = clock() - started
         consumer.close()

@@ -4,19 +4,19 @@
       0       the leader of t-0 is killed         an idempotent producer writes with acks=all,
       1       the active controller is killed     two members of a group read and commit
       2       the group's coordinator is killed
-      …       the broker is started again, and the next round waits until all replicas are in sync
+      …       the broker is restarted, and the next round waits until all replicas are in sync
 
 Three conditions must hold. Otherwise the program fails and reports the round:
 
 - Every acknowledged record is in the log exactly once, and in order for its key. The group and a
-  new consumer both check this, and the files of the three replicas are compared.
+  new consumer both check this, and the three replicas' files are compared.
 - No committed offset is lost. A member leaves and another joins in each round, so the group has to
   resume from its committed offsets.
 - The clients recover without help.
 
 The program also measures recovery times: until each partition has a live leader, until each has
 acknowledged a new record and had an offset committed, and until a topic can be created. Every node
-is both broker and controller. So killing the active controller also kills partition leaders, and
+is both broker and controller, so killing the active controller also kills partition leaders, and
 the controller has to be replaced first.
 
 `FAULTS` lists the faults. The same test can run against an Apache Kafka cluster.
@@ -66,7 +66,7 @@ Figures = dict[str, float]
 
 MEASURES = {
     "led_s": "all partitions have leaders",
-    "written_s": "all acknowledge new records",
+    "written_s": "all partitions acknowledge writes",
     "committed_s": "offsets are committed",
     "decided_s": "a topic can be created",
 }
@@ -82,35 +82,35 @@ class ClockedNode(MinikafkaNode):
 
 # --- faults -----------------------------------------------------------------------------------
 class Fault(NamedTuple):
-    """`victims` chooses the brokers. `strike` applies the fault to each, and `mend` undoes it."""
+    """`victims` chooses the brokers. `inject` applies the fault to each; `repair` undoes it."""
 
     text: str
     victims: Callable[[Trial], Sequence[int]]
-    strike: Callable[[Server], None] = Server.kill
-    mend: Callable[[Server], None] = Server.start
+    inject: Callable[[Server], None] = Server.kill
+    repair: Callable[[Server], None] = Server.start
     lasts_s: float = 0.0  # the minimum duration
     has_successors: bool = True  # other brokers take over the victims' roles
     serves_all: bool = True  # clients are served before the fault is undone
 
 
 def fill_disk(server: Server) -> None:
-    """Simulate a full disk: writes that extend the files of this process fail."""
+    """Simulate a full disk: writes that extend this process's files fail."""
     limit = LARGEST_FILE_BYTES, LARGEST_FILE_BYTES
     resource.prlimit(server.pid, resource.RLIMIT_FSIZE, limit)
 
 
-def start_anew(server: Server) -> None:
+def restart(server: Server) -> None:
     server.kill()
     server.start()
 
 
-def put_clock_forward(server: Server) -> None:
+def advance_clock(server: Server) -> None:
     os.kill(server.pid, signal.SIGUSR1)
 
 
 PAUSE = (Server.pause, Server.go_on, 12.0, True, False)
-"""The pause outlasts a broker's session of 9 s. Requests to the paused broker wait."""
-JUMP = (put_clock_forward, start_anew, 2.0, False)
+"""The pause outlasts the 9 s broker session timeout. Requests to the paused broker wait."""
+JUMP = (advance_clock, restart, 2.0, False)
 """A broker checks the clock once a second."""
 
 FAULTS = {
@@ -118,13 +118,13 @@ FAULTS = {
     "controller": Fault("the active controller is killed", lambda trial: [trial.controller]),
     "coordinator": Fault("the group's coordinator is killed", lambda trial: [trial.coordinator]),
     "two": Fault(
-        "two of three are killed",
+        "two of three brokers are killed",
         lambda trial: [trial.leader, trial.controller],
         has_successors=False,
         serves_all=False,
     ),
     "cluster": Fault(
-        "all are killed",
+        "all brokers are killed",
         lambda trial: list(trial.cluster.nodes),
         has_successors=False,
         serves_all=False,
@@ -133,7 +133,7 @@ FAULTS = {
     "paused-controller": Fault(
         "the active controller stops for 12 s", lambda trial: [trial.controller], *PAUSE
     ),
-    "disk": Fault("a leader's disk is full", lambda trial: [trial.leader], fill_disk, start_anew),
+    "disk": Fault("a leader's disk is full", lambda trial: [trial.leader], fill_disk, restart),
     "clock": Fault("a leader's clock jumps by an hour", lambda trial: [trial.leader], *JUMP),
     "controller-clock": Fault(
         "the active controller's clock jumps by an hour", lambda trial: [trial.controller], *JUMP
@@ -158,12 +158,12 @@ class Plan:
         return self.rounds * (2 if self.apache else 1)
 
 
-class Wrong(RuntimeError):
+class Violation(RuntimeError):
     """The cluster has violated a guarantee."""
 
 
 def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
-    """Run all rounds. If a check fails, raises Wrong and keeps the brokers' files."""
+    """Run all rounds. If a check fails, raises Violation and keeps the brokers' files."""
     ours = ClockedNode if set(plan.faults) & set(CLOCKS) else MinikafkaNode
     results: dict[str, Any] = {"plan": asdict(plan)}
     kinds: dict[str, Kind] = {OURS: ours, APACHE: fast_apache_node}
@@ -175,8 +175,8 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
             with Cluster(place, [kind] * 3) as cluster:
                 results[name] = Trial(cluster).play(plan, advance)
             check_replicas(cluster)
-        except Wrong as wrong:
-            raise Wrong(f"{wrong}\nThe brokers' files are in {place}") from wrong
+        except Violation as error:
+            raise Violation(f"{error}\nThe brokers' files are in {place}") from error
         shutil.rmtree(place)
     return results
 
@@ -204,8 +204,8 @@ class Trial:
                 fault = plan.faults[self.number % len(plan.faults)]
                 try:
                     rounds.append((fault, self._play_one(FAULTS[fault], pool)))
-                except Wrong as wrong:
-                    raise Wrong(f"round {self.number} ({fault}): {wrong}") from wrong
+                except Violation as error:
+                    raise Violation(f"round {self.number} ({fault}): {error}") from error
                 advance()
             self._finish()
         return {"acknowledged": self.writer.acknowledged, "rounds": rounds}
@@ -217,7 +217,7 @@ class Trial:
         figures: Figures = {}
         start_s = self._begin()
         for victim in victims:
-            fault.strike(victim)
+            fault.inject(victim)
         if fault.has_successors:
             decided = pool.submit(until_decided, witness, f"round-{self.number}", start_s)
             figures["led_s"] = until_led(witness, numbers[0], start_s)
@@ -226,7 +226,7 @@ class Trial:
             self._begin()
         if fault.serves_all:
             self._await_clients()
-        list(pool.map(fault.mend, victims))
+        list(pool.map(fault.repair, victims))
         self._await_clients()
         if fault.has_successors:
             figures["decided_s"] = decided.result()
@@ -236,7 +236,7 @@ class Trial:
         return figures
 
     def _begin(self) -> float:
-        """Start timing the recovery of the clients. Returns the start time."""
+        """Start timing client recovery. Returns the start time."""
         self.committed_again.restart()
         self.writer.again.restart()
         return self.writer.again.start_s
@@ -272,7 +272,8 @@ class Trial:
     def _is_settled(self) -> bool:
         """Whether the group has its two members, and no third one that is about to leave.
 
-        If the coordinator changed before it left, the new one would wait for its session to expire.
+        If the coordinator changed before that member left, the new coordinator would wait for the
+        session to expire.
         """
         group = self.admin.describe_consumer_groups([GROUP])[GROUP]
         return group.state == "Stable" and len(group.members) == 2
@@ -300,21 +301,21 @@ class Trial:
             for partition, offset in self.ledger.committed.items()
         )
 
-    def until(self, is_so: Callable[[], object], complaint: str) -> None:
+    def until(self, condition: Callable[[], object], message: str) -> None:
         """Wait until a condition holds."""
         deadline = time.monotonic() + PATIENCE_S
         while True:
             self._check()
             with suppress(KafkaError):  # no broker may be available
-                if is_so():
+                if condition():
                     return
             if time.monotonic() > deadline:
-                raise Wrong(f"{complaint} for {PATIENCE_S:.0f} s")
+                raise Violation(f"{message} for {PATIENCE_S:.0f} s")
             time.sleep(POLL_S)
 
     def _check(self) -> None:
         if self.ledger.wrong:
-            raise Wrong("; ".join(self.ledger.wrong[:5]))
+            raise Violation("; ".join(self.ledger.wrong[:5]))
 
     # --- roles ---
     @property
@@ -324,7 +325,7 @@ class Trial:
 
     @property
     def leader(self) -> int:
-        """A partition leader that is not the controller. The choice rotates with the rounds."""
+        """A partition leader that is not the controller. The choice rotates each round."""
         partitions = self.admin.describe_topics([TOPIC])[TOPIC].partitions
         leaders = sorted({each.leader for each in partitions} - {self.controller})
         return leaders[self.number % len(leaders)]
@@ -338,30 +339,30 @@ class Trial:
 
 def until_led(server: Server, lost: int, start_s: float) -> float:
     """Seconds until `server` reports a leader other than `lost` for every partition."""
-    wanted = MetadataRequest([MetadataRequestTopic(name=TOPIC)], False)
+    request = MetadataRequest([MetadataRequestTopic(name=TOPIC)], False)
     with Line(server.address) as line:
         while True:
-            answer, _ = line.ask(wanted, 9)
-            partitions = answer.body.topics[0].partitions
+            response, _ = line.ask(request, 9)
+            partitions = response.body.topics[0].partitions
             leaders = {each.leader_id for each in partitions}
             if len(partitions) == PARTITIONS and not leaders & {lost, -1}:
                 return time.perf_counter() - start_s
             if time.perf_counter() - start_s > PATIENCE_S:
-                raise Wrong(f"no new leaders: {leaders}, and {lost} is lost")
+                raise Violation(f"no new leaders: {leaders}, and broker {lost} is down")
             time.sleep(POLL_S)
 
 
 def until_decided(server: Server, name: str, start_s: float) -> float:
     """Seconds until a topic can be created through a surviving broker."""
-    wanted = CreateTopicsRequest([CreatableTopic(name, 1, 1, [], [])], timeout_ms=5_000)
+    request = CreateTopicsRequest([CreatableTopic(name, 1, 1, [], [])], timeout_ms=5_000)
     done = {ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS}  # a response can be lost
     while True:
         with suppress(OSError), Line(server.address) as line:
-            answer, _ = line.ask(wanted, 5)
-            if answer.body.topics[0].error_code in done:
+            response, _ = line.ask(request, 5)
+            if response.body.topics[0].error_code in done:
                 return time.perf_counter() - start_s
         if time.perf_counter() - start_s > PATIENCE_S:
-            raise Wrong(f"topic {name} could not be created")
+            raise Violation(f"topic {name} could not be created")
         time.sleep(POLL_S)
 
 
@@ -377,7 +378,7 @@ def check_replicas(cluster: Cluster) -> None:
         }
         if len(set(logs.values())) != 1:
             sizes = {node: len(log) for node, log in logs.items()}
-            raise Wrong(f"the replicas of {TOPIC}-{partition} differ; their sizes: {sizes}")
+            raise Violation(f"the replicas of {TOPIC}-{partition} differ; their sizes: {sizes}")
 
 
 # --- the report -------------------------------------------------------------------------------
@@ -389,7 +390,7 @@ def report(results: dict[str, Any]) -> str:
         f"{'seconds until …: median (longest)':44}" + "".join(f"{heading[n]:>20}" for n in names)
     ]
     for fault in dict.fromkeys(results["plan"]["faults"]):
-        columns = {name: felt(results[name]["rounds"], fault) for name in names}
+        columns = {name: results_for(results[name]["rounds"], fault) for name in names}
         if not any(columns.values()):
             continue
         lines.append(FAULTS[fault].text)
@@ -401,13 +402,15 @@ def report(results: dict[str, Any]) -> str:
         result = results[name]
         lines.append(
             f"{heading[name]}: {len(result['rounds'])} rounds, {result['acknowledged']:,} records "
-            "acknowledged; each is in the log once and in order, no committed offset was lost"
+            "acknowledged; each is in the log once and in order, and no committed offset was lost"
         )
     return "\n".join(lines)
 
 
-def felt(rounds: Sequence[tuple[str, Mapping[str, float]]], fault: str) -> dict[str, list[float]]:
-    """The figures of one fault, by measure."""
+def results_for(
+    rounds: Sequence[tuple[str, Mapping[str, float]]], fault: str
+) -> dict[str, list[float]]:
+    """The results for one fault, by measure."""
     found: dict[str, list[float]] = {}
     for name, figures in rounds:
         if name == fault:

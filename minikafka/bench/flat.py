@@ -6,8 +6,8 @@
 
 Each series has its own broker and several rounds, and each round measures every size. Rows are
 compared only with the first row of their series. Two measurements separate the broker from the rest
-of the machine. Each table shows the broker's CPU time (`watch.py`). And a plain file is written
-with each slice of the log, because disk speed changes from minute to minute.
+of the machine. First, each table shows the broker's CPU time (`watch.py`). Second, a plain file is
+written alongside each slice of the log, because disk speed changes from minute to minute.
 
     the log of a round    ├─10 MB─┤slice├──────100 MB──┤slice├─────────────────1 GB──┤slice …
 
@@ -86,7 +86,7 @@ KEEP_NOTHING = {"log_segment_delete_delay_ms": "0"}
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How much to measure. A slice is what is written and read at each size of the log."""
+    """How much to measure. A slice is the data written and read at each log size."""
 
     rounds: int = 3
     slice_bytes: int = 200 * MB
@@ -108,13 +108,13 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         sizes = len(self.log_mb) + len(self.partitions) + len(self.connections)
         return 1 + self.rounds * sizes
 
 
 def log_sizes_mb(largest_gb: int) -> tuple[int, ...]:
-    """Tenfold steps up to the largest."""
+    """Log sizes in tenfold steps, up to `largest_gb`."""
     largest = 1_000 * largest_gb
     return *(size for size in (10, 100, 1_000) if size < largest), largest
 
@@ -128,7 +128,7 @@ class Point(NamedTuple):
 
 
 class Row(NamedTuple):
-    """The results of all rounds for one measure and size. Ratios compare with the smallest size."""
+    """The results of all rounds for one measure and size. The smallest size is the baseline."""
 
     series: str
     size: int
@@ -292,7 +292,7 @@ def times_better(measure: str, one: float, other: float) -> float:
 
 
 def report(results: dict[str, Any]) -> str:
-    """A table for each series, a row for each size."""
+    """A table for each series, with a row for each size."""
     found = {(r["series"], r["size"], r["measure"]): r for r in results["rows"]}
     lines = ["best (median) of the rounds × ratio to the best of the first row (above 1 is better)"]
     for size_of, (series, columns) in TABLES.items():

@@ -1,14 +1,15 @@
 """Compares our group coordinator with Apache Kafka's, in one run.
 
-    first record   a program that subscribes with a new group, until it has its first record
-    settle         N members that join at the same time, until all have their partitions
+    first record   the time from subscribing with a new group to receiving the first record
+    settle         the time until N members that join together all have their partitions
     commits        committed offsets per second, with ten requests in flight
 
 The first measure shows what a user sees, and uses our Consumer with both brokers. A client library
-would dominate the other measures, because it spends most of the time waiting between heartbeats. So
-these members are bare connections. Each sends its next request, including heartbeats, as soon as it
-has the previous response, so the broker determines the time. `group.initial.rebalance.delay.ms` is
-0 on both brokers, because each new group would otherwise wait 3 s.
+would dominate the other measures, because it spends most of the time waiting between heartbeats.
+Those measures therefore use bare connections as members. Each sends its next request, including
+heartbeats, as soon as it has the previous response, so the broker determines the time.
+`group.initial.rebalance.delay.ms` is 0 on both brokers, because each new group would otherwise wait
+3 s.
 
 Rounds, order and ratios work as in `broker.py`.
 """
@@ -48,7 +49,7 @@ from minikafka.wire.schema import Message, decode
 Figures = dict[str, float]
 MEASURES = {
     "first_ms": "first subscribe to first record, ms",
-    "next_ms": "the same with the next groups, ms",
+    "next_ms": "the same for later groups, ms",
     "settle_1_ms": "1 member settles, ms",
     "settle_10_ms": "10 members settle, ms",
     "settle_100_ms": "100 members settle, ms",
@@ -78,7 +79,7 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         return (self.rounds + 1) * (2 if self.beside_apache else 1)
 
 
@@ -100,7 +101,7 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
 
 
 def report(results: dict[str, Any]) -> str:
-    """The results as a table: best of the rounds, median in parentheses."""
+    """The results as a table: the best round, with the median in parentheses."""
     return broker.report(results, MEASURES)
 
 
@@ -271,19 +272,19 @@ def commits(address: str, group: str, count: int) -> float:
     with ExitStack() as stack:
         lines = [stack.enter_context(Line(address)) for _ in range(IN_FLIGHT)]
         await_coordinator(lines[0], group)
-        answer, answer_bytes = lines[0].ask(body, 8)
-        require(answer.body.topics[0].partitions[0].error_code, ErrorCode.NONE)
+        response, response_bytes = lines[0].ask(body, 8)
+        require(response.body.topics[0].partitions[0].error_code, ErrorCode.NONE)
         frame, started = lines[0].frame(body, 8), time.perf_counter()
-        exchange([line.sock for line in lines], frame, answer_bytes, IN_FLIGHT, count)
+        exchange([line.sock for line in lines], frame, response_bytes, IN_FLIGHT, count)
         return count / (time.perf_counter() - started)
 
 
 def await_coordinator(line: Line, group: str) -> None:
     """Wait until the broker is ready to coordinate this group."""
     while True:
-        answer, _ = line.ask(FindCoordinatorRequest(key=group), 3)
+        response, _ = line.ask(FindCoordinatorRequest(key=group), 3)
         beat = HeartbeatRequest(group_id=group, generation_id=0, member_id="")
-        if answer.body.error_code == ErrorCode.NONE:
+        if response.body.error_code == ErrorCode.NONE:
             ready, _ = line.ask(beat, 4)
             if ready.body.error_code == ErrorCode.UNKNOWN_MEMBER_ID:
                 return

@@ -3,14 +3,14 @@
     apart(load.measure, "127.0.0.1:9092", TOPIC, SIZE_BYTES)        in the benchmark's process
 
 Most languages use librdkafka, so it is a representative client. One Python call per record would
-make the client the bottleneck. So records are passed in bulk, with `rd_kafka_produce_batch` and a
+make the client the bottleneck, so records are passed in bulk, with `rd_kafka_produce_batch` and a
 consume callback written in C. The calls go through ctypes to the library that confluent-kafka
 bundles.
 
 The measures:
 
-    produce_100, produce_1024   MB/s of values, from the first record to the last ack
-    consume_100, consume_1024   MB/s of values, the data still in the page cache
+    produce_100, produce_1024   payload MB/s, from the first record to the last ack
+    consume_100, consume_1024   payload MB/s, with the data still in the page cache
     single_pipelined            requests/s, one record each, as many in flight as allowed
     single_5, single_1          the same with 5 and with 1 request in flight
     ack_p50_ms, ack_p99_ms      produce to ack with acks=all, at a steady 1,000 records/s
@@ -133,10 +133,10 @@ class Client:
         """Send `count` copies of a value and wait for the last ack."""
         chunk = copies(value, CHUNK)
         for start in range(0, count, CHUNK):
-            self.hand_over(chunk, min(CHUNK, count - start), PARTITION)
+            self.enqueue(chunk, min(CHUNK, count - start), PARTITION)
         self.flush()
 
-    def hand_over(self, messages: ctypes.Array[Message], count: int, partition: int) -> None:
+    def enqueue(self, messages: ctypes.Array[Message], count: int, partition: int) -> None:
         """Enqueue `count` of these messages. Waits while the library's queue is full."""
         left = count
         while left:
@@ -148,10 +148,10 @@ class Client:
     def flush(self) -> None:
         """Wait for the last ack."""
         if LIBRARY.rd_kafka_flush(self.handle, 1000 * TIMEOUT_S):
-            raise RuntimeError(f"not everything was acknowledged within {TIMEOUT_S} s")
+            raise RuntimeError(f"some records were not acknowledged within {TIMEOUT_S} s")
 
     def consume(self, start: int, count: int) -> None:
-        """Read `count` records from offset `start` on."""
+        """Read `count` records starting at offset `start`."""
         LIBRARY.rd_kafka_consume_start(self.topic, PARTITION, start)
         consume = LIBRARY.rd_kafka_consume_callback
         receive(count, lambda: consume(self.topic, PARTITION, 1000, CALLBACK, None))
@@ -206,7 +206,7 @@ def produce(address: str, topic: str, value: bytes, count: int, configs: dict[st
     added = client.end_offset() - before
     client.close()
     if added != count:
-        raise RuntimeError(f"{count} records were sent and {added} arrived")
+        raise RuntimeError(f"{count} records were sent, but {added} arrived")
     return count / taken
 
 
@@ -227,7 +227,7 @@ def consume(address: str, topic: str, count: int) -> float:
 
 
 def latencies(address: str, topic: str) -> list[float]:
-    """Milliseconds from produce to ack of records sent at a steady rate, sorted."""
+    """Sorted produce-to-ack latencies in ms, for records sent at a steady rate."""
     taken: list[float] = []
     configs = {"bootstrap.servers": address, "acks": "all", "linger.ms": 0}
     producer = confluent_kafka.Producer(configs)

@@ -9,7 +9,7 @@
 One thread alternates between client and broker. It sends a request with one 100-byte record, runs
 one round of the driver, and reads the response. No thread has to wake up, so the cost of a round is
 stable, and medians remove the noise of other processes. A stopwatch then times each stage. Its
-overhead is the increase in the time of a round, and an equal share is subtracted for each reading.
+overhead is the increase in the round time, and an equal share is subtracted for each reading.
 
 Finally, a client in a separate process sends the requests, as in real use. The broker then sleeps
 between requests, which adds the cost of sleeping, waking up and cold caches.
@@ -101,7 +101,7 @@ class Pair:
         self.request = frame(ProduceRequest(acks=-1, topic_data=[data]), PRODUCE_VERSION)
 
     def ask(self, make_round: Callable[[], None]) -> int:
-        """Send one request and read the response. Returns the time of the driver's round, in ns."""
+        """Send one request and read the response. Returns the driver's round time, in ns."""
         self.client.send(self.request)
         began = time.perf_counter_ns()
         make_round()
@@ -110,7 +110,7 @@ class Pair:
         return ended - began
 
     def watch(self, stopwatch: Stopwatch) -> None:
-        """Wrap the function of each stage with the stopwatch."""
+        """Wrap each stage's function with the stopwatch."""
         (served,) = self.driver._connections.values()
         poller, sock = self.driver._poller, served.sock
         poll = stopwatch.watched("wait: epoll_wait", poller.poll)
@@ -121,9 +121,9 @@ class Pair:
             (served, "sock", SimpleNamespace(recv_into=receive, send=send)),
         ]
         for owner, name, stage in (
-            (FrameReader, "feed", "cut the frame out"),
+            (FrameReader, "feed", "extract the frame"),
             (tcp, "decode_request", "decode"),
-            (Loop, "turn", "turn the node"),
+            (Loop, "turn", "run the turn"),
             (Broker, "receive", "handle"),
             (log.Log, "append", "append to the log"),
             (log, "check_append", "check the batch"),
@@ -140,7 +140,7 @@ def frame(body: Any, version: int) -> bytes:
     return b"".join(parts)  # type: ignore[arg-type]  # no file slices
 
 
-def beside_a_client(pair: Pair) -> float:
+def with_client_process(pair: Pair) -> float:
     """The CPU time per request when the client is a separate process, in ns."""
     client = os.fork()
     if client == 0:
@@ -161,7 +161,7 @@ def beside_a_client(pair: Pair) -> float:
 
 
 def measure() -> dict[str, float]:
-    """The nanoseconds of a request: per stage, in total, and with a separate client process."""
+    """Nanoseconds per request: per stage, in total, and with a separate client process."""
     with tempfile.TemporaryDirectory() as directory:
         pair = Pair(directory)
         whole_ns = median([pair.ask(pair.driver._round) for _ in range(ROUNDS)][WARM_UP:])
@@ -174,7 +174,7 @@ def measure() -> dict[str, float]:
                 pair.ask(make_round)
             laps += stopwatch.laps()
         patch.stopall()
-        beside_ns = beside_a_client(pair)
+        beside_ns = with_client_process(pair)
         pair.client.close()
         pair.driver.stop()
         pair.driver.run()  # completes the shutdown

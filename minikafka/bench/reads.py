@@ -1,7 +1,7 @@
 """Measures how long the broker takes to find and read a random offset in a log.
 
-librdkafka prefetches, so it cannot time a single fetch. This load sends one request at a time on
-one socket. It requests a single batch and checks that the right one arrives.
+librdkafka prefetches, so it cannot time a single fetch. This benchmark sends one request at a time
+on one socket. It requests a single batch and checks that the right one arrives.
 """
 
 from __future__ import annotations

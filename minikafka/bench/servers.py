@@ -57,7 +57,7 @@ class Unavailable(Exception):
 
 
 class Server:
-    """One broker process that owns `directory`. Subclasses say how it is started."""
+    """One broker process that owns `directory`. Subclasses define how it is started."""
 
     name: ClassVar[str]
 
@@ -75,7 +75,7 @@ class Server:
 
     @property
     def data(self) -> Path:
-        """Where the partition directories are."""
+        """The directory that holds the partitions."""
         return self.directory / "data"
 
     def command(self) -> list[str]:
@@ -83,14 +83,14 @@ class Server:
         raise NotImplementedError
 
     def start(self) -> None:
-        """Start the process and wait until it responds; `ready_s` says how long that took."""
+        """Start the process and wait until it responds; `ready_s` records how long that took."""
         self.directory.mkdir(parents=True, exist_ok=True)
         started = time.monotonic()
         with (self.directory / "output.txt").open("ab") as output:
             self._process = subprocess.Popen(
                 self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
-        while not self._answers():
+        while not self._responds():
             if self._process.poll() is not None or time.monotonic() - started > READY_WITHIN_S:
                 self.kill()
                 raise RuntimeError(f"{self.name} did not come up:\n{self.output()[-4000:]}")
@@ -114,7 +114,7 @@ class Server:
         os.kill(self.pid, signal.SIGSTOP)
 
     def go_on(self) -> None:
-        """End a pause (SIGCONT)."""
+        """Resume the process (SIGCONT)."""
         os.kill(self.pid, signal.SIGCONT)
 
     def _end(self, how: signal.Signals) -> None:
@@ -139,16 +139,16 @@ class Server:
         found = re.search(r"VmRSS:\s+(\d+) kB", status)
         return int(found[1]) * 1024 if found else 0
 
-    def _answers(self) -> bool:
-        """Whether a Metadata request (v1, no topics) is answered and names a broker."""
+    def _responds(self) -> bool:
+        """Whether a Metadata request (v1, no topics) returns at least one broker."""
         request = struct.pack(">hhihi", 3, 1, 1, -1, 0)
         try:
             with socket.create_connection(("127.0.0.1", self.port), timeout=5) as connection:
                 connection.sendall(struct.pack(">i", len(request)) + request)
-                answer = connection.recv(12)
+                response = connection.recv(12)
         except OSError:
             return False
-        return len(answer) == 12 and struct.unpack(">iii", answer)[2] > 0
+        return len(response) == 12 and struct.unpack(">iii", response)[2] > 0
 
     def __enter__(self) -> Server:
         self.start()
@@ -211,7 +211,7 @@ class ApacheKafka(Server):
         run_tool("kafka.tools.StorageTool", "format", cluster, "-c", config)
 
     def properties(self) -> str:
-        """The text of its server.properties."""
+        """The contents of the node's server.properties."""
         properties = {
             "process.roles": "broker,controller",
             "node.id": "1",
@@ -227,7 +227,7 @@ class ApacheKafka(Server):
             "transaction.state.log.min.isr": "1",
             "share.coordinator.state.topic.replication.factor": "1",
             "share.coordinator.state.topic.min.isr": "1",
-            "group.initial.rebalance.delay.ms": "0",  # or each new group would wait for 3 s
+            "group.initial.rebalance.delay.ms": "0",  # avoids a 3 s wait for each new group
             **self.configs,
         }
         return "".join(f"{key}={value}\n" for key, value in properties.items())
@@ -282,7 +282,7 @@ def java(main_class: str, *arguments: str, options: Sequence[str]) -> list[str]:
     """The command line that runs a class from Apache Kafka's jars, logging warnings only."""
     libraries = kafka_libraries()
     classes: tuple[str, ...] = ()
-    if CLASSES.exists():  # the JVM silently ignores an archive of another JVM or other jars
+    if CLASSES.exists():  # the JVM silently ignores an archive from another JVM or other jars
         classes = f"-XX:SharedArchiveFile={CLASSES}", "-Xlog:cds*=off"
     logging = "-Dorg.apache.logging.log4j.level=WARN"
     return ["java", *classes, *options, logging, "-cp", f"{libraries}/*", main_class, *arguments]
@@ -291,7 +291,7 @@ def java(main_class: str, *arguments: str, options: Sequence[str]) -> list[str]:
 def keep_classes() -> None:
     """Start a broker once, and archive the classes that its JVM has loaded.
 
-    This halves the work of later starts (the JVM's application class-data sharing).
+    This halves the cost of later startups (the JVM's application class-data sharing).
     """
     kafka_libraries()
     if CLASSES.exists():

@@ -3,7 +3,7 @@
       besiege("127.0.0.1:9092", seed=7, count=1_000_000)
 
 Unlike fuzzing in one process, this shows that the broker keeps running and how long a normal client
-has to wait. The caller knows the broker's process, so it can also measure memory use.
+has to wait. The caller owns the broker's process, so it can also measure memory use.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from minikafka.wire.messages.api_versions import ApiVersionsRequest
 
 
 class Siege(NamedTuple):
-    """The results of a run. `slowest_ms` is the longest wait of a valid request."""
+    """The results of a run. `slowest_ms` is the highest latency of a valid request."""
 
     frames: int
     connections: int
@@ -33,7 +33,7 @@ class Siege(NamedTuple):
 PATIENCE_S = 10.0
 PIPELINED = (1, 1, 1, 1, 1, 2, 4)
 """Choices for the number of frames per connection. Frames after an invalid one are ignored."""
-ASK_EVERY = 1_000
+PROBE_INTERVAL = 1_000
 """The number of connections between two valid requests."""
 
 
@@ -46,23 +46,23 @@ def besiege(
     """
     host, _, port = address.rpartition(":")
     row, random = islice(cases(seed), count), Random(f"siege/{seed}")
-    connections, answered, slowest = 0, 0, 0.0
+    connections, received_bytes, slowest = 0, 0, 0.0
     while frames := [case.frame for case in islice(row, random.choice(PIPELINED))]:
         with socket.create_connection((host, int(port)), PATIENCE_S) as sock:
-            answered += _talk(sock, b"".join(frames))
+            received_bytes += _talk(sock, b"".join(frames))
         connections += 1
-        if connections % ASK_EVERY == 0:
+        if connections % PROBE_INTERVAL == 0:
             slowest = max(slowest, ask(host, int(port)))
         advance(len(frames))
     slowest = max(slowest, ask(host, int(port)))
-    return Siege(count, connections, answered, slowest)
+    return Siege(count, connections, received_bytes, slowest)
 
 
 def _talk(sock: socket.socket, data: bytes) -> int:
     """Send all data, and read until the broker stops sending."""
     got = 0
     try:
-        sock.settimeout(0.2)  # a fetch that waits, or a frame whose end never comes
+        sock.settimeout(0.2)  # in case of a parked fetch or an incomplete frame
         sock.sendall(data)
         sock.shutdown(socket.SHUT_WR)
         while chunk := sock.recv(1 << 16):

@@ -4,9 +4,9 @@ An event is a delivered message or a fired timer, including the program's timers
 on the work that it causes, so two workloads cover the extremes:
 
     arrivals   records arrive at random times, 40 per ms for each producer, with
-               Kafka's default configs. That fills a batch of batch.size before linger.ms is
+               Kafka's default configs. That fills a batch to batch.size before linger.ms is
                over; consumers fetch batches, and poll every 10 ms. Most events are records that
-               arrive, each through a timer of the program.
+               arrive, each triggered by a program timer.
     requests   every record is a separate request, and its acknowledgement causes the next
                one. Every event is a message, and includes the work of handling it.
 
@@ -28,7 +28,7 @@ from minikafka.runtime.hardware import FREE
 from minikafka.runtime.simulator import Simulator
 
 PAIRS = 2
-"""Partitions, each with a producer and a consumer."""
+"""The number of partitions, each with a producer and a consumer."""
 ARRIVALS_PER_MS = 40
 POLL_MS = 10
 IN_FLIGHT = 5

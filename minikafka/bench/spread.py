@@ -1,11 +1,11 @@
-"""A librdkafka load that sends equal batches to many partitions.
+"""A librdkafka workload that sends equal-sized batches to many partitions.
 
       one round of batches       p0 ████  p1 ████  p2 ████  …      64 records each, repeatedly
 
 The benchmark tests whether the cost of a batch depends on the number of partitions, so the batch
-size must stay constant. librdkafka builds batches from each partition's queue. The load enqueues
-whole batches, `batch.num.messages` sets their size, and a long `linger.ms` prevents early sends. So
-every batch is full.
+size must stay constant. librdkafka builds batches from each partition's queue. The workload
+enqueues whole batches, `batch.num.messages` sets their size, and a long `linger.ms` prevents early
+sends, so every batch is full.
 
 `apart` runs these functions. `pid` identifies the broker, whose CPU time is measured.
 """
@@ -33,22 +33,22 @@ Figures = dict[str, float]
 
 
 def produce(address: str, topic: str, partition_count: int, batch_count: int, pid: int) -> Figures:
-    """MB/s of values and the broker's CPU ms per MB, from the first batch to the last ack.
+    """Payload MB/s and the broker's CPU ms per MB, from the first batch to the last ack.
 
     One warm-up batch per partition finds the leaders and opens the connections. Raises RuntimeError
     unless all records reach the log.
     """
     client, batch = Client(PRODUCER, address, topic, EQUAL_BATCHES), copies(VALUE, BATCH_RECORDS)
-    every = range(partition_count)
-    before = sum(client.end_offset(partition) for partition in every)
-    for partition in every:
-        client.hand_over(batch, BATCH_RECORDS, partition)
+    partitions = range(partition_count)
+    before = sum(client.end_offset(partition) for partition in partitions)
+    for partition in partitions:
+        client.enqueue(batch, BATCH_RECORDS, partition)
     client.flush()
     with Watch(pid) as watch:
         for number in range(batch_count):
-            client.hand_over(batch, BATCH_RECORDS, number % partition_count)
+            client.enqueue(batch, BATCH_RECORDS, number % partition_count)
         client.flush()
-    added = sum(client.end_offset(partition) for partition in every) - before
+    added = sum(client.end_offset(partition) for partition in partitions) - before
     client.close()
     if added != (batch_count + partition_count) * BATCH_RECORDS:
         raise RuntimeError(
@@ -60,7 +60,7 @@ def produce(address: str, topic: str, partition_count: int, batch_count: int, pi
 def consume(
     address: str, topic: str, configs: dict[str, str], starts: list[int], count: int, pid: int
 ) -> Figures:
-    """MB/s and CPU ms per MB when `count` records are read from these offsets on."""
+    """MB/s and CPU ms per MB when `count` records are read starting at these offsets."""
     client = Client(CONSUMER, address, topic, configs)
     client.end_offset()
     with Watch(pid) as watch:

@@ -1,14 +1,14 @@
 """Runs the same program on either of two stages: a real broker, or the fitted simulator.
 
-    perform(Sockets("127.0.0.1:9092"), settings, load)        what happened
-    perform(Simulated(machines), settings, load)              what the model says will happen
+    perform(Sockets("127.0.0.1:9092"), settings, load)        the measurement
+    perform(Simulated(machines), settings, load)              the model's prediction
 
-      load.per_s None     send ‖ send ‖ send ‖ …  flush      as fast as `send` takes records
+      load.per_s None     send ‖ send ‖ send ‖ …  flush      as fast as `send` accepts records
       load.per_s 5,000    ·  send  · ·  send ·    flush      a Poisson process; the same instants
                                                              on both stages
 
 Both stages run the same producer code, and only the timing differs. A record's latency is measured
-from the time at which it was due. So it includes the delay of a late program or a blocking `send`
+from its scheduled send time, so it includes the delay of a late program or a blocking `send`
 (no coordinated omission).
 
 In the simulator, the program waits while its producer works. This models a Python program, which
@@ -53,7 +53,7 @@ class Load:
     per_s: float | None = None
 
     def due_us(self) -> list[int]:
-        """When each record is due, in µs from the beginning."""
+        """When each record is due, in µs from the start."""
         assert self.per_s is not None
         window_ms = 1_200 * self.count / self.per_s  # 20 % above the expected duration
         times = Arrivals(per_ms=self.per_s / 1_000, window_ms=window_ms).times(SEED)
@@ -78,7 +78,7 @@ class Outcome:
 class Machines:
     """The timing model of a client, a broker and the link between them.
 
-    `send_us` is the time that the program spends in one call of `send`. `late_us` is how late it
+    `send_us` is the time that the program spends in one `send` call. `late_us` is how late it
     wakes from a sleep. `switch_us` is how long a busy thread may hold the GIL while another one
     waits (`sys.getswitchinterval`).
     """
@@ -123,8 +123,8 @@ class Stage(Protocol):
         """Wait until the time `at`. Returns immediately if it has passed."""
         ...
 
-    def handed_over(self) -> None:
-        """A call of `send` has returned."""
+    def on_sent(self) -> None:
+        """Called after each `send` returns."""
         ...
 
 
@@ -150,10 +150,10 @@ def perform(stage: Stage, settings: Settings, load: Load) -> Outcome:
 
 
 def _unpaced(stage: Stage, producer: Producer, load: Load, values: list[bytes]) -> list[float]:
-    send, handed_over = producer.send, stage.handed_over
+    send, on_sent = producer.send, stage.on_sent
     for value in values:
         send(TOPIC, value, partition=PARTITION)
-        handed_over()
+        on_sent()
     return []
 
 
@@ -168,14 +168,14 @@ def _paced(stage: Stage, producer: Producer, load: Load, values: list[bytes]) ->
         due = began + due_us
         stage.until(due)
         producer.send(TOPIC, value, partition=PARTITION).add_callback(partial(on_ack, due))
-        stage.handed_over()
+        stage.on_sent()
     producer.flush()
     return latencies
 
 
 # ---- the stages ----------------------------------------------------------------------------------
 class Sockets:
-    """A broker at an address."""
+    """A real broker at the given address."""
 
     def __init__(self, address: str) -> None:
         self._address = address
@@ -201,7 +201,7 @@ class Sockets:
         if left_s > 0:
             time.sleep(left_s)
 
-    def handed_over(self) -> None:
+    def on_sent(self) -> None:
         pass
 
 
@@ -218,7 +218,7 @@ class Simulated:
         with sim.admin() as admin:
             admin.create_topics([NewTopic(TOPIC)])
         producer = sim.producer(**settings)
-        self._client = sim.youngest
+        self._client = sim.last_host
         self._client.hardware = machines.client
         self._client.switch_us = machines.switch_us
         self._spent_us = 0.0  # program time that does not yet add up to a whole µs
@@ -228,15 +228,15 @@ class Simulated:
         return self._sim.now
 
     def until(self, at: float) -> None:
-        self._client.let_go()
+        self._client.release_gil()
         if at > self._sim.now:
             self._run(at + self._machines.late_us)
 
-    def handed_over(self) -> None:
+    def on_sent(self) -> None:
         """Advance the clock by the time spent in the producer and in the call to `send`."""
         client = self._client
         if client.busy_until > self._sim.now:  # it sent something
-            client.let_go()
+            client.release_gil()
         client.is_held = True
         self._spent_us += self._machines.send_us
         whole = int(self._spent_us)
@@ -275,26 +275,26 @@ class _Process(SimulatedHost):
 
     def _on_switch_interval(self) -> None:
         if self._sim.now >= self._until:  # otherwise a later wait has begun, with its own timer
-            self.let_go()
+            self.release_gil()
 
-    def let_go(self) -> None:
+    def release_gil(self) -> None:
         self.is_held = False
         pending, self._pending = self._pending, []
         for message, cause in pending:
             super().deliver(message, cause)
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
-        self.let_go()
+        self.release_gil()
         return super().wait(done, timeout_ms)
 
 
 class _World(Simulator):
-    """A simulator that models clients as Python processes. `youngest` is the last host added."""
+    """A simulator that models clients as Python processes. `last_host` is the last host added."""
 
-    youngest: _Process
+    last_host: _Process
 
     def host(
         self, node: Node, *, listen: str | None = None, files: Files | None = None
     ) -> SimulatedHost:
-        self.youngest = _Process(self, lambda: node, listen, None)
-        return self.youngest
+        self.last_host = _Process(self, lambda: node, listen, None)
+        return self.last_host

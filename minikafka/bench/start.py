@@ -19,7 +19,7 @@ from minikafka.bench.servers import Minikafka
 
 
 def import_ms() -> float:
-    """The time of `import minikafka`, excluding the start of the interpreter."""
+    """The time taken by `import minikafka`, excluding interpreter startup."""
     return _run_ms("import minikafka") - _run_ms("pass")
 
 

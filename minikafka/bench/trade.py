@@ -9,9 +9,9 @@
 Each cell runs two programs (stage.py). One sends at full speed and measures throughput. The other
 sends 2,000 records per second and measures latency and the number of requests. Our broker and
 Apache Kafka take turns. The same rounds run the probes that fit the simulator's model
-(calibrate.py), so predictions and measurements reflect the same machine load. No cell is a probe,
-but some are similar. With batch.size = 256 a batch has one record, as in `alone`. With linger.ms =
-0 the slow program sends each record immediately, as in `calm`.
+(calibrate.py), so predictions and measurements reflect the same machine load. No cell is identical
+to a probe, but some are similar. With batch.size = 256 a batch has one record, as in `alone`. With
+linger.ms = 0 the slow program sends each record immediately, as in `calm`.
 
 The error is predicted / measured - 1. The target is a median absolute error of at most 25 %.
 """
@@ -56,7 +56,7 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         return (self.rounds + 1) * (1 + self.beside_apache)
 
 

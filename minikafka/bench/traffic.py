@@ -3,8 +3,8 @@
       t-0, by offset   a0 b0 a1 b1 a2 b2 a3 …      each key counts up by one
 
       a2 is missing                a record was lost
-      a2 is there twice            it was written twice
-      a3 comes before a2           the order of a key was broken
+      a2 appears twice             it was written twice
+      a3 comes before a2           a key's records were reordered
       the group restarts at        a committed offset was lost
       a1 after it committed a3
 
@@ -70,7 +70,7 @@ class Ledger:
             self.ends[partition], self.counts[key] = offset + 1, int(message.value()) + 1
 
     def confirm(self, partition: int, offset: int) -> None:
-        """The group's offset was committed."""
+        """Record an offset that the group has committed."""
         with self._lock:
             self.committed[partition] = max(offset, self.committed.get(partition, 0))
 
@@ -155,7 +155,7 @@ class Writer(Thread):
 
 
 class Member(Thread):
-    """A member of the group. It commits what it has read."""
+    """A group member that commits its offsets after each read."""
 
     def __init__(self, servers: str, ledger: Ledger, again: Since) -> None:
         super().__init__(daemon=True)
@@ -211,7 +211,7 @@ def configs_of_group(servers: str) -> Mapping[str, Any]:
 
 
 def read_all(servers: str) -> Ledger:
-    """Read all partitions from their first record to their last, as a new reader does."""
+    """Read all partitions from their first record to their last, with a new consumer."""
     ledger = Ledger()
     consumer = Consumer(configs_of_group(servers))
     every = [TopicPartition(TOPIC, partition, 0) for partition in range(PARTITIONS)]

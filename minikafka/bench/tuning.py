@@ -1,16 +1,16 @@
 """Checks whether the best settings in the simulator are also the best on a real broker.
 
-    goal       10,000 records a second, p99 under 20 ms, as few requests as possible
+    goal       10,000 records per second, p99 under 20 ms, as few requests as possible
     search     every batch.size × linger.ms in the simulator, with the fitted model
     choose     the best setting that meets the limit
     measure    that setting, its neighbours in linger.ms, and Kafka's defaults, in turn
 
 The choice holds if it meets the limit on the real broker, and no neighbour that also meets it is
 more than 10 % better. The simulator does not model stalls (other programs, the garbage collector,
-late timers), which can only increase latency. So the search keeps a margin of HEADROOM below a
-latency limit. A limit on requests gets no margin, because stalls hardly affect their number. Both
-rules come from a real run: with a 20 % margin on every limit, the choice for the last goal waited 1
-ms longer than necessary.
+late timers), which can only increase latency. The search therefore keeps a margin of HEADROOM below
+a latency limit. A limit on requests gets no margin, because stalls barely affect the request count.
+Both rules come from a real run: with a 20 % margin on every limit, the choice for the last goal
+waited 1 ms longer than necessary.
 """
 
 from __future__ import annotations
@@ -42,18 +42,18 @@ Figures = dict[str, float]
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """Minimise the measure `wish` while the measure `limited` is at most `limit`."""
+    """Minimise the measure `objective` while the measure `limited` is at most `limit`."""
 
     name: str
     per_s: int
     limited: str
     limit: float
-    wish: str
+    objective: str
 
     def load(self) -> Load:
         return Load(count=self.per_s * 3 // 2, per_s=self.per_s)
 
-    def is_kept(self, figures: Figures, headroom: float = 0.0) -> bool:
+    def is_met(self, figures: Figures, headroom: float = 0.0) -> bool:
         return figures[self.limited] <= self.limit * (1 - headroom)
 
 
@@ -82,10 +82,10 @@ def search(machines: Machines, goal: Goal) -> tuple[Setting, dict[Setting, Figur
     every = [(batch_size, linger_ms) for batch_size in BATCH_SIZES for linger_ms in LINGER_MS]
     found = {setting: play(Simulated(machines), setting, goal) for setting in every}
     headroom = 0.0 if goal.limited == "requests" else HEADROOM
-    keeping = [s for s in every if goal.is_kept(found[s], headroom)]
-    if not keeping:
-        raise RuntimeError(f"no setting reaches this goal: {goal.name}")
-    return min(keeping, key=lambda setting: found[setting][goal.wish]), found
+    feasible = [s for s in every if goal.is_met(found[s], headroom)]
+    if not feasible:
+        raise RuntimeError(f"no setting meets this goal: {goal.name}")
+    return min(feasible, key=lambda setting: found[setting][goal.objective]), found
 
 
 def contenders(chosen: Setting) -> list[Setting]:
@@ -121,14 +121,14 @@ def try_out(server: Server, plan: Plan, advance: Callable[[], object]) -> list[d
         probes = [apart(calibrate.measure, address) for _ in range(plan.rounds)]
         machines, _ = calibrate.fit(calibrate.medians(probes))
         found = [search(machines, goal) for goal in GOALS]
-        asked = [contenders(chosen) for chosen, _ in found]
+        candidates = [contenders(chosen) for chosen, _ in found]
         advance()
         rounds = []
         for _ in range(plan.rounds):
-            rounds.append(apart(one_round, address, asked))
+            rounds.append(apart(one_round, address, candidates))
             advance()
     return [
-        judged(goal, found[i][1], asked[i], [each[i] for each in rounds])
+        judged(goal, found[i][1], candidates[i], [each[i] for each in rounds])
         for i, goal in enumerate(GOALS)
     ]
 
@@ -146,11 +146,11 @@ def judged(
         measured = {m: median(figures[m] for figures in played) for m in MEASURES}
         row = {"batch_size": setting[0], "linger_ms": setting[1], "rounds": played}
         rows.append(row | {"predicted": predicted[setting], "measured": measured})
-    keeping = [row for row in rows if goal.is_kept(row["measured"])]
-    held = rows[0] in keeping
+    feasible = [row for row in rows if goal.is_met(row["measured"])]
+    held = rows[0] in feasible
     if held:
-        best = min(row["measured"][goal.wish] for row in keeping)
-        held = rows[0]["measured"][goal.wish] <= CLOSE * best
+        best = min(row["measured"][goal.objective] for row in feasible)
+        held = rows[0]["measured"][goal.objective] <= CLOSE * best
     return {"goal": goal.name, "held": held, "rows": rows}
 
 

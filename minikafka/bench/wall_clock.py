@@ -1,4 +1,4 @@
-"""A broker on a machine whose clock is put forward while it runs.
+"""A broker on a machine whose clock jumps forward while it runs.
 
     python -m minikafka.bench.wall_clock broker --config FILE       like `minikafka broker …`
     kill -USR1 PID                                                  jump forward by one hour

@@ -1,4 +1,4 @@
-"""Measures the wall-clock time of a load and the CPU time of the broker's process.
+"""Measures the wall-clock time of a workload and the broker's CPU time.
 
     with Watch(server.pid) as watch:
         …

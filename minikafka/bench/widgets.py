@@ -1,16 +1,16 @@
-"""Measures the widgets' frame times during playback, and the time to their first drawing.
+"""Measures the widgets' frame times during playback, and the time to their first render.
 
     for each      LogStrip, SpaceTime, SegmentBrowser, Microscope
     with          20, 500 and 5,000 events, from 1, 3 and 5 brokers
     first         ms from the start of the page load until the picture is drawn, the best of three
     p50, p95      ms between two frames while it plays; 16.7 matches a 60 Hz display
-    work          ms of the browser's main thread for each frame
+    work          ms of browser main-thread time per frame
     rerun         median kernel time in ms after a slider is released (Microscope)
     page_, lab_   ms from a slider's release until the new picture is painted, in a page and in
-                  JupyterLab, where the kernel runs it: the median, p95 and the worst
+                  JupyterLab, where the kernel reruns the simulation: median, p95 and maximum
 
 Frame times depend on the machine as much as on the widget, because an overloaded machine skips even
-cheap frames. So the report also shows the work per frame.
+cheap frames. The report therefore also shows the work per frame.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ def a_microscope() -> Microscope:
 
 
 def releases(rounds: int = ROUNDS, knobs: Sequence[str] = KNOBS) -> Iterator[dict[str, Any]]:
-    """Measure the time to redraw after a slider's release, alternately in a page and JupyterLab."""
+    """Time the redraw after a slider release, alternating between a page and JupyterLab."""
     view = a_microscope()
     source = "from minikafka.bench.widgets import a_microscope\na_microscope()"
     with chromium() as browser, tempfile.TemporaryDirectory() as folder:
@@ -141,7 +141,7 @@ def _released(tab: Page, knobs: Sequence[str]) -> Iterator[float]:
 
 
 def _reruns(view: Microscope) -> Iterator[float]:
-    """How long the kernel takes when a slider is released, in ms, at each of its stops."""
+    """The kernel time in ms after a slider is released, for each slider position."""
     for name in ("linger_ms", "batch_size", "fetch_min_bytes", "latency_ms"):
         for stop in view.stops[name]:
             sides = {side: {**view.knobs[side], name: stop} for side in ("a", "b")}

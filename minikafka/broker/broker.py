@@ -2,7 +2,7 @@
 
                            ┌────────────────────── Broker ──────────────────────┐
       Request ─ receive ──►│ HANDLERS[type of body](broker, now, request)       │
-                           │    │ answers at once          │ or parks           │
+                           │    │ responds now             │ or parks           │
       Response ◄─ outbox ──│◄───┘                          ▼                    │
                            │            appends ─► changed ─► purgatory ──┐     │
       Response ◄─ outbox ──│◄─── poll: wakes waiting requests, fires timers     │
@@ -10,16 +10,16 @@
                            └────────────────────────────────────────────────────┘
 
 Kafka spreads this work over acceptor, processor and handler threads, with queues and locks between
-them. Here one thread delivers all requests of a turn and then polls once. The broker's components
+them. Here one thread delivers all of a turn's requests and then polls once. The broker's components
 (logs, metadata image, purgatory) implement Kafka's rules, and none of them needs a lock.
 
 Durable state changes only through records. A handler plans the records, and the response is sent
 when they are committed (`decide`; see replica/decisions.py). The image, the logs and the configs
-follow committed records only (`_follow`). A quorum commits the records, as in a cluster. A
+reflect only committed records (`_follow`). A quorum commits the records, as in a cluster. A
 stand-alone broker is the only voter, so its records are committed immediately.
 
-At startup, the broker checks who owns the data directory, reads the metadata log, and opens the
-partitions assigned to it. At shutdown, it flushes the logs and writes a clean-shutdown marker.
+At startup, the broker checks which node owns the data directory, reads the metadata log, and opens
+the partitions assigned to it. At shutdown, it flushes the logs and writes a clean-shutdown marker.
 After a crash the marker is missing, so the next start recovers the logs.
 
 A request with an unsupported version closes its channel, except for ApiVersions
@@ -84,7 +84,7 @@ if TYPE_CHECKING:
 
 
 class BrokerStatistics(NamedTuple):
-    """A snapshot of a broker's state. `parked_requests` wait in the purgatory."""
+    """A snapshot of a broker's state. `parked_requests` counts the requests in the purgatory."""
 
     node_id: int
     cluster_id: str
@@ -145,10 +145,10 @@ class Broker(Node):
         self.purgatory = Purgatory(self.timers)
         self.refusals = Refusals()
         self.mutes = Mutes(self.timers, self.outbox)
-        self._changed: dict[Partition, int] = {}  # changed in this turn, with the causing event
+        self._changed: dict[Partition, int] = {}  # this turn's changes and their causes
         self.request_counts: dict[int, int] = {}
-        """How many requests of each API key were handled."""
-        self._is_open = False  # whether it has opened its partitions
+        """The number of requests handled, by API key."""
+        self._is_open = False  # whether the partitions are open
         self._loading: MetadataImage | None = None  # the image of a snapshot being loaded
         self._producer_ids = range(0)  # the unused ids of the reserved block
         self._reserves_producer_ids = False
@@ -174,9 +174,11 @@ class Broker(Node):
 
     def leader_of(self, topic_id: bytes, index: int) -> LeaderIdAndEpoch:
         """The leader of a partition, for a client that contacted the wrong broker (KIP-951)."""
-        here = self.replicas.find(topic_id, index)
-        image = self.image.topics_by_id[topic_id].partitions[index] if here is None else here.image
-        epoch = image.leader_epoch if here is None else here.leader_epoch
+        local = self.replicas.find(topic_id, index)
+        image = (
+            self.image.topics_by_id[topic_id].partitions[index] if local is None else local.image
+        )
+        epoch = image.leader_epoch if local is None else local.leader_epoch
         return LeaderIdAndEpoch(image.leader, epoch)
 
     @property
@@ -200,7 +202,7 @@ class Broker(Node):
         self._follow_groups(now)
 
     def _join_quorum(self, me: Voter, voters: VoterSet, config: QuorumConfig, now: int) -> None:
-        """Read the metadata log and join the quorum. `voters` applies if the log names none."""
+        """Read the metadata log and join the quorum. `voters` applies if the log lists none."""
         files = self.files
         self.image = MetadataImage()
         first = Quorum(IN_CONFIG, 0, voters)
@@ -289,7 +291,7 @@ class Broker(Node):
         assert self._loading is not None
         before = list(self.image.topics.values())
         vars(self.image).update(vars(self._loading))
-        self.image.offset = end_offset - 1  # the snapshot's records have offsets of their own
+        self.image.offset = end_offset - 1  # the snapshot's records have their own offsets
         self._loading = None
         if self._is_open:
             for topic in before:
@@ -317,14 +319,14 @@ class Broker(Node):
                 self._emit_request(message)
             counts = self.request_counts
             counts[key] = counts.get(key, 0) + 1
-            answer = HANDLERS[key](self, now, message)
-            if answer is None:
+            response = HANDLERS[key](self, now, message)
+            if response is None:
                 return
             if self.image.quotas:
-                self.respond(now, message, answer)
+                self.respond(now, message, response)
             else:
                 self.outbox.append(
-                    Response(message.channel, answer, version, message.correlation_id)
+                    Response(message.channel, response, version, message.correlation_id)
                 )
         elif type(message) is Closed:
             self.purgatory.forget(message.channel, now)
@@ -352,7 +354,7 @@ class Broker(Node):
                 return due if due < maintenance else maintenance
 
     def _wake(self, now: int) -> None:
-        """Recheck each request that waits for a changed partition, once."""
+        """Recheck the requests waiting on changed partitions, once per request."""
         changed, self._changed = self._changed, {}
         for partition in changed:
             if partition.topic == GROUP_TOPIC:
@@ -379,7 +381,7 @@ class Broker(Node):
         return self.trace is not None or kind not in self.loggers.unwanted
 
     def kraft_version(self) -> int | None:
-        """0 while the controllers are in every node's config, 1 when the log names them."""
+        """0 if the controllers are listed in each node's config, 1 if they are in the log."""
         return None
 
     def endpoints(
@@ -393,17 +395,17 @@ class Broker(Node):
         return {config.node_id: me}
 
     def changed(self, partition: Partition) -> None:
-        """Mark a partition as changed. Requests that wait for it are rechecked in this turn."""
+        """Mark a partition as changed. Requests waiting on it are rechecked in this turn."""
         self._changed[partition] = NO_CAUSE if self.trace is None else self.trace.cause
 
-    def respond(self, now: int, request: Request, answer: Any) -> None:
+    def respond(self, now: int, request: Request, response: Any) -> None:
         """Send a response. If it has a throttle time, the channel is muted for that long."""
-        throttle_ms = getattr(answer, "throttle_time_ms", 0) if self.image.quotas else 0
+        throttle_ms = getattr(response, "throttle_time_ms", 0) if self.image.quotas else 0
         channel = request.channel
         cause = None if self.trace is None else self.trace.cause
         self.outbox.append(
             Response(
-                channel, answer, request.version, request.correlation_id, throttle_ms > 0, cause
+                channel, response, request.version, request.correlation_id, throttle_ms > 0, cause
             )
         )
         if throttle_ms > 0:
@@ -420,15 +422,15 @@ class Broker(Node):
             throttle_time_ms=throttle_ms,
         )
 
-    def plan_topic(self, wish: NewTopic) -> list[Any]:
+    def plan_topic(self, topic: NewTopic) -> list[Any]:
         """The records that create this topic. Raises KafkaError."""
         config = self.config
         return self.controller.plan_topic(
-            wish, config.num_partitions, config.default_replication_factor, vars(config)
+            topic, config.num_partitions, config.default_replication_factor, vars(config)
         )
 
     def create_topic(self, now: int, name: str) -> None:
-        """Create a topic because a client has asked about it. If that fails, the log says why."""
+        """Auto-create a topic that a client has requested. Failures are logged."""
 
         def done(now: int, error: KafkaError | None) -> None:
             if error is not None:
@@ -449,16 +451,19 @@ class Broker(Node):
         now: int,
         request: Request,
         records: Sequence[Any],
-        answer: Callable[[KafkaError | None], Any],
+        build_response: Callable[[KafkaError | None], Any],
         timeout_ms: int | None = None,
     ) -> None:
         """Commit these metadata records atomically, and then respond to the request.
 
-        `answer` builds the response. It gets None if the records are committed, or else the error.
+        `build_response` receives None if the records were committed, and the error otherwise.
         """
         deadline = None if timeout_ms is None else now + timeout_ms * MS
         self.decisions.propose(
-            records, now, lambda now, error: self.respond(now, request, answer(error)), deadline
+            records,
+            now,
+            lambda now, error: self.respond(now, request, build_response(error)),
+            deadline,
         )
 
     def _follow(self, records: Sequence[Any], offset: int, now: int) -> None:
@@ -484,18 +489,18 @@ class Broker(Node):
             if type(record) is ClientQuotaRecord:
                 self._emit_quota_change(record)
         created = [record.topic_id for record in records if type(record) is TopicRecord]
-        enlarged = {record.topic_id: None for record in records if type(record) is PartitionRecord}
+        expanded = {record.topic_id: None for record in records if type(record) is PartitionRecord}
         altered = {
             record.topic_id: None for record in records if type(record) is PartitionChangeRecord
         }
-        for topic_id in {**enlarged, **altered}:
+        for topic_id in {**expanded, **altered}:
             if topic_id not in self.image.topics_by_id:
                 continue  # a later record has deleted the topic
             topic = self.image.topics_by_id[topic_id]
             self.replicas.update(topic, now)
             if topic.name == GROUP_TOPIC:
                 self._follow_groups(now)
-            if topic_id not in enlarged:
+            if topic_id not in expanded:
                 continue
             self.emit(
                 "topic_created" if topic_id in created else "partitions_created",
@@ -506,10 +511,10 @@ class Broker(Node):
             )
 
     def _follow_groups(self, now: int) -> None:
-        """Coordinate the groups whose partition of `__consumer_offsets` this broker leads.
+        """Coordinate the groups whose `__consumer_offsets` partition this broker leads.
 
         An earlier release created `__consumer_offsets` as an ordinary topic, whose records are
-        deleted after a week. Committed offsets must be kept, so its policy is changed to
+        deleted after a week. Committed offsets must be kept, so the topic's policy is changed to
         compaction.
         """
         topic = self.image.topics.get(GROUP_TOPIC)

@@ -3,30 +3,30 @@
       max_bytes 100     t-0: has 60 bytes    t-1: has 60, 40 fit    t-2: nothing fits
       min_bytes 200     60 + 40 < 200: park, watch t-0 t-1 t-2; check again when one grows
 
-A read returns slices of log files, whose bytes are not loaded until they are sent. So it costs a
-binary search and a few batch headers per partition. A fetch may wait for a thousand partitions.
-When one changes, only that one is read again, until there may be enough for a response. The
+A read returns log file slices, which are not loaded until they are sent, so it costs only a
+binary search and a few batch headers per partition. A fetch may wait on a thousand partitions.
+When one changes, only that one is read again, until there may be enough data to respond. The
 response then holds everything that has arrived in the meantime; partitions without new records are
 not read again. Kafka counts bytes while it waits and reads once at the end, with the same outcome.
 See Kafka's DelayedFetch and ReplicaManager.
 
-A follower fetches in the same way, and reads to the end of the log. With each fetch it says that it
-has everything before its offset, which may commit records (ReplicaManager.on_fetch). A consumer may
-read from a follower, too, and is sent to the one in its rack (KIP-392).
+A follower fetches in the same way, but reads to the end of the log. Each fetch confirms that the
+follower has everything before the fetch offset, which may commit records (ReplicaManager.on_fetch).
+A consumer may also read from a follower, and is redirected to the one in its rack (KIP-392).
 
-The "completed" event in the trace gives the reason why a parked fetch ended:
+The "completed" event in the trace shows why a parked fetch ended:
 
       bytes      its partitions have min_bytes in total
-      timeout    max_wait_ms have passed
+      timeout    max_wait_ms has elapsed
       segment    it reads a closed segment; a response covers one segment, so waiting cannot help
-      error      a partition cannot be read any more; the event names the error and the partition
-      diverged   the reader's last records are not in this log: it has to truncate them (KIP-595)
-      replica    a follower is nearer to the consumer, which is sent there (KIP-392)
+      error      a partition is no longer readable; the event names the error and the partition
+      diverged   the reader's last records are not in this log and must be truncated (KIP-595)
+      replica    the consumer is redirected to a closer follower (KIP-392)
       session    a newer fetch of the same session has replaced it, so it gets no records
       closed     its connection has closed, so it gets no response
 
 Not done: while a fetch waits, Kafka counts at most max_bytes per partition. A batch that exceeds
-both that and min_bytes ends the wait in minikafka, but not in Kafka.
+both that limit and min_bytes ends the wait in minikafka, but not in Kafka.
 """
 
 from __future__ import annotations
@@ -53,10 +53,10 @@ if TYPE_CHECKING:
 
 READ_COMMITTED = 1
 LEADER_VERSION = 16
-"""From this version of Fetch on, the response to a client with an old epoch names the leader."""
+"""Starting with this Fetch version, a client with a stale epoch is told the current leader."""
 
 FOLLOWER_VERSION = 11
-"""From this version on, consumers may read from followers (KIP-392)."""
+"""Starting with this version, consumers may read from followers (KIP-392)."""
 
 Fields = dict[str, str]
 BYTES = {"reason": "bytes"}
@@ -97,11 +97,11 @@ class DelayedFetch:
         if broker.config.replica_selector_class == RACK_SELECTOR and not self.is_follower:
             self.rack = body.rack_id
         self.found: dict[Wanted, PartitionData] = {}  # the result of the last read
-        self.watched: dict[Partition, Wanted] = {}  # while it waits
+        self.watched: dict[Partition, Wanted] = {}  # set while the fetch is parked
         self.unknown: set[Wanted] | None = None  # partitions that the first read did not find
         self.size_bytes = 0
         self.in_old_segment: Wanted | None = None  # a partition that is read from a closed segment
-        self.early_reason: Fields = {}  # a reason, other than records, to respond at once
+        self.early_reason: Fields = {}  # why to respond without waiting for more records
 
     # --- called by the purgatory (Delayed) ---
     def try_complete(self, now: int, keys: list[Partition]) -> bool:
@@ -119,7 +119,7 @@ class DelayedFetch:
     def _may_be_ready(self, partition: Partition, changed: Wanted) -> bool:
         """Whether it is worth reading all partitions, now that one has changed."""
         if (
-            self.is_follower  # this follower or another one has caused the change
+            self.is_follower  # a follower's fetch caused the change
             and partition.leadership is not None
             and partition.leader_epoch == changed.leader_epoch
             and partition.log.log_end_offset == changed.offset
@@ -149,16 +149,16 @@ class DelayedFetch:
 
     # --- the fetch itself ---
     def read(self, now: int) -> Results:
-        """Read every wanted partition in order, up to `max_bytes` in total.
+        """Read each requested partition in order, up to `max_bytes` in total.
 
         The first batch is returned whole, however large it is, so that no batch can block its
-        partition for ever (KIP-74). Sets `size_bytes` and `early_reason`, which decide whether to
+        partition forever (KIP-74). Sets `size_bytes` and `early_reason`, which decide whether to
         wait.
         """
-        left, size = self.max_bytes, 0
+        remaining_bytes, size = self.max_bytes, 0
         self.is_over_rate = self.is_follower and self.broker.replicas.sending.excess_us(now) > 0
         unknown: set[Wanted] = set()
-        gone: Fields = {}
+        unknown_reason: Fields = {}
         self.early_reason, self.in_old_segment = {}, None
         results: Results = []
         for wanted in self.context.wanted:
@@ -169,9 +169,9 @@ class DelayedFetch:
                 results.append((wanted, known))  # it had no records, and has not changed
                 continue
             try:
-                found = self.found[wanted] = self._read_one(wanted, left, size == 0)
+                found = self.found[wanted] = self._read_one(wanted, remaining_bytes, size == 0)
             except KafkaError as error:
-                code = self._code(wanted, error)
+                code = self._error_code(wanted, error)
                 results.append((wanted, self._refusal(wanted, code)))
                 failure = {
                     "reason": "error",
@@ -180,24 +180,24 @@ class DelayedFetch:
                 }
                 if code in UNKNOWN:
                     unknown.add(wanted)
-                    gone = gone or failure
+                    unknown_reason = unknown_reason or failure
                 else:
                     self.early_reason = self.early_reason or failure
                 continue
             results.append((wanted, found))
             if found.records:
                 size += len(found.records)
-                left = max(0, self.max_bytes - size)
+                remaining_bytes = max(0, self.max_bytes - size)
             elif found.diverging_epoch.end_offset >= 0:
                 self.early_reason = {"reason": "diverged", "partition": self._name(wanted)}
             elif found.preferred_read_replica >= 0:
                 self.early_reason = {"reason": "replica", "partition": self._name(wanted)}
         if self.unknown is None:
             self.unknown = unknown
-        # A client that keeps fetching a deleted topic must not spin. So respond early only if a
+        # A client that keeps fetching a deleted topic must not spin, so respond early only if a
         # partition has just disappeared, or if all are unknown.
         if len(unknown) > len(self.unknown) or len(unknown) == len(self.context.wanted):
-            self.early_reason = self.early_reason or gone
+            self.early_reason = self.early_reason or unknown_reason
         if self.in_old_segment is not None and size < self.min_bytes:
             self.early_reason = self.early_reason or {
                 "reason": "segment",
@@ -230,7 +230,7 @@ class DelayedFetch:
             return response
         response = self.context.build_response(results, now)
         if self.early_reason and self.request.version >= LEADER_VERSION:
-            self._name_leaders(response)
+            self._add_current_leaders(response)
         return response
 
     def park(self) -> None:
@@ -265,7 +265,7 @@ class DelayedFetch:
         topic = wanted.topic if isinstance(wanted.topic, str) else uuid_text(wanted.topic)
         return f"{wanted.name or topic}-{wanted.index}"
 
-    def _read_one(self, wanted: Wanted, left: int, at_least_one: bool) -> PartitionData:
+    def _read_one(self, wanted: Wanted, remaining_bytes: int, at_least_one: bool) -> PartitionData:
         """Read one partition. Raises KafkaError."""
         partition = self.broker.replicas.partition(wanted.topic, wanted.index)
         wanted.name = partition.topic
@@ -301,7 +301,7 @@ class DelayedFetch:
         if diverging is not None:
             result.diverging_epoch = EpochEndOffset(epoch=diverging[0], end_offset=diverging[1])
         elif not (self.is_over_rate and self._is_throttled(partition)):
-            limit = min(wanted.max_bytes, left)
+            limit = min(wanted.max_bytes, remaining_bytes)
             result.records = partition.read(
                 wanted.offset, limit, at_least_one, self.is_follower
             ).records
@@ -310,16 +310,17 @@ class DelayedFetch:
         return result
 
     def _is_throttled(self, partition: Partition) -> bool:
-        """Whether a follower has to wait for this partition. One that is in sync does not."""
+        """Whether this partition is throttled for the follower. In-sync followers are exempt."""
         return self.sender.replica_id not in partition.isr and self.broker.replicas.sending.covers(
             partition.topic, partition.index
         )
 
     def _is_caught_up(self, wanted: Wanted) -> bool:
-        """Whether a follower has all records of a partition, and knows its current offsets.
+        """Whether a follower has all of a partition's records and knows its current offsets.
 
-        At any time, this is true for most of a follower's partitions, and the check costs a tenth
-        of a read. Under steady load, each fetch also starts in this state, and may commit records.
+        This is usually true for most of a follower's partitions, and the check costs a tenth as
+        much as a read. Under steady load, each fetch also starts in this state, and may commit
+        records.
         """
         partition = wanted.replicated
         if partition is None:
@@ -352,11 +353,11 @@ class DelayedFetch:
             return True
         return False
 
-    def _code(self, wanted: Wanted, error: KafkaError) -> ErrorCode:
+    def _error_code(self, wanted: Wanted, error: KafkaError) -> ErrorCode:
         """The error code for the client. A topic that was found earlier is looked up by name."""
         if error.code != ErrorCode.UNKNOWN_TOPIC_ID or wanted.name is None:
             return error.code
-        if wanted.name in self.broker.image.topics:  # it was deleted and created again
+        if wanted.name in self.broker.image.topics:  # the topic was recreated
             return ErrorCode.INCONSISTENT_TOPIC_ID
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
@@ -370,8 +371,8 @@ class DelayedFetch:
             records=b"",
         )
 
-    def _name_leaders(self, response: FetchResponse) -> None:
-        """Name the leader for clients that use the wrong broker or an old epoch (KIP-951)."""
+    def _add_current_leaders(self, response: FetchResponse) -> None:
+        """Add the current leader if the client used the wrong broker or a stale epoch (KIP-951)."""
         leaders = []
         for topic in response.responses:
             for result in topic.partitions:

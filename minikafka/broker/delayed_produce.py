@@ -1,13 +1,13 @@
-"""A produce with acks=all, which waits until every in-sync replica has its records.
+"""A produce request with acks=all, which waits until every in-sync replica has its records.
 
       append 8..9 ─► park, watch t-0 ─► a follower fetches from 10 ─► high watermark 10: respond
 
       the high watermark has passed it      no error, or NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR
-                                            has become too small meanwhile
-      another broker leads                  NOT_LEADER_OR_FOLLOWER: the records may be lost
+                                            has since become too small
+      the leader changed                    NOT_LEADER_OR_FOLLOWER: the records may be lost
       timeout_ms has passed                 REQUEST_TIMED_OUT: the records may still be committed
 
-In the last two cases the producer sends them again; an idempotent one gets no duplicates. See
+In the last two cases the producer retries, and idempotence, if enabled, prevents duplicates. See
 Kafka's DelayedProduce.
 """
 
@@ -35,7 +35,7 @@ class Waiting:
         self.result = result
         self.partition = partition
         self.end_offset = end_offset
-        # Under a later leadership, these offsets may hold other records.
+        # After a leader change, these offsets may hold different records.
         self.leadership = partition.leadership
 
     def outcome(self) -> ErrorCode | None:

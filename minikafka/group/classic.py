@@ -1,4 +1,4 @@
-"""One group of the classic protocol: its members, and how they agree on who reads what.
+"""A classic-protocol group: its members, and how they agree on who reads what.
 
       member A        coordinator       member B
       JoinGroup  ─────►                             Empty ─► PreparingRebalance
@@ -8,22 +8,22 @@
       SyncGroup(A: t-0, B: t-1) ─►
                        ◄───── SyncGroup             ─► Stable, when the assignment is in the log
           ◄────  t-0      t-1  ────►
-      Heartbeat  ─────►   ◄───── Heartbeat          the error REBALANCE_IN_PROGRESS: join again
+      Heartbeat  ─────►   ◄───── Heartbeat          on REBALANCE_IN_PROGRESS, members rejoin
 
 The coordinator does not assign partitions. It collects the members and chooses one of them as the
-leader; the leader computes all assignments, and the coordinator passes the assignment on. So a
-client can bring its own assignor, and the coordinator need not know what is assigned. The price is
-that all members stop reading whenever one joins or leaves. (In the newer protocol of KIP-848 the
-coordinator assigns: see consumer.py.)
+leader; the leader computes all assignments, and the coordinator distributes them. A client can
+therefore supply its own assignor, and the coordinator need not know what is assigned. The drawback
+is that all members stop reading whenever one joins or leaves. (In the newer KIP-848 protocol, the
+coordinator assigns partitions: see consumer.py.)
 
-Each rebalance ends with a new *generation*. A request with an old generation is refused. So a
-member that was away for too long cannot commit an offset for a partition that now belongs to
-another member.
+Each rebalance ends with a new *generation*. A request with an old generation is rejected, so a
+member that missed a rebalance cannot commit an offset for a partition that now belongs to another
+member.
 
 The log holds only the result of each rebalance (`apply`): a generation with its members and their
-assignments. Members that are about to join, sessions and waiting requests are kept in memory only.
-After a change of coordinators the group continues with the last generation in the log, and
-members that were in the middle of a rebalance join again. See Kafka's ClassicGroup and
+assignments. Pending members, sessions and waiting requests are kept in memory only.
+After a coordinator change, the group continues with the last generation in the log, and
+members that were in the middle of a rebalance rejoin. See Kafka's ClassicGroup and
 GroupMetadataManager, KIP-134 (initial delay), KIP-345 (static members), KIP-394 (member id first).
 """
 
@@ -83,7 +83,7 @@ TRANSITIONS: dict[tuple[State, State], str] = {
 
 
 class ErrorCodes(NamedTuple):
-    """The error codes for requests of a member of the current generation."""
+    """The error codes for requests from members of the current generation."""
 
     heartbeat: ErrorCode
     sync: ErrorCode
@@ -112,11 +112,11 @@ CONSUMER = "consumer"
 
 
 class Client(NamedTuple):
-    """The sender of a JoinGroup, and what its version of the protocol can do."""
+    """The sender of a JoinGroup, and what its protocol version supports."""
 
     client_id: str
     host: str
-    joins_twice: bool = True  # first for a member id, then with it (KIP-394)
+    joins_twice: bool = True  # the first join only obtains a member id (KIP-394)
     can_skip_assignment: bool = True  # as a leader (KIP-814)
 
 
@@ -132,23 +132,23 @@ class ClassicGroup:
         self.state = State.EMPTY
         self.state_since_ms = -1  # when the group entered its state; -1: unknown
         self.generation = 0
-        # From a downgrade to the next generation: the generation that each member knows.
+        # Each member's last known epoch, kept from a downgrade until the next generation.
         self.member_epochs: dict[str, int] = {}
         self.protocol_type = ""  # empty: the group has only committed offsets
         self.protocol: str | None = None
         self.leader: str | None = None
         self.members: dict[str, Member] = {}
-        self.joining: dict[str, Reply] = {}  # of waiting JoinGroups, by member id
+        self.joining: dict[str, Reply] = {}  # pending JoinGroup callbacks, by member id
         self.pending_joins: dict[str, Timer] = {}  # new member ids that have not joined yet
         self.pending_syncs: set[str] = set()  # members that have joined but not sent SyncGroup
         self._supporters: Counter[str] = Counter()  # how many members support an assignor
         self._timer: Timer | None = None  # for pending joins, or for pending syncs
-        self._initial_deadline = 0  # µs; the latest end of the initial delay. 0: there is none
+        self._initial_deadline = 0  # µs; the upper limit of the initial delay, or 0 if none
         self._has_new_members = False  # since the initial delay was last extended
 
     # --- the log ------------------------------------------------------------------------
     def apply(self, value: GroupMetadataValue) -> None:
-        """Enter the generation that a record describes. Only this makes the group Stable."""
+        """Enter the generation that a record describes. Nothing else makes the group Stable."""
         self.generation = value.generation
         self.protocol_type = value.protocol_type
         self.protocol = value.protocol
@@ -288,10 +288,10 @@ class ClassicGroup:
     def _is_repeated(self, member: Member, request: JoinGroupRequest) -> bool:
         """Whether a member is repeating its JoinGroup, possibly because it missed the response.
 
-        The leader of a stable group repeats it to request a rebalance, because the leader watches
-        the partition counts for all members.
+        The leader of a stable group rejoins to request a rebalance, because it monitors partition
+        counts on behalf of the group.
         """
-        if [*member.protocols.items()] != [*protocols_of(request).items()]:  # in this order
+        if [*member.protocols.items()] != [*protocols_of(request).items()]:  # order matters
             return False
         is_leader = member.member_id == self.leader
         return self.state is State.COMPLETING or (self.state is State.STABLE and not is_leader)
@@ -305,10 +305,10 @@ class ClassicGroup:
         now: int,
         reply: Reply,
     ) -> JoinGroupResponse | None:
-        """Let a static member that has restarted continue under a new member id (KIP-345).
+        """Let a restarted static member continue under a new member id (KIP-345).
 
-        It keeps its assignment, and a stable group needs no rebalance. Requests with the former
-        member id get FENCED_INSTANCE_ID.
+        It keeps its assignment, and a stable group needs no rebalance. Requests with the old member
+        id get FENCED_INSTANCE_ID.
         """
         self._remove(former, "replaced", now, ErrorCode.FENCED_INSTANCE_ID)
         leader = self.leader
@@ -329,13 +329,13 @@ class ClassicGroup:
             if client.can_skip_assignment:
                 response.skip_assignment = member_id == self.leader
                 return response
-            response.leader, response.members = leader or "", []  # so it does not assign (KIP-814)
+            response.leader, response.members = leader or "", []  # prevents assignment (KIP-814)
             return response
         return None
 
     # --- a rebalance --------------------------------------------------------------------
     def _rebalance(self, now: int) -> None:
-        """Start a rebalance, or continue the one that has started."""
+        """Start a rebalance, or continue the current one."""
         if (self.state, State.PREPARING) not in TRANSITIONS:
             self._maybe_complete_join(now)
             return
@@ -344,7 +344,7 @@ class ClassicGroup:
         self.pending_syncs.clear()
         is_first = self.state is State.EMPTY
         self._become(State.PREPARING, now // MS)
-        if is_first:  # consumers often start together: wait, or each would cause a rebalance
+        if is_first:  # consumers often start together, so wait to avoid repeated rebalances
             delay_ms = self.shard.config.group_initial_rebalance_delay_ms
             self._initial_deadline = now + max(delay_ms, self._rebalance_timeout_ms()) * MS
             self._has_new_members = False
@@ -355,7 +355,7 @@ class ClassicGroup:
             self._maybe_complete_join(now)
 
     def _end_initial_delay(self, now: int) -> None:
-        """Complete the join phase, or extend the delay if new members have joined meanwhile."""
+        """Complete the join phase, or extend the delay if new members joined during it."""
         if not self._has_new_members or now >= self._initial_deadline:
             self._complete_join(now)
             return
@@ -370,7 +370,7 @@ class ClassicGroup:
             self._complete_join(now)
 
     def _complete_join(self, now: int) -> None:
-        """All members have joined, or time is up: start the next generation."""
+        """Start the next generation once all members have joined or the timeout has expired."""
         for member in list(self.members.values()):
             if member.member_id not in self.joining and member.instance_id is None:
                 self._remove(member, "rebalance timeout", now)
@@ -400,8 +400,8 @@ class ClassicGroup:
                 self.shard.respond(now, joining[member.member_id], self._join_response(member))
 
     def _select_protocol(self) -> str:
-        """The assignor with the most votes. Each member votes for the first in its list that all
-        members support.
+        """The assignor with the most votes. Each member votes for its first choice among those that
+        all members support.
 
         Ties are broken by name, not by member order: a static member that restarts changes that
         order, and must not cause a rebalance.
@@ -427,14 +427,14 @@ class ClassicGroup:
         return response
 
     def sync(self, request: SyncGroupRequest, now: int, reply: Reply) -> SyncGroupResponse | None:
-        """Give a member its assignment. The leader's request has the assignments of all members."""
+        """Give a member its assignment. The leader's request contains all assignments."""
         member = self.member(request.member_id, request.group_instance_id)
         self._check_generation(member, request.generation_id)
-        named = (
+        requested = (
             request.protocol_type or self.protocol_type,
             request.protocol_name or self.protocol,
         )
-        if named != (self.protocol_type, self.protocol):
+        if requested != (self.protocol_type, self.protocol):
             raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         if ERROR_CODES[self.state].sync is not ErrorCode.NONE:
             raise KafkaError(ERROR_CODES[self.state].sync)
@@ -454,7 +454,7 @@ class ClassicGroup:
     def _persist(self, assignments: dict[str, bytes], now: int) -> bool:
         """Write the generation with these assignments, which makes the group stable.
 
-        If the log refuses the record, the next rebalance starts. Returns whether it was written.
+        If the log refuses the record, a new rebalance starts. Returns True on success.
         """
         try:
             self.shard.write([self.generation_record(now, assignments)], now)
@@ -491,14 +491,14 @@ class ClassicGroup:
 
     # --- Heartbeat, LeaveGroup, OffsetCommit --------------------------------------------
     def heartbeat(self, request: HeartbeatRequest, now: int) -> ErrorCode:
-        """Extend a member's session, and tell it whether it has to join again."""
+        """Extend a member's session, and tell it whether it must rejoin."""
         member = self.member(request.member_id, request.group_instance_id)
         self._check_generation(member, request.generation_id)
         self._extend_session(member, now)
         return ERROR_CODES[self.state].heartbeat
 
     def leave(self, leaving: Iterable[MemberIdentity], now: int) -> list[ErrorCode]:
-        """Remove members. An operator can do it too, with the instance ids of static members."""
+        """Remove members. An operator can also remove static members by instance id."""
         results = []
         for each in leaving:
             try:
@@ -560,7 +560,7 @@ class ClassicGroup:
     def _remove(
         self, member: Member, why: str, now: int, error: ErrorCode = ErrorCode.UNKNOWN_MEMBER_ID
     ) -> None:
-        """Remove a member. Its waiting requests are answered with `error`."""
+        """Remove a member. Its pending requests fail with `error`."""
         del self.members[member.member_id]
         self._supporters.subtract(member.protocols.keys())
         if member.timer is not None:
@@ -580,7 +580,7 @@ class ClassicGroup:
     def _extend_session(self, member: Member, now: int, timeout_ms: int | None = None) -> None:
         """Restart a member's session timeout.
 
-        The timer stays as it is. When it fires before the new deadline, it is set again.
+        The timer is left running. If it fires before the new deadline, it is rescheduled.
         """
         timeout_ms = member.session_timeout_ms if timeout_ms is None else timeout_ms
         member.deadline = now + timeout_ms * MS
@@ -596,7 +596,7 @@ class ClassicGroup:
         )
 
     def _check_session(self, member: Member, now: int) -> None:
-        """Remove a member if its session has ended."""
+        """Remove a member if its session has expired."""
         member.timer = None
         is_waiting = member.syncing is not None or (
             member.member_id in self.joining and not member.is_new
@@ -631,23 +631,23 @@ class ClassicGroup:
         )
 
     def on_loaded(self, now: int) -> None:
-        """This broker has become the coordinator: restart the sessions of all members."""
+        """Restart all member sessions after this broker becomes the coordinator."""
         for member in self.members.values():
             self._extend_session(member, now)
         if len(self.members) > self.shard.config.group_max_size:
             self._rebalance(now)
 
     def delete(self) -> None:
-        """The group was deleted, has expired, or was converted to a consumer group."""
+        """Clean up after the group is deleted, expires, or is converted to a consumer group."""
         for timer in self.pending_joins.values():
             self.shard.timers.cancel(timer)
         if self.is_empty:
             self._become(State.DEAD, -1)
 
     def close(self, now: int, error: KafkaError) -> None:
-        """This broker is not the coordinator any more, or the group was converted.
+        """Close the group after a coordinator change or a conversion.
 
-        Cancel the timers, and answer waiting requests with `error`.
+        Cancels the timers and fails pending requests with `error`.
         """
         self._set_timer(None)
         for timer in self.pending_joins.values():
@@ -661,7 +661,7 @@ class ClassicGroup:
 
     # --- subscriptions ------------------------------------------------------------------
     def subscribed(self, topics: Iterable[str]) -> set[str]:
-        """The given topics that members read, or all if a member's metadata is unreadable."""
+        """The subscribed subset of `topics`, or all of them if member metadata is unreadable."""
         if self.protocol_type != CONSUMER:
             return set()
         try:
@@ -672,12 +672,12 @@ class ClassicGroup:
     def unused_since_ms(self, commit_ms: int) -> int | None:
         """The start of the retention period for an offset committed at `commit_ms`.
 
-        None while the group may still need the offset.
+        Returns None while the group may still need the offset.
         """
         if not self.protocol_type:
             return commit_ms
         if self.state is State.EMPTY:
             return self.state_since_ms if self.state_since_ms >= 0 else commit_ms
         if self.state is State.STABLE and self.protocol_type == CONSUMER:
-            return commit_ms  # for topics to which no member is subscribed
+            return commit_ms  # for topics without subscribers
         return None

@@ -1,4 +1,4 @@
-"""A member of a classic group: what its JoinGroup says, and what the log stores about it."""
+"""A classic group member: its JoinGroup metadata and its stored form."""
 
 from __future__ import annotations
 
@@ -21,8 +21,7 @@ Reply = Callable[[int, Any], None]
 
 
 class Member:
-    """A member of a group. `protocols` are its assignors, the preferred one first, each with the
-    metadata that the leader needs."""
+    """A group member. `protocols` maps its assignors, in order of preference, to their metadata."""
 
     __slots__ = (
         "assignment", "client_host", "client_id", "deadline", "instance_id", "is_new", "member_id",
@@ -39,15 +38,15 @@ class Member:
         self.protocols: dict[str, bytes] = {}
         self.session_timeout_ms = self.rebalance_timeout_ms = 0
         self.assignment = b""
-        self.syncing: Reply | None = None  # of its waiting SyncGroup
+        self.syncing: Reply | None = None  # the pending SyncGroup's callback
         self.is_new = False  # its first JoinGroup is pending
-        self.deadline = 0  # µs; the session ends then, unless the member sends something
+        self.deadline = 0  # µs; when the session expires if the member stays silent
         self.timer: Timer | None = None
 
     def set_timeouts(self, session_ms: int, rebalance_ms: int) -> None:
         """A negative rebalance timeout means unset: JoinGroup v0 uses one timeout for both.
 
-        Timeouts are never 0, because a timer that keeps firing at once would stop the clock.
+        Timeouts are never 0, because a timer that keeps firing immediately would stall the clock.
         """
         self.session_timeout_ms = max(session_ms, 1)
         self.rebalance_timeout_ms = max(session_ms if rebalance_ms < 0 else rebalance_ms, 1)

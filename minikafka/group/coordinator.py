@@ -1,10 +1,10 @@
-"""The group coordinator finds the shard of a group, and runs requests on it.
+"""The group coordinator finds a group's shard and runs requests on it.
 
       group "orders"  ─► |hash| % 50 = 7 ─► __consumer_offsets-7 ─► its leader is the coordinator
 
 A broker has a shard (shard.py) for each partition of this topic that it leads. A new leader loads
 the log first, one slice per turn. Until it is done, requests get COORDINATOR_LOAD_IN_PROGRESS,
-except heartbeats: they get no error, so that members stay.
+except heartbeats, which succeed so that members stay in the group.
 
 See Kafka's GroupCoordinatorService and CoordinatorRuntime.
 """
@@ -50,7 +50,7 @@ def java_hash(text: str) -> int:
 
 
 class GroupCoordinator:
-    """All groups whose coordinator is this broker."""
+    """All groups that this broker coordinates."""
 
     def __init__(
         self,
@@ -84,7 +84,7 @@ class GroupCoordinator:
     def lead(self, partitions: Sequence[Partition], partition_count: int, now: int) -> None:
         """Become the coordinator for the given partitions of `__consumer_offsets`.
 
-        If the topic gets more partitions, groups stay where they are until the next start, as in
+        If the topic gets more partitions, groups stay where they are until the next restart, as in
         Kafka. After that, most groups map to a different partition and are lost.
         """
         from minikafka.group.shard import Shard, ShardLog  # 10 ms that only groups need
@@ -100,7 +100,7 @@ class GroupCoordinator:
         self._load(now)
 
     def resign(self, index: int, now: int) -> None:
-        """This broker does not lead this partition of `__consumer_offsets` any more."""
+        """Drop the shard of a `__consumer_offsets` partition that this broker no longer leads."""
         shard = self.shards.pop(index)
         if shard in self._loading:
             self._loading.remove(shard)
@@ -119,7 +119,7 @@ class GroupCoordinator:
                 return
 
     def run_in_slices(self, task: Iterator[None], now: int) -> None:
-        """Run a long task. All such tasks take turns, with one slice in each turn of the broker."""
+        """Run a long task. Tasks run round-robin, one slice per broker turn."""
         self._tasks.append(task)
         if len(self._tasks) == 1:
             self._run_slice(now)
@@ -133,12 +133,12 @@ class GroupCoordinator:
             self.timers.at(now + 1, self._run_slice)
 
     def advance(self, partition: Partition, now: int) -> None:
-        """The high watermark of this partition may have moved."""
+        """Complete the operations that this partition's high watermark now covers."""
         if partition.index in self.shards:
             self.shards[partition.index].decisions.advance(now)
 
     def on_topic_deleted(self, topic: str, now: int) -> None:
-        """A topic was deleted, maybe `__consumer_offsets` itself."""
+        """Handle the deletion of a topic, which may be `__consumer_offsets` itself."""
         if topic == TOPIC:
             self.partition_count = 0
         for index, shard in list(self.shards.items()):
@@ -163,7 +163,7 @@ class GroupCoordinator:
     ) -> None:
         """Call `operation` with a shard, and `reply` with its result or its KafkaError.
 
-        `key` is a group id, or the number of a partition. An operation that returns None calls
+        `key` is a group id or a partition number. An operation that returns None calls
         `reply` itself later.
         """
         try:

@@ -10,7 +10,7 @@ A committed offset is the offset of the next record to read. An offset that was 
 transaction takes effect when the transaction commits. Until then, a client that asks for stable
 offsets gets an error and tries again (KIP-447).
 
-An offset that no group needs is deleted after `offsets.retention.minutes`. The start of that period
+An unused offset is deleted after `offsets.retention.minutes`. The start of that period
 depends on the group: see ClassicGroup.unused_since_ms. See Kafka's OffsetMetadataManager.
 """
 
@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from minikafka.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
 
 TopicPartition = tuple[str, int]
-"""A partition of a topic."""
+"""A topic name and a partition index."""
 
 
 @dataclass(slots=True)
@@ -36,7 +36,7 @@ class Committed:
 class Offsets:
     """The committed offsets that one partition of `__consumer_offsets` holds.
 
-    Invariant: every group and every transaction in here has at least one offset.
+    Invariant: every group and every transaction stored here has at least one offset.
     """
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class Offsets:
         self._open: dict[int, dict[str, dict[TopicPartition, Committed]]] = {}
 
     def of(self, group_id: str) -> dict[TopicPartition, Committed]:
-        """The committed offsets of a group."""
+        """A group's committed offsets."""
         return self._committed.get(group_id, {})
 
     def pending(self, group_id: str) -> set[TopicPartition]:
@@ -69,7 +69,7 @@ class Offsets:
         groups.setdefault(key.group, {})[tp] = Committed(value, record_offset)
 
     def end_transaction(self, producer_id: int, is_committed: bool) -> None:
-        """Apply or discard the offsets of a transaction."""
+        """Apply or discard a transaction's offsets."""
         groups = self._open.pop(producer_id, {})
         for group_id, offsets in groups.items() if is_committed else ():
             committed = self._committed.setdefault(group_id, {})
@@ -80,7 +80,7 @@ class Offsets:
     def plan_removal(
         self, group_id: str, condition: Callable[[TopicPartition], bool] = lambda tp: True
     ) -> Iterator[GroupRecord]:
-        """The records that delete the offsets of a group where the condition is true."""
+        """The records that delete a group's offsets for partitions matching `condition`."""
         for topic, partition in dict.fromkeys(
             (*self.of(group_id), *sorted(self.pending(group_id)))
         ):

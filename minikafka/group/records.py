@@ -7,13 +7,13 @@
       value  00 03 │ generation 5, protocol, leader, members      version 3, with their assignments
       value  null                                                 the group is deleted
 
-The topic is compacted: the latest value of each key wins. Formats and versions are those of
+The topic is compacted: the latest value of each key wins. Formats and versions match
 Apache Kafka 4.3, so a partition can move between its brokers and ours, and `kafka-dump-log
---offsets-decoder` prints it.
+--offsets-decoder` can print it.
 
 The records of the newer consumer groups (KIP-848) are in consumer_records.py.
 
-Not done: the types 10 to 15 and 17 to 23, for share groups and streams groups.
+Not done: record types 10 to 15 and 17 to 23, for share groups and streams groups.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class MemberMetadata(Struct):
 
 
 class GroupMetadataValue(Message, api_key=2, versions="0-4", flexible="4+"):
-    """A generation of a group, with the assignment of each member."""
+    """A group generation, with each member's assignment."""
 
     protocol_type: str = string()
     generation: int = int32()
@@ -72,7 +72,7 @@ class GroupMetadataValue(Message, api_key=2, versions="0-4", flexible="4+"):
 
 
 class GroupRecord(NamedTuple):
-    """A record: its key, for instance a GroupMetadataKey, and its value. None deletes the key.
+    """A key, such as a GroupMetadataKey, and a value. A value of None deletes the key.
 
     An offset that was committed in a transaction has the `producer_id` of that transaction.
     """
@@ -89,11 +89,11 @@ _TYPES: dict[int, tuple[type[Message], type[Message], int]] = {
     GroupMetadataKey.API_KEY: (GroupMetadataKey, GroupMetadataValue, 3),
     **{key.API_KEY: (key, value, 0) for key, value in RECORDS},
 }
-"""For each type: key, value, and the version in which the value is written."""
+"""Maps each record type to its key class, value class and the value version to write."""
 
 
 class UnknownType(Exception):
-    """A record type that is not supported here. Its argument is the number of the type."""
+    """An unsupported record type. The argument is the type number."""
 
 
 def _encode_key(key: Message) -> bytes:
@@ -107,7 +107,7 @@ def _offset_key(group: str, topic: str, partition: int) -> bytes:
 
 
 def encode_record(record: GroupRecord) -> tuple[bytes, bytes | None]:
-    """Key and value as bytes. Raises ValueError when a string or a number is too large."""
+    """Encode the key and value. Raises ValueError when a string or a number is too large."""
     name, value, _ = record
     if type(name) is OffsetCommitKey:
         key = _offset_key(name.group, name.topic, name.partition)

@@ -1,4 +1,4 @@
-"""The groups and the committed offsets of one partition of `__consumer_offsets`.
+"""The groups and committed offsets stored in one `__consumer_offsets` partition.
 
       request ─► an operation on a group ─► response
                    │ write                    ▲ waits until everything is committed
@@ -7,11 +7,11 @@
                    │        ▲
                    └─ load ─┘  on a broker that has just become the leader
 
-Groups and offsets are derived from the log alone. Sessions and waiting requests are only in memory,
-and are lost when the leader changes.
+Groups and offsets are derived from the log alone. Sessions and waiting requests exist only in
+memory and are lost when the leader changes.
 
-An operation sees records that the log's other replicas may not have yet. So every response waits
-until they have them, even an OffsetFetch response. See Kafka's GroupCoordinatorShard.
+An operation sees records that the log's other replicas may not have yet, so every response, even to
+OffsetFetch, waits until those records are replicated. See Kafka's GroupCoordinatorShard.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class ShardLog:
         return self.partition.high_watermark
 
     def append(self, records: Sequence[GroupRecord], now: int) -> int:
-        batch = BatchBuilder(base_sequence=0)  # not -1: as Apache Kafka writes them
+        batch = BatchBuilder(base_sequence=0)  # Apache Kafka writes 0 here, not -1
         try:
             for record in records:
                 key, value = encode_record(record)
@@ -124,9 +124,9 @@ class Shard:
         self.groups: dict[str, Group] = {}
         self.offsets = Offsets()
         self.is_loaded = False
-        self._position = log.partition.log.log_start_offset  # of the next record to load
+        self._position = log.partition.log.log_start_offset  # the next offset to load
         self._step = 1  # how far to skip if the log is damaged
-        self._deleted_topics: list[str] = []  # while the log was being loaded
+        self._deleted_topics: list[str] = []  # topics deleted during loading
 
     @property
     def config(self) -> BrokerConfig:
@@ -200,7 +200,7 @@ class Shard:
             group.apply(record)
 
     def load(self, now: int) -> None:
-        """Apply the next slice of the log. After the last one, requests are served.
+        """Apply the next slice of the log. The shard serves requests after the last slice.
 
         If the log is damaged, search for the next batch with a doubling step size. This takes few
         steps, even across a gap of a million offsets.
@@ -227,7 +227,7 @@ class Shard:
             self.expire(now)
 
     def _load_slice(self) -> None:
-        """Raises RecordError or KafkaError if the header of a batch is damaged."""
+        """Raises RecordError or KafkaError if a batch header is damaged."""
         found = self.log.partition.log.read(self._position, SLICE_BYTES).records
         data = found if isinstance(found, bytes) else found.read()
         for position, header in batches(data):
@@ -282,7 +282,7 @@ class Shard:
         return group
 
     def member_group(self, group_id: str) -> ClassicGroup | ClassicAdapter:
-        """The group of a request that only members of the classic protocol send.
+        """Look up the group for a request that only classic-protocol members send.
 
         Raises KafkaError UNKNOWN_MEMBER_ID if there is no such group, or INVALID_GROUP_ID.
         """
@@ -324,7 +324,7 @@ class Shard:
         if old is None and joins:
             self.write(group_records(group_id), now)
         elif isinstance(old, ClassicGroup):
-            if not joins:  # its removal has downgraded the group; this error lets it join again
+            if not joins:  # removing this member downgraded the group; the error makes it rejoin
                 raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
             self._convert(old, plan_upgrade(old, self.image), now)
         return self.consumer_group(group_id).heartbeat(request, client, now)
@@ -346,7 +346,7 @@ class Shard:
         return True
 
     def _convert(self, old: Group, records: Sequence[GroupRecord], now: int) -> None:
-        """Replace a group with one of the other protocol. Waiting members have to rejoin."""
+        """Replace a group with one that uses the other protocol. Waiting members must rejoin."""
         self.write(records, now)
         new = self.groups[old.group_id]
         new.on_loaded(now)
@@ -386,7 +386,7 @@ class Shard:
         ]
 
     def delete(self, group_id: str, now: int) -> ErrorCode:
-        """Delete a group without members, and its offsets."""
+        """Delete an empty group and its offsets."""
         group = self.group(group_id)
         if not group.is_empty:
             raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
@@ -410,7 +410,7 @@ class Shard:
     def fetch(
         self, request: OffsetFetchRequestGroup, require_stable: bool
     ) -> OffsetFetchResponseGroup:
-        """The committed offsets of these topics, or of all. An offset that is missing is -1."""
+        """The committed offsets for the requested topics, or for all. Missing offsets are -1."""
         group = self.groups.get(request.group_id)
         if isinstance(group, ConsumerGroup):
             group.check_fetch(request.member_id, request.member_epoch)
@@ -420,7 +420,7 @@ class Shard:
         if wanted is None:
             indexes: dict[str, list[int]] = {}
             for (topic, partition), offset in committed.items():
-                if not self._is_of_deleted_topic(offset.value):
+                if not self._is_topic_deleted(offset.value):
                     indexes.setdefault(topic, []).append(partition)
             wanted = [
                 OffsetFetchRequestTopics(name=name, partition_indexes=each)
@@ -433,7 +433,7 @@ class Shard:
             )
             if tp in unstable:
                 response.error_code = ErrorCode.UNSTABLE_OFFSET_COMMIT
-            elif tp in committed and not self._is_of_deleted_topic(committed[tp].value):
+            elif tp in committed and not self._is_topic_deleted(committed[tp].value):
                 value = committed[tp].value
                 response.committed_offset = value.offset
                 response.committed_leader_epoch = value.leader_epoch
@@ -469,7 +469,7 @@ class Shard:
         return [subscribed if topic in in_use else ErrorCode.NONE for topic, _ in wanted]
 
     def delete_topic_offsets(self, topic: str, now: int) -> None:
-        """Delete the offsets of a deleted topic: a later topic of this name is a different one."""
+        """Remove a deleted topic's offsets, so that a recreated topic does not inherit them."""
         if not self.is_loaded:
             self._deleted_topics.append(topic)
             return
@@ -493,8 +493,8 @@ class Shard:
                 for tp, offset in committed.items()
                 if tp not in pending
                 and (
-                    self._is_of_deleted_topic(offset.value)
-                    or (tp[0] not in in_use and self._is_old(group, offset.value, date_ms))
+                    self._is_topic_deleted(offset.value)
+                    or (tp[0] not in in_use and self._is_expired(group, offset.value, date_ms))
                 )
             }
             records += self.offsets.plan_removal(group_id, old.__contains__)
@@ -504,15 +504,15 @@ class Shard:
         interval_ms = self.config.offsets_retention_check_interval_ms
         self._expiry = self.timers.at(now + interval_ms * MS, self.expire)
 
-    def _is_of_deleted_topic(self, value: OffsetCommitValue) -> bool:
-        """An offset outlives its topic if no coordinator could write a tombstone at that time.
+    def _is_topic_deleted(self, value: OffsetCommitValue) -> bool:
+        """An offset outlives its topic if no coordinator could write a tombstone on deletion.
 
         An unknown id never belongs to a new topic: the metadata log creates the topic before it
         makes this broker the next coordinator. Records in old formats have no id.
         """
         return value.topic_id != ZERO_UUID and value.topic_id not in self.image.topics_by_id
 
-    def _is_old(self, group: Group, value: OffsetCommitValue, now_ms: int) -> bool:
+    def _is_expired(self, group: Group, value: OffsetCommitValue, now_ms: int) -> bool:
         since_ms = group.unused_since_ms(value.commit_timestamp)
         if since_ms is None:
             return False
@@ -521,7 +521,7 @@ class Shard:
         return now_ms - since_ms >= self.config.offsets_retention_minutes * 60_000
 
     def close(self, now: int, error: KafkaError) -> None:
-        """This broker does not lead the partition any more."""
+        """Close the shard when this broker stops leading the partition."""
         if self.is_loaded:
             self.timers.cancel(self._expiry)
         self.decisions.resign(now, error)

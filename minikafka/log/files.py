@@ -1,9 +1,9 @@
 """The interface between logs and a disk, and its implementation for real files.
 
-      log/…  ──►  Files  ◄── RealFiles    (here: a directory of the operating system)
+      log/…  ──►  Files  ◄── RealFiles    (here: a real directory)
                          ◄── MemoryFiles  (runtime/disk.py: loses unflushed data in a crash)
 
-A `File` supports appends, truncation and random reads. So the rule for crashes is short:
+A `File` supports appends, truncation and random reads, which keeps the crash semantics simple:
 everything up to the last `flush` survives, and any part of the rest may survive.
 
 Appends are queued. In one turn, a broker may append to a partition for fifty producers. The driver
@@ -12,7 +12,7 @@ calls `write_out` once, before it sends the responses, and each file gets one `p
       append(a) append(b) append(c)   ─ turn ends ─   write_out() ─►  pwritev(fd, [a, b, c], at)
 
 The queued pieces are views of the receive buffers, so a record is not copied between socket and
-file. There is no write buffer, because the page cache already is one.
+file. There is no write buffer, because the page cache serves that purpose.
 
 Fetched records are not copied either. `slice` returns a `FileSlice`, which the driver passes to
 `sendfile`. A slice keeps its descriptor open, so a segment may be deleted or replaced while a
@@ -21,7 +21,7 @@ response is being sent: Unix keeps a removed file until its last descriptor is c
 Paths are relative to the data directory and separated by "/".
 
 Not done: several data directories (`log.dirs` with more than one entry).
-Not done: Windows, where an open file can neither be renamed nor deleted.
+Not done: Windows, where an open file cannot be renamed or deleted.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ if TYPE_CHECKING:
 Bytes = bytes | bytearray | memoryview
 
 fdatasync = getattr(os, "fdatasync", os.fsync)
-"""Flush a file's bytes but not its times. macOS has no such call."""
+"""Flush a file's data but not its timestamps. macOS has no such call."""
 
 MAX_PIECES = 1000
 """The maximum number of buffers for one `pwritev`; the kernel's own limit (IOV_MAX) is 1024."""
 
 
 class Sendable(Protocol):
-    """An object that can replace the record bytes of a message."""
+    """An object that can stand in for a message's record bytes."""
 
     def __len__(self) -> int: ...
 
@@ -67,7 +67,7 @@ class File(Protocol):
         ...
 
     def read(self, position: int, count: int) -> bytes:
-        """Up to `count` bytes from `position`; fewer at the end. Sees queued appends."""
+        """Read up to `count` bytes at `position`, including queued appends."""
         ...
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
@@ -79,7 +79,7 @@ class File(Protocol):
         ...
 
     def flush(self) -> None:
-        """Return when everything appended so far would survive a crash of the machine (fsync)."""
+        """Block until everything appended so far would survive a machine crash (fsync)."""
         ...
 
     def close(self) -> None:
@@ -91,17 +91,17 @@ class Files(Protocol):
     """A data directory. Missing files raise FileNotFoundError, as `os` does."""
 
     root: str
-    """The path of the directory, for messages."""
+    """The directory's path, for use in messages."""
 
     @property
     def boot_id(self) -> str:
-        """Changes on every reboot; "" if unknown. While it is the same, no write can
+        """Changes on every reboot; "" if unknown. If it is unchanged, no write can
         have been lost, flushed or not.
         """
         ...
 
     def space(self) -> tuple[int, int]:
-        """The total and the available size of the volume in bytes; -1 if unknown."""
+        """The volume's total and available space in bytes; -1 if unknown."""
         ...
 
     def open(self, path: str) -> File:
@@ -111,7 +111,7 @@ class Files(Protocol):
     def exists(self, path: str) -> bool: ...
 
     def list(self, path: str = "") -> list[str]:
-        """Names in a directory, sorted (so that nothing depends on the disk's order)."""
+        """The names in a directory, sorted to keep the order deterministic."""
         ...
 
     def make_directory(self, path: str) -> None:
@@ -133,11 +133,11 @@ class Files(Protocol):
         ...
 
     def read(self, path: str) -> bytes:
-        """The whole content of a (small) file."""
+        """The entire contents of a (small) file."""
         ...
 
     def replace(self, path: str, data: bytes, *, flush: bool = True) -> None:
-        """Make `data` the content of `path`: a crash leaves the old or the new content.
+        """Replace the contents of `path` atomically: a crash leaves the old or the new data.
 
         Without `flush` this is fast, but a power loss may leave the file damaged.
         """
@@ -149,10 +149,10 @@ class Files(Protocol):
 
 
 def flush_later(files: Iterable[File]) -> Callable[[], bool]:
-    """Start a flush. Returns a function that says whether the flush is done, or raises its error.
+    """Start a flush. Returns a function that reports completion or raises the flush's error.
 
     A full segment may have a gigabyte of unflushed data, which could block the broker for seconds.
-    So a thread flushes real files. Other files are flushed at once.
+    Real files are therefore flushed in a background thread. Other files are flushed immediately.
     """
     running = []
     for file in files:
@@ -178,9 +178,9 @@ def rename_together(files: Files, paths: Sequence[str], suffix: str, old_suffix:
 
 
 def remove_later(files: Files, path: str) -> None:
-    """Remove a closed file or a directory, which a restart would also remove.
+    """Remove a closed file or directory that a restart would also remove.
 
-    Removing a gigabyte takes about 80 ms, so a thread removes real files.
+    Removing a gigabyte takes about 80 ms, so real files are removed in a background thread.
     """
     if isinstance(files, RealFiles):
         files.in_background(lambda: files.remove(path))
@@ -189,7 +189,7 @@ def remove_later(files: Files, path: str) -> None:
 
 
 class Descriptor:
-    """An open file descriptor that closes when its last holder, file or slice, is gone.
+    """An open file descriptor that closes when no file or slice refers to it.
 
     It is counted in `owner.open_count` while it is open.
     """
@@ -240,10 +240,10 @@ class FileSlice:
 
 
 class RealFile:
-    """A file of the operating system. The descriptor is opened on first use.
+    """A file on disk. The descriptor is opened on first use.
 
-    So opening a segment costs one `stat` per file, and `RealFiles` can close the oldest descriptors
-    when there are too many.
+    Opening a segment therefore costs one `stat` per file, and `RealFiles` can close the oldest
+    descriptors when there are too many.
 
     Invariant: written_bytes + total length of `queue` == size_bytes.
     """
@@ -299,10 +299,10 @@ class RealFile:
             self.is_new = False
 
     def begin_flush(self) -> Future[None]:
-        """Flush in another thread. When it finishes, all data appended so far is durable."""
+        """Flush in another thread. On completion, all data appended so far is durable."""
         self.write_out()
         is_new, self.is_new = self.is_new, False
-        return self.files.in_background(lambda: self.files.flush_named(self.path, is_new))
+        return self.files.in_background(lambda: self.files.flush_path(self.path, is_new))
 
     def close(self) -> None:
         self.write_out()
@@ -317,13 +317,13 @@ class RealFile:
             try:
                 written = os.pwritev(number, pieces, self.written_bytes)
             except OSError as error:
-                raise naming(self.files.full(self.path), error) from error
+                raise error_with_path(self.files.full(self.path), error) from error
             self.written_bytes += written
             if self.written_bytes == self.size_bytes:
                 return
             if written == 0:
                 raise OSError(f"{self.path}: a write of {len(queue)} buffers wrote 0 bytes")
-            queue = after(queue, written)
+            queue = unwritten(queue, written)
 
     def _opened(self) -> Descriptor:
         descriptor = self.descriptor
@@ -333,12 +333,12 @@ class RealFile:
         return descriptor
 
 
-def naming(path: str, error: OSError) -> OSError:
+def error_with_path(path: str, error: OSError) -> OSError:
     """Add the file's path to the error, because a failed write does not report it."""
     return OSError(error.errno, error.strerror, path)
 
 
-def after(queue: list[Bytes], count: int) -> list[Bytes]:
+def unwritten(queue: list[Bytes], count: int) -> list[Bytes]:
     """The rest of `queue` after a short write of `count` bytes."""
     for index, piece in enumerate(queue):
         if count < len(piece):
@@ -348,17 +348,17 @@ def after(queue: list[Bytes], count: int) -> list[Bytes]:
 
 
 class RealFiles:
-    """A directory of the operating system as `Files`. Created when missing.
+    """Implements `Files` for a real directory, which is created if missing.
 
-    `open_limit` limits the open descriptors (many systems allow a process 256 or 1024). Above it,
-    the oldest one is closed until its file is used again. A `FileSlice` keeps its descriptor open
-    until it is sent, so `RealFile.slice` returns bytes while the limit is exceeded.
+    `open_limit` limits the open descriptors (many systems allow a process 256 or 1024). Beyond that
+    limit, the oldest descriptor is closed until its file is used again. A `FileSlice` keeps its
+    descriptor open until it is sent, so `RealFile.slice` returns bytes while the limit is exceeded.
     """
 
     def __init__(self, root: str, open_limit: int = 512) -> None:
         self.root = os.path.abspath(root)
         self.dirty: list[RealFile] = []  # files with queued appends
-        self.opened: deque[RealFile] = deque()  # files with a descriptor, longest open first
+        self.opened: deque[RealFile] = deque()  # files with a descriptor, oldest first
         self.open_limit = open_limit
         self.open_count = 0  # descriptors that files or slices hold
         self.new_directories: set[str] = set()  # their names may not be flushed yet
@@ -379,7 +379,7 @@ class RealFiles:
         return volume.f_blocks * volume.f_frsize, volume.f_bavail * volume.f_frsize
 
     def full(self, path: str) -> str:
-        """The operating system's name for `path`."""
+        """The absolute form of `path`."""
         return os.path.join(self.root, path) if path else self.root
 
     def open(self, path: str) -> RealFile:
@@ -415,19 +415,19 @@ class RealFiles:
             return file.read()
 
     def replace(self, path: str, data: bytes, *, flush: bool = True) -> None:
-        beside = path + ".tmp"
+        temporary = path + ".tmp"
         try:
-            with open(self.full(beside), "wb") as file:
+            with open(self.full(temporary), "wb") as file:
                 file.write(data)
                 if flush:
                     file.flush()
                     os.fsync(file.fileno())
         except OSError as error:
-            raise naming(self.full(beside), error) from error
+            raise error_with_path(self.full(temporary), error) from error
         if flush:
-            self.rename(beside, path)
+            self.rename(temporary, path)
         else:
-            os.replace(self.full(beside), self.full(path))
+            os.replace(self.full(temporary), self.full(path))
 
     def write_out(self) -> None:
         dirty, self.dirty = self.dirty, []
@@ -437,7 +437,7 @@ class RealFiles:
     def lock(self) -> None:
         """Claim the directory for this process, as Kafka does, by locking the file `.lock`.
 
-        Raises BlockingIOError when another process has it: two brokers must not share a log.
+        Raises BlockingIOError if another process holds the lock: two brokers must not share a log.
         """
         import fcntl  # a browser kernel does not have this module
 
@@ -452,7 +452,7 @@ class RealFiles:
             self._background = ThreadPoolExecutor(1, "disk")
         return self._background.submit(work)
 
-    def flush_named(self, path: str, is_new: bool) -> None:
+    def flush_path(self, path: str, is_new: bool) -> None:
         """Flush a file by its path, so that queued flushes need no descriptors."""
         try:
             descriptor = Descriptor(self.full(path), os.O_RDWR)

@@ -1,22 +1,23 @@
-"""The log of one partition. Each appended record gets the next offset, and keeps it.
+"""The log of one partition. Each appended record gets the next offset, which never changes.
 
     orders-0/
-      00000000000000000000.log   ▒▒▒▒▒███████     log start offset 4: below it, deleted
+      00000000000000000000.log   ▒▒▒▒▒███████     log start offset 4: earlier records are deleted
       00000000000000000012.log   ████████████     sealed
       00000000000000000024.log   █████████│░░░    active; │ recovery point: flushed up to here
-                                         ░░░ ↑ log end offset 36: the next one
+                                         ░░░ ↑ log end offset 36: the next offset
 
     Invariant: first base offset <= log_start_offset <= log_end_offset,
                recovery_point <= log_end_offset.
 
 An append checks the batches (validate.py, producers.py), rolls if the active segment is full,
-writes offsets and leader epoch into the received bytes, and queues them for the file. It does not
-copy, decode or wait. The driver writes the queue at the end of the turn, before it sends responses.
+writes the offsets and leader epoch into the received bytes, and queues them for the file. It does
+not copy, decode or wait. The driver writes the queue at the end of the turn, before it sends
+responses.
 
-An append is not flushed, unless `flush.messages` requires it. So this replica can lose records in a
-power failure. Kafka relies on several machines for durability. See UnifiedLog and LocalLog.
+An append is not flushed unless `flush.messages` requires it, so this replica can lose records in a
+power failure. Kafka relies on replication for durability. See UnifiedLog and LocalLog.
 
-A follower's log takes the leader's batches as they are, with their offsets and epochs.
+A follower's log stores the leader's batches unchanged, with their offsets and epochs.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ if TYPE_CHECKING:
 class Appended(NamedTuple):
     """The result of an append. `log_append_time_ms` is -1 if the producer's timestamps are used.
 
-    For a duplicate, offsets and time are those of the first attempt, and nothing was written.
+    For a duplicate, the offsets and timestamp come from the first attempt, and nothing was written.
     """
 
     base_offset: int
@@ -78,12 +79,12 @@ class Appended(NamedTuple):
     size_bytes: int
 
 
-# tuple's constructor saves the call of Appended(...).
+# Calling tuple's constructor directly is faster than Appended(...).
 _new_appended: Callable[[type[Appended], tuple[object, ...]], Appended] = tuple.__new__
 
 
 class FetchedData(NamedTuple):
-    """Batches of one segment. `max_bytes` may cut the last one.
+    """Batches from one segment. `max_bytes` may truncate the last one.
 
     `first_offset` is the base offset of the first batch, which may be below the requested one.
     """
@@ -121,24 +122,24 @@ class Log:
         self, files: Files, directory: str, config: LogConfig, emit: Emit, epochs: LeaderEpochs
     ) -> None:
         self.files = files
-        self.unflushed_ends: list[int] = []  # those with an `.unflushed` file: see recovery.py
+        self.unflushed_ends: list[int] = []  # offsets of `.unflushed` files: see recovery.py
         self.is_replicated = False  # set by `ReplicaManager`
         self.was_damaged = False  # whether recovery had to truncate it
         self.directory = directory
         self.emit = emit
         self.emits_appends = emit is not None
-        """Whether to emit events for single batches and records. Only a trace needs them."""
+        """Whether to emit events for individual batches and records. Only a trace needs them."""
         topic, _, partition = directory.rpartition("-")
         self.topic = topic
         self.partition = int(partition)
-        self.topic_id: str | None = None  # in Kafka's text form, as `partition.metadata` has it
+        self.topic_id: str | None = None  # in Kafka's text form, as in `partition.metadata`
         self.segments: list[Segment] = []
-        self.base_offsets: list[int] = []  # of the segments, for bisect
+        self.base_offsets: list[int] = []  # one per segment, for bisect
         self.log_start_offset = 0
         self.log_end_offset = 0
         self.recovery_point = 0
         self.unflushed_since = 0  # µs; time of the first append since the last flush
-        # The running flushes: the end offset of each, and a function that says whether it is done.
+        # Flushes in progress, each with its end offset and a function that reports completion.
         # Invariant: the offsets are above the recovery point, in ascending order.
         self.flushing: deque[tuple[int, Callable[[], bool]]] = deque()
         self.removals: dict[str, int] = {}
@@ -164,10 +165,10 @@ class Log:
         removals: dict[str, int] | None = None,
         cleaned_to: int | None = None,
     ) -> Log:
-        """The log in `directory`, created if there is none. `now` in µs.
+        """Open or create the log in `directory`. `now` is in µs.
 
-        `clean` says that the log was closed, so only the sizes of its files are checked. Otherwise
-        every byte from `recovery_point` on (None: unknown) is checked, and an invalid end is
+        `clean` means that the log was closed cleanly, so only file sizes are checked. Otherwise
+        every byte from `recovery_point` on (None: unknown) is checked, and an invalid tail is
         truncated. See recovery.py.
         """
         files.make_directory(directory)
@@ -218,10 +219,10 @@ class Log:
             self.cleaner.abort(self, reason)
 
     def set_topic_id(self, topic_id: str) -> None:
-        """Set the topic id. Raises KafkaError if the log already has another one.
+        """Set the topic id. Raises KafkaError if the log already has a different one.
 
-        `partition.metadata` is written before the first record, as in Kafka. So a topic of fifty
-        partitions is created without waiting for the disk a hundred times.
+        `partition.metadata` is not written until the first append, as in Kafka. This saves a
+        hundred disk waits when creating a topic with fifty partitions.
         """
         if self.topic_id is None:
             self.topic_id = topic_id
@@ -245,7 +246,7 @@ class Log:
         self.epochs.assign(epoch, offset)
 
     def _flush_checkpoints(self) -> None:
-        """Flush the checkpoints of `_begin_epoch`, before the records are flushed."""
+        """Flush the checkpoints written by `_begin_epoch` before flushing the records."""
         if not self.epochs.is_flushed:
             self._save_topic_id()
             self.epochs.save()
@@ -265,12 +266,12 @@ class Log:
     def append(
         self, records: Bytes, now: int, leader_epoch: int, from_client: bool = True
     ) -> Appended:
-        """Give the batches in `records` the next offsets and put them at the end of the log.
+        """Assign the next offsets to the batches in `records`, and append them to the log.
 
-        `now` in µs. The bytes are stamped in place, or in a copy when they are read-only, and must
-        stay unchanged until `files.write_out`. A client may send one batch, which is also checked
-        against its producer's earlier batches; brokers (`from_client` False) may write control
-        batches, and several at once.
+        `now` is in µs. The bytes are stamped in place, or in a copy when they are read-only, and
+        must stay unchanged until `files.write_out`. A client may send one batch, which is also
+        checked against its producer's earlier batches; brokers (`from_client` False) may write
+        control batches and multiple batches.
 
         On failure, changes nothing and raises KafkaError: CORRUPT_MESSAGE, INVALID_RECORD,
         MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION_TYPE,
@@ -312,11 +313,11 @@ class Log:
         )
 
     def append_copied(self, records: Bytes, now: int) -> int:
-        """Append batches of the leader's log, which keep offsets, epochs and times.
+        """Append batches from the leader's log, preserving offsets, epochs and timestamps.
 
-        Returns their size in bytes; a partial batch at the end is ignored. `now` in µs. The bytes
-        must stay unchanged until `files.write_out`. Raises KafkaError CORRUPT_MESSAGE, and changes
-        nothing, if a batch is damaged or does not continue this log.
+        Returns their size in bytes; a partial batch at the end is ignored. `now` is in µs. The
+        bytes must stay unchanged until `files.write_out`. Raises KafkaError CORRUPT_MESSAGE, and
+        changes nothing, if a batch is damaged or does not continue this log.
         """
         view = memoryview(records)
         batches = check_copied(view)
@@ -408,7 +409,7 @@ class Log:
         return Segment(self.files, path, interval_bytes, now_ms, self._on_rebuilt, suffix)
 
     def add_segment(self, base_offset: int, now_ms: int) -> Segment:
-        """Open or create the segment that begins at `base_offset`, as the last one of the log."""
+        """Open or create the segment that begins at `base_offset`, and add it to the log."""
         segment = self.open_segment(base_offset, now_ms)
         self.segments.append(segment)
         self.base_offsets.append(base_offset)
@@ -419,12 +420,12 @@ class Log:
     def read(
         self, offset: int, max_bytes: int, *, end: int | None = None, at_least_one: bool = True
     ) -> FetchedData:
-        """Batches from the one that holds `offset` on, up to `max_bytes` and below offset `end`.
+        """Read up to `max_bytes`, starting at the batch with `offset` and stopping before `end`.
 
         For a consumer, `end` is the high watermark. If the first batch is larger than `max_bytes`,
-        it is returned whole with `at_least_one`, so that a consumer can get past it (KIP-74).
-        Otherwise nothing is returned. Raises KafkaError OFFSET_OUT_OF_RANGE, or CORRUPT_MESSAGE if
-        the file is damaged.
+        it is returned whole when `at_least_one` is set, so that a consumer can get past it
+        (KIP-74). Otherwise nothing is returned. Raises KafkaError OFFSET_OUT_OF_RANGE, or
+        CORRUPT_MESSAGE if the file is damaged.
         """
         if not self.log_start_offset <= offset <= self.log_end_offset:
             self.check_holds(offset)
@@ -466,7 +467,7 @@ class Log:
         return segment.size_bytes if place is None else place.position
 
     def offset_for_timestamp(self, timestamp: int) -> FoundTime | None:
-        """The first record with at least this timestamp (ms); None when all are older."""
+        """The first record at or after this timestamp (ms), or None if all are older."""
         try:
             for segment in self.segments:
                 if segment.largest[0] >= timestamp:
@@ -480,8 +481,8 @@ class Log:
     def max_timestamp_offset(self) -> FoundTime | None:
         """The first record with the largest timestamp; None in an empty log.
 
-        Like Kafka, this looks at all records that the files hold, so the record may lie below
-        the log start offset, until its segment is deleted.
+        Like Kafka, this looks at all records on disk, so the result may lie below the log start
+        offset until its segment is deleted.
         """
         found: list[FoundTime] = []
         try:
@@ -506,10 +507,10 @@ class Log:
     # --- truncate ------------------------------------------------------------------
 
     def truncate_to(self, offset: int, now: int) -> bool:
-        """Remove all records from `offset` on. Returns whether there were any. `now` in µs.
+        """Remove all records from `offset` on. Returns whether there were any. `now` is in µs.
 
         A batch is removed whole, so the log may end before `offset`. Kafka reports `offset` as the
-        end until the log is opened again. Here the end is corrected at once.
+        end until the log is reopened. minikafka corrects the end offset immediately.
         """
         if offset >= self.log_end_offset:
             self.epochs.truncate_from_end(self.log_end_offset)
@@ -530,7 +531,7 @@ class Log:
         return True
 
     def start_anew_at(self, offset: int, now: int) -> None:
-        """Remove everything; the log is empty and its next record gets `offset`. `now` in µs."""
+        """Empty the log, so that its next record gets `offset`. `now` is in µs."""
         self._prepare_truncation(0)
         while self.segments:
             self.remove_segment(len(self.segments) - 1, "truncation", now)
@@ -567,7 +568,7 @@ class Log:
         return True
 
     def apply_retention(self, now: int, high_watermark: int, clock_lead_us: int = 0) -> int:
-        """Delete the oldest segments as the config requires. Returns their number. `now` in µs."""
+        """Delete the oldest segments as the config requires. Returns the count. `now` is in µs."""
         return apply_retention(self, now, high_watermark, (now - clock_lead_us) // MS)
 
     def segment_end(self, index: int) -> int:
@@ -577,16 +578,16 @@ class Log:
         return self.log_end_offset
 
     def remove_segment(self, index: int, reason: str, now: int) -> None:
-        """Take a segment out of the log, and delete its files. `now` in µs."""
+        """Remove a segment from the log and delete its files. `now` is in µs."""
         segment = self.segments.pop(index)
         del self.base_offsets[index]
         self.delete_files([segment], now)
         self.emit_event("segment_deleted", base_offset=segment.base_offset, reason=reason)
 
     def delete_files(self, segments: list[Segment], now: int) -> None:
-        """Close segments and delete their files. `now` in µs.
+        """Close segments and delete their files. `now` is in µs.
 
-        The files are renamed at once, so that a new segment can reuse their names. They are
+        The files are renamed immediately, so that a new segment can reuse their names. They are
         removed after `file.delete.delay.ms`, or at the next startup. The log file is renamed first,
         because startup also removes indexes that have no log.
         """
@@ -630,7 +631,7 @@ class Log:
             self._flushed_to(self.flushing.popleft()[0], now)
 
     def segments_from(self, offset: int) -> list[Segment]:
-        """The segments from the one that holds `offset` on."""
+        """The segment that holds `offset`, and all later segments."""
         return self.segments[max(0, bisect_right(self.base_offsets, offset) - 1) :]
 
     def _flushed_to(self, offset: int, now: int) -> None:
@@ -641,7 +642,7 @@ class Log:
         self.emit_event("flush", offset=offset)
 
     def forget_unflushed_ends(self) -> None:
-        """Remove the `.unflushed` files of segments that were flushed or truncated since."""
+        """Remove the `.unflushed` files of segments that have been flushed or truncated."""
         for end in self.unflushed_ends[:]:
             if not self.recovery_point < end <= self.log_end_offset:
                 self.files.remove(self._unflushed_path(end))
@@ -651,7 +652,7 @@ class Log:
         return f"{self.directory}/{file_name(end)}{UNFLUSHED_SUFFIX}"
 
     def flush_due(self, now: int) -> bool:
-        """Whether `flush.ms` has elapsed since the first unflushed append. `now` in µs."""
+        """Whether `flush.ms` has elapsed since the first unflushed append. `now` is in µs."""
         if self.recovery_point >= self.log_end_offset:
             return False
         return (now - self.unflushed_since) // MS >= self.config.flush_ms

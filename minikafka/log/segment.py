@@ -1,6 +1,6 @@
 """One segment: a file of batches, and its two indexes.
 
-    topic-0/00000000000000004200.log         batches, one after the other, as producers made them
+    topic-0/00000000000000004200.log         consecutive batches, as sent by producers
             00000000000000004200.index       some offsets → positions    } index.py
             00000000000000004200.timeindex   some timestamps → offsets   }
 
@@ -8,11 +8,11 @@ The name is the base offset: no offset in the segment is smaller. A log is a lis
 only the last one, the active segment, grows. Retention removes whole files from the front, without
 reading them.
 
-An index only says where a search begins. Each lookup compares the index entry with the batch at
-that position. If they disagree, both indexes are rebuilt and the lookup starts again. So a damaged
-index delays a reader, but causes no error. See Kafka's LogSegment.
+An index only provides the starting point for a search. Each lookup compares the index entry with
+the batch at that position. If they disagree, both indexes are rebuilt and the lookup is retried. A
+damaged index therefore delays a reader but causes no error. See Kafka's LogSegment.
 
-Not done: the transaction index (`.txnindex`), which comes with transactions.
+Not done: the transaction index (`.txnindex`), because transactions are not supported.
 Not done: Kafka checks an index only when it opens an unclean log.
 """
 
@@ -39,15 +39,15 @@ from minikafka.record.errors import BadDelta, BadLength, CorruptBatch
 from minikafka.record.records import Record, decode
 
 MAX_RELATIVE_OFFSET = (1 << 31) - 1
-"""Indexes hold offsets as 32-bit distances from the base offset."""
+"""Indexes hold offsets as 32-bit deltas from the base offset."""
 
 MIN_BATCH_LENGTH = HEADER_BYTES - LOG_OVERHEAD
 
 HOP_BYTES = 8192
-"""The size of a read when only headers are needed: two index intervals."""
+"""The read size when only headers are needed: two index intervals."""
 
 CHECK_BYTES = 1 << 20
-"""The size of a read when every byte is checked."""
+"""The read size when every byte is checked."""
 
 NO_BATCH = (0, -1, 0, 0)
 
@@ -84,7 +84,7 @@ class FoundTime(NamedTuple):
 
 
 class RollLimits:
-    """The limits of a segment, computed once from the topic's config."""
+    """The segment roll limits, computed once from the topic's config."""
 
     __slots__ = ("age_ms", "index_bytes", "jitter_ms", "size_bytes", "time_index_bytes")
 
@@ -99,9 +99,9 @@ class RollLimits:
 
 
 class Segment:
-    """See the module docstring. `created_ms` is when it was created or opened.
+    """See the module docstring. `created_ms` is when the segment was created or opened.
 
-    `on_rebuilt` is called with the base offset and the reason when the indexes were rebuilt.
+    `on_rebuilt` is called with the base offset and the reason when the indexes are rebuilt.
     `suffix` is added to the names of all three files (swap.py).
     """
 
@@ -139,8 +139,8 @@ class Segment:
         self.on_rebuilt = on_rebuilt
         self.bytes_since_entry = 0
         self._first_timestamp: int | None = None
-        # The offsets and location of the last appended batch. Readers at the end of the log ask for
-        # this batch, and need no search.
+        # The offsets and location of the last appended batch. Readers at the end of the log request
+        # this batch, so no search is needed.
         self._newest = NO_BATCH
         is_empty = self.log.size_bytes == 0
         self._largest = (NO_TIMESTAMP, self.base_offset) if is_empty else None
@@ -156,9 +156,9 @@ class Segment:
     def largest(self) -> tuple[int, int]:
         """The largest timestamp (ms) and the last offset of the first batch that has it.
 
-        In a sealed segment, this is the last entry of the time index. That entry may be missing or
-        damaged. So the first call compares it with its batch, and also reads the batches after the
-        last entry of the offset index.
+        In a sealed segment, this is the last time index entry. That entry may be missing or
+        damaged, so the first call checks it against its batch, and also reads the batches after the
+        last offset index entry.
         """
         if self._largest is None:
             self._largest = self._find_largest()
@@ -201,12 +201,12 @@ class Segment:
         last_offset: int,
         now: int,
     ) -> bool:
-        """Whether a batch like this must begin a new segment. `now` in ms.
+        """Whether this batch requires a new segment. `now` is in ms.
 
-        It must if the segment would become too large, if its first batch is `segment.ms` older than
-        this one, if an index is full, or if the offset is too far from the base for an index. The
-        age comes from the records' timestamps, so a replay rolls like the original. `now` is used
-        only if the first batch has no timestamp.
+        The segment rolls if it would become too large, if its first batch is `segment.ms` older
+        than this one, if an index is full, or if the offset is too far from the base for an index.
+        The age comes from the records' timestamps, so a replay rolls at the same points. `now` is
+        used only if the first batch has no timestamp.
         """
         size = self.log.size_bytes
         if size == 0:  # a follower may copy a batch that comes after a large gap
@@ -231,9 +231,9 @@ class Segment:
     def append(
         self, batch: Bytes, base_offset: int, last_offset: int, largest_timestamp: int
     ) -> bool:
-        """Append a batch, and add index entries if `index.interval.bytes` have passed.
+        """Append a batch, and add index entries every `index.interval.bytes`.
 
-        Returns whether the offset index got an entry.
+        Returns whether an offset index entry was added.
         """
         position = self.log.size_bytes
         if position == 0:
@@ -252,9 +252,9 @@ class Segment:
         return False
 
     def seal(self) -> None:
-        """Finish the segment: write its largest timestamp as the last entry of the time index.
+        """Finish the segment: write its largest timestamp as the last time index entry.
 
-        Retention and searches by time read it from there after a restart.
+        Retention and timestamp lookups read it from there after a restart.
         """
         self.time_index.maybe_append(*self.largest)
         self.offset_index.cool()
@@ -291,8 +291,8 @@ class Segment:
                 if base_offset > expected:
                     raise BadIndexEntry(f"{base_offset} at {position}, not {indexed_offset}")
                 if length < MIN_BATCH_LENGTH or magic != MAGIC:
-                    wrong = BadIndexEntry if expected != ANY_OFFSET else BadLength
-                    raise wrong(f"{self}: no batch at {position + at}")
+                    error_type = BadIndexEntry if expected != ANY_OFFSET else BadLength
+                    raise error_type(f"{self}: no batch at {position + at}")
                 if base_offset + last_delta >= offset:
                     return Place(position + at, base_offset, length + LOG_OVERHEAD)
                 at += length + LOG_OVERHEAD
@@ -303,13 +303,13 @@ class Segment:
         return None
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
-        """Bytes of the log file for sending."""
+        """A slice of the log file, for sending."""
         return self.log.slice(position, count)
 
     def headers(
         self, position: int = 0, chunk_bytes: int = HOP_BYTES
     ) -> Iterator[tuple[int, BatchHeader]]:
-        """Position and header of each complete batch from `position` on.
+        """Yield the position and header of each complete batch from `position` on.
 
         A partial batch at the end is ignored. Raises CorruptBatch for an invalid header.
         """
@@ -353,7 +353,7 @@ class Segment:
         return header, decode(data, 0, header)
 
     def find_timestamp(self, timestamp: int, from_offset: int) -> FoundTime | None:
-        """The first record at or after `from_offset` with at least this timestamp (ms)."""
+        """The first record at or after `from_offset` whose time is at least `timestamp` (ms)."""
         if not self._trusted_time_entry(*self.time_index.lookup(timestamp)):
             return self.find_timestamp(timestamp, from_offset)
         start = self.find(max(self.time_index.lookup(timestamp)[1], from_offset))
@@ -373,7 +373,7 @@ class Segment:
         """The first record with the largest timestamp; None if the segment has no records.
 
         A batch that the cleaner has emptied keeps its timestamp. If that is the largest one, the
-        indexes do not help, and this reads all headers.
+        indexes do not help, so all headers are read.
         """
         found = self.find_timestamp(self.largest[0], self.base_offset)
         if found is not None:
@@ -382,7 +382,7 @@ class Segment:
         return self.find_timestamp(max(timestamps, default=NO_TIMESTAMP), self.base_offset)
 
     def _trusted_time_entry(self, timestamp: int, offset: int) -> bool:
-        """Whether the batch with `offset` has `timestamp` as its largest, as the time index says.
+        """Whether a time index entry matches the largest timestamp of the batch at `offset`.
 
         If not, this rebuilds the indexes.
         """
@@ -403,18 +403,18 @@ class Segment:
 
         A segment that holds timestamps has at least one time index entry when it is sealed.
         """
-        wrong = ""
+        problem = ""
         try:
             if not self.offset_index.is_whole or not self.time_index.is_whole:
-                wrong = "an index file has an incomplete entry"
+                problem = "an index file has an incomplete entry"
             elif len(self.time_index) == 0 and self.first_timestamp >= 0:
-                wrong = "the time index is empty"
+                problem = "the time index is empty"
             elif len(self.offset_index) == 0 and self._needs_entry():
-                wrong = "the offset index is empty"
+                problem = "the offset index is empty"
         except CorruptBatch as error:
-            wrong = f"an index is empty, and its log file is damaged: {error}"
-        if wrong:
-            self.rebuild(wrong)
+            problem = f"an index is empty, and its log file is damaged: {error}"
+        if problem:
+            self.rebuild(problem)
 
     def _needs_entry(self) -> bool:
         """Whether the second batch lies far enough into the file to have an index entry."""
@@ -466,7 +466,7 @@ class Segment:
         return scan
 
     def reindex(self, batches: Iterable[tuple[int, BatchHeader]]) -> Scan:
-        """Rebuild the indexes from these batches of the segment, up to the first damage."""
+        """Rebuild the indexes from these batches, stopping at the first damaged one."""
         self._newest = NO_BATCH
         self.offset_index.cut(0)
         self.time_index.cut(0)
@@ -503,7 +503,7 @@ class Segment:
     def truncate_to(self, offset: int) -> int:
         """Remove the batches that end at or after `offset`. Returns the next offset.
 
-        This flushes the segment, because a truncated record must not return after a crash.
+        This flushes the segment, because a truncated record must not reappear after a crash.
         """
         place = self.find(offset)
         if place is not None:

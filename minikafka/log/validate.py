@@ -4,21 +4,21 @@
                                                                         │
                      timestamps, keys, codec of the topic  ◄────────────┘
 
-All batches of an append are checked before the first one is written. A check in the
-middle of writing would leave half an append behind when it fails.
+All batches in an append are checked before the first one is written. Otherwise a failed check could
+leave a partial append.
 
-Reading each record would take most of a broker's time. So records are read only for compacted
+Reading each record would take most of a broker's time, so records are read only for compacted
 topics (every record needs a key), for topics that limit the age of records, and if a header has a
 timestamp in the future or claims log-append time. A compressed batch from a client is always
-decompressed and its records are counted, so that the producer, and not the consumers, gets the
-error for invalid data. If a topic has its own codec (`compression.type=zstd`), batches in other
-codecs are compressed again, which is the most expensive case.
+decompressed and its records are counted, so that invalid data causes an error for the producer
+rather than for consumers. If a topic has its own codec (`compression.type=zstd`), batches in other
+codecs are recompressed, which is the most expensive case.
 
 Not done: if the records are not read, `message.timestamp.after.max.ms` is checked against the
 largest timestamp in the header. Kafka checks each record, and corrects the header.
 Not done: the fields after a record's key are not checked, and in ordinary topics no fields are.
-Kafka refuses wrong lengths.
-Not done: Kafka responds with UNKNOWN_SERVER_ERROR if records do not decompress, and does not limit
+Kafka rejects invalid lengths.
+Not done: Kafka responds with UNKNOWN_SERVER_ERROR if records fail to decompress, and does not limit
 their size. Here the errors are CORRUPT_MESSAGE and MESSAGE_TOO_LARGE. Kafka accepts extra bytes
 after a gzip member, an lz4 frame or the last snappy block. Here they are refused (but a second lz4
 frame is read, which Kafka refuses).
@@ -58,7 +58,7 @@ from minikafka.record.records import keys_and_times
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 Batches = list[tuple[int, BatchHeader]]
-"""Position and header of each batch of an append."""
+"""The position and header of each batch in an append."""
 
 CREATE_TIME = "CreateTime"
 INSPECTED_ATTRIBUTES = CODEC_MASK | LOG_APPEND_TIME
@@ -68,31 +68,31 @@ kilobytes could become 100 MB and delay all other clients.
 """
 
 MAX_RECORD_ERRORS = 10_000
-"""An error names at most this many records of a batch."""
+"""The maximum number of invalid records reported per batch."""
 
 INVALID_RECORD = ErrorCode.INVALID_RECORD
 INVALID_TIMESTAMP = ErrorCode.INVALID_TIMESTAMP
 
 
 class NotOneBatch(KafkaError):
-    """A client did not send exactly one batch of format v2. Kafka checks this before the append."""
+    """A client did not send exactly one v2 batch. Kafka checks this before the append."""
 
 
 class RecordsRefused(KafkaError):
-    """Some records of a batch are invalid, so the whole batch is refused (KIP-467)."""
+    """Some records in a batch are invalid, so the whole batch is refused (KIP-467)."""
 
-    def __init__(self, code: ErrorCode, wrong: list[tuple[int, str]]) -> None:
-        """`wrong` has the index and the error message of each invalid record."""
-        first = f"; the first is record {wrong[0][0]}: {wrong[0][1]}" if wrong else ""
-        super().__init__(code, f"{len(wrong)} records are invalid{first}")
-        self.wrong = wrong
+    def __init__(self, code: ErrorCode, errors: list[tuple[int, str]]) -> None:
+        """`errors` holds the index and error message of each invalid record."""
+        first = f"; the first is record {errors[0][0]}: {errors[0][1]}" if errors else ""
+        super().__init__(code, f"{len(errors)} records are invalid{first}")
+        self.record_errors = errors
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.code, self.wrong)
+        return type(self), (self.code, self.record_errors)
 
 
 class AppendRules:
-    """The configs that an append needs, computed once because this is faster."""
+    """The configs that an append needs, precomputed for speed."""
 
     __slots__ = (
         "config",
@@ -117,10 +117,10 @@ class AppendRules:
 
 
 def check_append(view: memoryview, rules: AppendRules, now: int, from_client: bool) -> Batches:
-    """Check the complete batches in `view`, and return them. `now` in ms. Raises KafkaError.
+    """Check the complete batches in `view`, and return them. `now` is in ms. Raises KafkaError.
 
-    A partial batch at the end is ignored, as in Kafka. If the timestamps of a client's header
-    disagree with its records, the header is corrected in `view`.
+    A partial batch at the end is ignored, as in Kafka. If the timestamps in a client's batch header
+    disagree with the records, the header is corrected in `view`.
     """
     found: Batches = []
     position, end = 0, len(view)
@@ -150,7 +150,7 @@ def check_append(view: memoryview, rules: AppendRules, now: int, from_client: bo
 
 
 def check_copied(view: memoryview) -> Batches:
-    """The complete batches of another replica's log in `view`; a partial one is left out.
+    """The complete batches in `view`, copied from another replica. A partial batch is ignored.
 
     The leader has validated them, so only checksums and order are checked. Raises KafkaError
     CORRUPT_MESSAGE.
@@ -193,24 +193,24 @@ def refuse_size(size_bytes: int, config: LogConfig) -> NoReturn:
         )
     else:
         code, name, limit = ErrorCode.RECORD_LIST_TOO_LARGE, "segment.bytes", config.roll_bytes
-    raise KafkaError(code, f"a batch of {size_bytes} bytes, {name} is {limit}")
+    raise KafkaError(code, f"a batch of {size_bytes} bytes exceeds {name} ({limit})")
 
 
 def _check_client_batch(header: BatchHeader) -> int:
     """Refuse a base offset other than 0, a control batch, and a producer id without a sequence.
 
-    Returns the bits of the attributes that require `_inspect_records`.
+    Returns the attribute bits that require `_inspect_records`.
     """
     attributes = header.attributes
     if header.base_offset != 0:
-        wrong = f"base offset {header.base_offset} is invalid; a producer must send 0"
+        reason = f"base offset {header.base_offset} is invalid; a producer must send 0"
     elif attributes & CONTROL:
-        wrong = "only brokers write control batches"
+        reason = "only brokers write control batches"
     elif header.producer_id >= 0 and header.base_sequence < 0:
-        wrong = f"producer {header.producer_id} without a sequence number"
+        reason = f"producer {header.producer_id} sent no sequence number"
     else:
         return attributes & INSPECTED_ATTRIBUTES
-    raise KafkaError(INVALID_RECORD, f"{header}: {wrong}")
+    raise KafkaError(INVALID_RECORD, f"{header}: {reason}")
 
 
 def _inspect_records(
@@ -230,7 +230,7 @@ def _inspect_records(
     if not (is_ahead or claims or rules.inspects_records):
         if rules.keeps_codec or target_codec(header, rules.config) is None:
             decompressed(view, position, header, limit)
-        return header  # otherwise `compress_again` checks the records
+        return header  # otherwise `recompress_batch` checks the records
     has_key, times = keys_and_times(decompressed(view, position, header, limit), header)
     _check_records(has_key, times, claims, rules, now)
     largest = max(NO_TIMESTAMP, max(times))
@@ -247,7 +247,7 @@ def limit_bytes(header: BatchHeader) -> int:
 def _check_records(
     has_key: bytearray, times: array[int], claims: bool, rules: AppendRules, now: int
 ) -> None:
-    """Raises RecordsRefused with each record that this topic does not allow, and the reason.
+    """Raises RecordsRefused, listing each record that this topic does not allow and why.
 
     A compacted topic needs keys. By default, a producer's clock may be an hour ahead. A batch that
     `claims` log-append time has one timestamp for all records. In a topic with CreateTime, that
@@ -257,21 +257,21 @@ def _check_records(
     earliest = now - rules.config.message_timestamp_before_max_ms
     latest = now + rules.max_ahead_ms
     code = INVALID_RECORD
-    wrong: list[tuple[int, str]] = []
-    for index, (time, has_one) in enumerate(zip(times, has_key, strict=True)):
-        if len(wrong) == MAX_RECORD_ERRORS:
+    errors: list[tuple[int, str]] = []
+    for index, (time, is_keyed) in enumerate(zip(times, has_key, strict=True)):
+        if len(errors) == MAX_RECORD_ERRORS:
             break
-        if needs_key and not has_one:
-            wrong.append((index, "Compacted topic cannot accept message without key"))
+        if needs_key and not is_keyed:
+            errors.append((index, "Compacted topic cannot accept message without key"))
         elif is_create_time and time != NO_TIMESTAMP:
             if not earliest <= time <= latest:
-                code = INVALID_TIMESTAMP  # one such record decides the code of the batch
-                wrong.append((index, f"Timestamp {time} is not within [{earliest}, {latest}]"))
+                code = INVALID_TIMESTAMP  # one such record determines the batch's error code
+                errors.append((index, f"Timestamp {time} is not within [{earliest}, {latest}]"))
         elif claims:
             code = INVALID_TIMESTAMP
-            wrong.append((index, "Producer should not set timestamp type to LogAppendTime"))
-    if wrong:
-        raise RecordsRefused(code, wrong)
+            errors.append((index, "Producer should not set timestamp type to LogAppendTime"))
+    if errors:
+        raise RecordsRefused(code, errors)
 
 
 def with_topic_codec(view: memoryview, found: Batches, config: LogConfig) -> memoryview:
@@ -282,7 +282,7 @@ def with_topic_codec(view: memoryview, found: Batches, config: LogConfig) -> mem
         if codec is None:
             copy += view[position : position + header.size_bytes]
         else:
-            copy += compress_again(view, position, header, codec, config)
+            copy += recompress_batch(view, position, header, codec, config)
     return memoryview(copy)
 
 
@@ -295,7 +295,7 @@ def target_codec(header: BatchHeader, config: LogConfig) -> Compression | None:
     return None if target is header.compression else target
 
 
-def compress_again(
+def recompress_batch(
     view: memoryview, position: int, header: BatchHeader, codec: Compression, config: LogConfig
 ) -> bytearray:
     """The batch at `position` with the same records, compressed with `codec`."""

@@ -7,7 +7,7 @@
     17  crc                     uint32   CRC-32C over everything below
     21  attributes              int16    bits 0-2 codec, 3 log-append time, 4 transactional,
     23  last_offset_delta       int32        5 control, 6 the base timestamp is a delete horizon
-    27  base_timestamp          int64    ms; records store the difference to it
+    27  base_timestamp          int64    ms; records store deltas from it
     35  max_timestamp           int64    ms; the time of all records when bit 3 is set
     43  producer_id             int64    -1: none
     51  producer_epoch          int16
@@ -15,17 +15,18 @@
     57  record_count            int32
     61  records                          compressed as a whole if a codec is set
 
-Decoding every record would take a broker longer than all its other work on a produced batch. So
-there are three levels. `read_header` reads 61 bytes. `verify` also checks the CRC and counts the
-records by their lengths (`decompressed` does so for compressed records). `decode` (records.py)
-returns the records. A broker uses only the first two.
+Decoding every record would take a broker longer than all its other work on a produced batch, so
+there are three levels of parsing. `read_header` reads 61 bytes. `verify` also checks the CRC and
+counts the records by their lengths (`decompressed` does so for compressed records). `decode`
+(records.py) returns the records. A broker uses only the first two.
 
 Sources: KIP-98 (the format), `DefaultRecordBatch`, `DefaultRecord`, `LogValidator`.
 
 Not done: formats v0 and v1 (Kafka 4 does not accept them from producers either, KIP-724).
-Not done: Kafka's broker decodes each record of a produced batch. Here only the lengths of the
-records are checked, so a client can store a batch that nobody can read. Consumers report an error
-for it, the log continues after it, and a ListOffsets by time that needs it gets CORRUPT_MESSAGE.
+Not done: Kafka's broker decodes each record of a produced batch. minikafka checks only the record
+lengths, so a client can store a batch that no consumer can read. Consumers report an error for that
+batch, later batches are unaffected, and a ListOffsets timestamp lookup that reads it gets
+CORRUPT_MESSAGE.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ _AT_ATTRIBUTES = 21
 _AT_MAX_TIMESTAMP = 35
 
 _CODECS = tuple(Compression)
-_UNCOMPRESSED = int(Compression.NONE)  # comparing with a member of an enum is slow
+_UNCOMPRESSED = int(Compression.NONE)  # comparing with an enum member is slow
 
 
 class BatchHeader:
@@ -122,7 +123,7 @@ class BatchHeader:
 
     @property
     def compression(self) -> Compression:
-        """Raises BadCodec if the bits name no codec."""
+        """Raises BadCodec if the codec bits are invalid."""
         codec = self.attributes & CODEC_MASK
         if codec >= len(_CODECS):
             raise bad_codec(self)
@@ -138,7 +139,7 @@ class BatchHeader:
 
     @property
     def timestamp_type(self) -> int:
-        """0: create time, the producer's; 1: log-append time, the broker's."""
+        """0 for create time (set by the producer), 1 for log-append time (set by the broker)."""
         return self.attributes >> 3 & 1
 
     def __repr__(self) -> str:
@@ -192,25 +193,25 @@ def read_header(buffer: Buffer, position: int = 0) -> BatchHeader:
     if header.batch_length < HEADER_BYTES - LOG_OVERHEAD:
         raise BadLength(
             f"batch_length {header.batch_length} at byte {position + 8} is less than "
-            f"the {HEADER_BYTES - LOG_OVERHEAD} of a batch without records"
+            f"the {HEADER_BYTES - LOG_OVERHEAD} bytes of an empty batch"
         )
     return header
 
 
 def batches(buffer: Buffer) -> Iterator[tuple[int, BatchHeader]]:
-    """Position and header of each complete batch.
+    """Yield the position and header of each complete batch.
 
-    A partial batch at the end is ignored: the data of a fetch may end anywhere. Raises the errors
+    A partial batch at the end is ignored, because fetched data may end anywhere. Raises the errors
     of `read_header`.
     """
     position, end = 0, len(buffer)
     while end - position >= HEADER_BYTES:
         header = read_header(buffer, position)
-        after = position + header.size_bytes
-        if after > end:
+        batch_end = position + header.size_bytes
+        if batch_end > end:
             return
         yield position, header
-        position = after
+        position = batch_end
 
 
 def check_crc(buffer: Buffer, position: int, header: BatchHeader) -> None:
@@ -286,7 +287,7 @@ def _hop(buffer: Buffer, position: int, end: int, header: BatchHeader) -> None:
         position = -1
     if position != end or odd & 1:
         raise BadCount(
-            f"{header} says {header.record_count} records, but their lengths do not add up"
+            f"{header} declares {header.record_count} records, but their lengths do not add up"
         )
 
 
@@ -308,7 +309,7 @@ def decompressed(
 
 
 LEAST_RECORD_BYTES = 7
-"""Length, attributes, both deltas, no key, no value, no headers: a byte each."""
+"""One byte each for the length, attributes, two deltas, null key, null value and header count."""
 
 SHORT_RUN = 32
 _MAX_RUNS = 8
@@ -319,7 +320,7 @@ def equal_lengths(buffer: Buffer, position: int, end: int) -> tuple[int, int]:
 
     The length prefixes of such records are `step` bytes apart and equal. One slice extracts them,
     and `lstrip` counts them, ten times as fast as a loop. Many batches consist of a few such runs,
-    because offset deltas take another byte from 64 and from 8192 on.
+    because offset deltas grow by a byte at 64 and at 8192.
     """
     length, body = read_uvarint(buffer, position)
     step = body - position + (length >> 1)
@@ -336,7 +337,7 @@ def equal_lengths(buffer: Buffer, position: int, end: int) -> tuple[int, int]:
     return run, step
 
 
-# -- what a broker changes ------------------------------------------------------
+# -- broker-side updates ---------------------------------------------------------
 
 
 def stamp(
@@ -352,9 +353,9 @@ def stamp(
 def set_log_append_time(
     buffer: bytearray | memoryview, position: int, header: BatchHeader, timestamp: int
 ) -> BatchHeader:
-    """Set the time of all records of the batch to `timestamp` (ms); returns its new header.
+    """Set the time of every record in the batch to `timestamp` (ms); returns its new header.
 
-    The CRC has to be computed again. That is the cost of message.timestamp.type=LogAppendTime.
+    The CRC must be recomputed, which is the cost of message.timestamp.type=LogAppendTime.
     """
     return _set_times(buffer, position, header, header.attributes | LOG_APPEND_TIME, timestamp)
 
@@ -393,7 +394,7 @@ def recompress(
     *,
     limit_bytes: int = DECOMPRESSED_LIMIT_BYTES,
 ) -> bytearray:
-    """The batch at `position` with its records in another codec.
+    """The batch at `position` recompressed with another codec.
 
     Records are not decoded, because their encoding does not depend on the codec. Their lengths are
     checked. Raises BadCount, CorruptRecords, DecompressionTooLarge, CodecNotAvailable.

@@ -31,7 +31,7 @@ _UP_TO_CRC = struct.Struct(">qiibI")
 def size_upper_bound(key: bytes | None, value: bytes | None, headers: Sequence[Header] = ()) -> int:
     """The largest possible size of a record, uncompressed, anywhere in a batch.
 
-    `AbstractRecords.estimateSizeInBytesUpperBound` without the header of the batch.
+    `AbstractRecords.estimateSizeInBytesUpperBound` without the batch header.
     """
     return FIELDS_BYTES + _size_of(key, value, headers)
 
@@ -39,8 +39,7 @@ def size_upper_bound(key: bytes | None, value: bytes | None, headers: Sequence[H
 FIELDS_BYTES = 21
 """The maximum size of a record's length, attributes, time and offset: 5, 1, 10 and 5 bytes."""
 RECORD_OVERHEAD_BYTES = FIELDS_BYTES + 5 + 5 + 1
-"""The most that a record without headers adds to its key and value, including their lengths and
-the header count."""
+"""The maximum overhead of a record without headers, including length prefixes and header count."""
 
 
 NO_TIMES = array("q")
@@ -141,7 +140,7 @@ class BatchBuilder:
                 )
             )
             length = VARINTS[len(record)]
-        except IndexError:  # a number beyond the table
+        except IndexError:  # a number is too large for the table
             record = self._encode(timestamp, key, value, headers)
             length = encode_varint(len(record))
         self.body += length
@@ -209,7 +208,7 @@ class BatchBuilder:
 def encode(
     records: Iterable[Record], compression: Compression = Compression.NONE, leader_epoch: int = -1
 ) -> bytes:
-    """One batch of these records, which must have consecutive offsets.
+    """Encode these records as one batch. Their offsets must be consecutive.
 
     For tests, tools and the metadata log. Producers use a BatchBuilder.
     """
@@ -219,7 +218,9 @@ def encode(
         if builder.count == 0:
             base_offset = record.offset
         elif record.offset != base_offset + builder.count:
-            raise BadDelta(f"offset {record.offset} after {base_offset + builder.count - 1}")
+            raise BadDelta(
+                f"offset {record.offset} cannot follow {base_offset + builder.count - 1}"
+            )
         builder.append(record.timestamp, record.key, record.value, record.headers)
     return builder.build(base_offset, leader_epoch)
 

@@ -1,18 +1,18 @@
 """Decodes the records of a batch for consumers.
 
-All numbers of a record are varints (varint.py), except the attributes:
+All numbers in a record are varints (varint.py), except the attributes:
 
     length  attributes=0  timestamp delta  offset delta  |key| key  |value| value
     |headers|  then for each header: |key| key  |value| value        (length -1: null)
 
-A batch with one record, with the key "k" and the value "hello", has 74 bytes. The record takes 13:
+A record with the key "k" and the value "hello" takes 13 bytes, or 74 with the batch header:
 
     18 00 00 00 02 6b 0a 68 65 6c 6c 6f 00
     │  │  │  │  │  k  │  h  e  l  l  o  │
     12 │  Δt Δo 1     5                 no headers
        attributes
 
-A consumer spends most of its time here. So there are two ways to decode: record by record, without
+A consumer spends most of its time here, so there are two decoding paths: record by record, without
 function calls in the common case, and column by column for runs of similar records.
 
 Sources: `DefaultRecord`, KIP-98, KIP-82 (headers).
@@ -64,9 +64,9 @@ class Record(NamedTuple):
 Columns = tuple[
     list[int], list[int], list[bytes | None], list[bytes | None], list[tuple[Header, ...]]
 ]
-"""The fields of all records of a batch, in the order of `Record`."""
+"""The fields of all records in a batch, in the order of `Record`."""
 
-# tuple's constructor saves the call of Record(...).
+# Calling tuple's constructor directly is faster than Record(...).
 _new_record: Callable[[type[Record], tuple[object, ...]], Record] = tuple.__new__
 
 
@@ -80,7 +80,7 @@ def decode(
 ) -> list[Record]:
     """The records of a batch, with absolute offsets and timestamps.
 
-    Also for control batches, whose keys control.py decodes. Raises a subclass of CorruptBatch,
+    Also handles control batches, whose keys control.py decodes. Raises a subclass of CorruptBatch,
     DecompressionTooLarge above `limit_bytes`, or CodecNotAvailable.
     """
     columns = decode_columns(buffer, position, header, limit_bytes=limit_bytes, check_crc=check_crc)
@@ -95,7 +95,7 @@ def decode_columns(
     limit_bytes: int = DECOMPRESSED_LIMIT_BYTES,
     check_crc: bool = True,
 ) -> Columns:
-    """Like `decode`, but returns `Fields`, for callers that need no `Record` objects."""
+    """Like `decode`, but returns `Columns`, for callers that need no `Record` objects."""
     if check_crc:
         _check_crc(buffer, position, header)
     data = bytes(buffer[position + HEADER_BYTES : position + header.size_bytes])
@@ -112,7 +112,7 @@ def decode_columns(
 def keys_and_times(data: bytes, header: BatchHeader) -> tuple[bytearray, array[int]]:
     """For each record, return whether it has a key (1 or 0) and its timestamp in ms.
 
-    Brokers check produced records with it. It skips values and headers, so the result is always
+    Brokers use this to check produced records. It skips values and headers, so the result is always
     smaller than the data. Raises BadLength or BadDelta.
     """
     has_key, times = bytearray(), array("q")
@@ -148,15 +148,15 @@ _check_crc = check_crc  # `decode` has an argument of that name
 def _decode_records(data: bytes, header: BatchHeader, columns: Columns) -> None:
     """Decode record by record. Varints of one or two bytes are decoded inline, without a call.
 
-    `low + (high << 7) - 128` is a two-byte varint with its zigzag encoding. An odd number is
-    negative, and 1 stands for -1, which means null. The length of a record is checked once, at its
-    end: a slice beyond the data is too short, but `at` still advances, so the error is found.
+    `low + (high << 7) - 128` is a two-byte varint that is still zigzag-encoded. An odd number is
+    negative, and 1 stands for -1, which means null. A record's length is checked once, at its
+    end: a slice beyond the data is too short, but `at` still advances, so the error is detected.
     """
     base_offset, base_timestamp = header.base_offset, header.base_timestamp
     timestamp = header.max_timestamp
     is_create_time = not header.timestamp_type
     offsets, timestamps, keys, values, all_headers = columns
-    at = _decode_alike(data, header, columns) if header.record_count >= SHORT_RUN else 0
+    at = _decode_similar(data, header, columns) if header.record_count >= SHORT_RUN else 0
     first = len(offsets)
     previous = 2 * first - 1
     for index in range(first, header.record_count):
@@ -220,16 +220,16 @@ def _decode_records(data: bytes, header: BatchHeader, columns: Columns) -> None:
         else:
             at += 1
         if at != end:
-            raise BadLength(
-                f"{header}: record {index} ends at byte {at}, but its length says {end}"
-            )
+            raise BadLength(f"{header}: record {index} ends at byte {at}, but should end at {end}")
         offsets.append(base_offset + (delta >> 1))
         timestamps.append(timestamp)
         keys.append(key)
         values.append(value)
         all_headers.append(headers)
     if at != len(data):
-        raise BadCount(f"{header} says {header.record_count} records, but more bytes follow them")
+        raise BadCount(
+            f"{header} declares {header.record_count} records, but more bytes follow them"
+        )
     if previous >> 1 > header.last_offset_delta:
         raise BadDelta(
             f"{header}: last offset delta is {previous >> 1}, not {header.last_offset_delta}"
@@ -240,8 +240,8 @@ LONGEST_RUN = 1024
 """The number of records decoded at once. `struct` caches a format for each count."""
 
 
-def _decode_alike(data: bytes, header: BatchHeader, columns: Columns) -> int:
-    """Decode the similar records at the beginning; returns where they end, or 0 if there are few.
+def _decode_similar(data: bytes, header: BatchHeader, columns: Columns) -> int:
+    """Decode the leading similar records. Returns their end, or 0 if there are too few.
 
     Many producers send records of the same size, with keys of the same size or none, and without
     headers. Such records differ only in content and in one byte of the timestamp. Their other bytes
@@ -251,8 +251,8 @@ def _decode_alike(data: bytes, header: BatchHeader, columns: Columns) -> int:
         18 00 │02│ 02 01 0a w o r l d 00      a run ends where the offset delta gets
         18 00 │02│ 04 01 0a a g a i n 00      another byte: at 64, and beyond the table at 8192
 
-    This is twice as fast as record by record. All other records, invalid ones included, are left to
-    the general method.
+    This is twice as fast as decoding one record at a time. All other records, invalid ones
+    included, are left to the general path.
     """
     at = 0
     try:
@@ -262,24 +262,24 @@ def _decode_alike(data: bytes, header: BatchHeader, columns: Columns) -> int:
                 break
             at = end
     except (IndexError, BadLength):
-        pass  # the general method reports the error
+        pass  # the general path reports the error
     return at
 
 
 def _decode_run(data: bytes, at: int, header: BatchHeader, columns: Columns) -> int:
-    """Decode one run of records that are alike; returns its end, or `at` if there is none."""
+    """Decode one run of similar records; returns its end, or `at` if there is none."""
     offsets, timestamps, keys, values, headers = columns
     first = len(offsets)
     run, step = equal_lengths(data, at, len(data))
     limit = 64 if first < 64 else min(first + LONGEST_RUN, len(_DELTA_LOW))
     last = min(first + run, header.record_count, limit)
     run, end = last - first, at + (last - first) * step
-    # From the left, because each column is valid only if those before it are.
+    # Check from left to right, because each column is valid only if those before it are.
     prefix = 1 if data[at] < 128 else 2
     time, delta = at + prefix + 1, at + prefix + 2
     key = delta + (1 if first < 64 else 2)
     times = data[time:end:step]
-    numbers = set(times)  # few, because the records of a batch are created within milliseconds
+    numbers = set(times)  # a small set: a batch's records are created within milliseconds
     if (
         run < SHORT_RUN
         or data[at + prefix - 1] > 127
@@ -305,7 +305,7 @@ def _decode_run(data: bytes, at: int, header: BatchHeader, columns: Columns) -> 
         or any(data[one:end:step] != data[one : one + 1] * run for one in constant)
     ):
         return at
-    # One call of struct is several times as fast as a slice for each record.
+    # One `struct` call is several times as fast as a slice for each record.
     if data[key] == 1:
         contents = unpack_from(f"{value - at}x{size >> 1}sx" * run, data, at)
         keys.extend(repeat(None, run))
@@ -333,8 +333,8 @@ _DELTA_HIGH = bytes(varint[-1] for varint in VARINTS)
 def _decode_headers(data: bytes, at: int) -> tuple[tuple[Header, ...], int]:
     """The headers of one record and the position after them.
 
-    In keys that are not UTF-8, invalid bytes become replacement characters, as in Java's client. An
-    error would stop the consumer at this record for ever.
+    In keys that are not UTF-8, invalid bytes become replacement characters, as in the Java client.
+    An error would stop the consumer at this record forever.
     """
     count, at = read_varint(data, at)
     if count < 0:
@@ -343,10 +343,10 @@ def _decode_headers(data: bytes, at: int) -> tuple[tuple[Header, ...], int]:
     for _ in range(count):
         length, at = read_varint(data, at)
         key = data[at : at + length]
-        size, after = read_varint(data, at + length)
+        size, value_at = read_varint(data, at + length)
         if length < 0 or size < -1:
-            raise BadLength(f"a header's key has {length} bytes, its value {size}")
-        value = None if size < 0 else data[after : after + size]
+            raise BadLength(f"a header has key length {length} and value length {size}")
+        value = None if size < 0 else data[value_at : value_at + size]
         headers.append((key.decode("utf-8", "replace"), value))
-        at = after + max(size, 0)
+        at = value_at + max(size, 0)
     return tuple(headers), at

@@ -3,22 +3,22 @@
       request ─► plan ─► propose(records, then) ─► append to the log
                   ▲                                     │
                   │                                     ▼
-             the decider's state ◄────── apply ─────────┤
+              the leader's state ◄────── apply ─────────┤
                                                         ▼
                           the records are committed: follow(records), then(now, None)
                           or they may be lost:       then(now, error)
 
 Three kinds of state must survive a broker failure: the cluster's metadata, groups with their
 offsets, and transactions. Each has a log of decisions, and a state that is derived only from that
-log. So the state changes in only one way, through `apply`, whether a broker has just decided, is
+log. The state therefore changes only through `apply`, whether a broker has just made a decision, is
 restarting, or is taking over.
 
-The state of the decider has all appended records, so that its second decision sees the first. All
+The leader's state includes all appended records, so each decision sees the previous ones. All
 other readers wait until the records are committed, and so does every response, even one to a
-request that changes nothing (`propose` without records): a change of leadership must not take back
-what a client was told.
+request that changes nothing (`propose` without records): a leader change must not invalidate a
+response.
 
-With one replica, an appended record is a committed one, and `then` is called before `propose`
+With one replica, an appended record is committed immediately, and `then` is called before `propose`
 returns. See Kafka's CoordinatorRuntime and QuorumController.
 """
 
@@ -41,7 +41,7 @@ Then = Callable[[int, KafkaError | None], None]
 
 
 class DecisionLog(Protocol[R_in]):
-    """The log of a decider. Invariant: high_watermark <= log_end_offset."""
+    """A log that stores decisions. Invariant: high_watermark <= log_end_offset."""
 
     @property
     def log_end_offset(self) -> int: ...
@@ -58,7 +58,7 @@ class DecisionLog(Protocol[R_in]):
 
 
 class _Proposal(Generic[R]):
-    """Records that wait for their commit. `then` is None after it was called."""
+    """Records waiting to be committed. `then` is None once it has been called."""
 
     __slots__ = ("base_offset", "end_offset", "records", "then", "timer")
 
@@ -73,9 +73,9 @@ class _Proposal(Generic[R]):
 class Decisions(Generic[R]):
     """The decisions of one log, from `propose` to the response.
 
-    `apply` applies a record, with its offset, to the decider's state as soon as it is appended.
-    `follow` gets all records of a decision, and the offset of the first, when they are committed.
-    Put actions there that must not happen if the decision is lost.
+    `apply` applies a record, with its offset, to the leader's state as soon as it is appended.
+    `follow` receives a decision's records and their base offset once they are committed.
+    Use it for actions that must not happen if the decision is lost.
     """
 
     def __init__(
@@ -89,7 +89,7 @@ class Decisions(Generic[R]):
         self.timers = timers
         self.apply = apply
         self.follow = follow
-        self._waiting: deque[_Proposal[R]] = deque()  # in the order of their offsets
+        self._waiting: deque[_Proposal[R]] = deque()  # in offset order
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -102,10 +102,10 @@ class Decisions(Generic[R]):
     def propose(
         self, records: Sequence[R], now: int, then: Then, deadline: int | None = None
     ) -> None:
-        """Append `records`, all or none, and call `then` when the log is committed up to them.
+        """Append `records` atomically, and call `then` once the log is committed up to them.
 
-        After `deadline`, it is called with REQUEST_TIMED_OUT instead. The records stay in the log
-        and may be committed later.
+        After `deadline`, `then` is called with REQUEST_TIMED_OUT instead. The records stay in the
+        log and may be committed later.
         """
         log = self.log
         base_offset = log.log_end_offset
@@ -129,7 +129,7 @@ class Decisions(Generic[R]):
             proposal.timer = self.timers.at(deadline, lambda now: self._time_out(proposal, now))
 
     def advance(self, now: int) -> None:
-        """The high watermark may have moved: finish the proposals whose records are committed."""
+        """Finish the proposals that the high watermark now covers."""
         waiting = self._waiting
         while waiting and waiting[0].end_offset <= self.log.high_watermark:
             proposal = waiting.popleft()
@@ -138,7 +138,7 @@ class Decisions(Generic[R]):
             self._finish(proposal, now, None)
 
     def resign(self, now: int, error: KafkaError) -> None:
-        """Another broker has taken over: fail all pending proposals with `error`."""
+        """Fail all pending proposals with `error` after another broker takes over."""
         waiting, self._waiting = self._waiting, deque()
         for proposal in waiting:
             self._finish(proposal, now, error)

@@ -3,23 +3,24 @@
       ┌► Fetch  t-0 from 8 (epoch 2), u-3 from 40 ───────► leader    waits for records
       │                                                      │
       │     ┌────────────────────────────────────────────────┘
-      │     ├ t-0  records          append them as they are, with offsets and epochs
+      │     ├ t-0  records          append them unchanged, with offsets and epochs
       │     ├ u-3  diverging epoch  truncate: the old leader wrote records that the new one lacks
-      │     ├ v-1  out of range     the leader's log begins later: begin there, empty
-      │     └ w-0  another error    leave it out for replica.fetch.backoff.ms
-      └───── again
+      │     ├ v-1  out of range     the leader's log starts later: restart the local log there
+      │     └ w-0  another error    skip the partition for replica.fetch.backoff.ms
+      └───── repeat
 
-A follower keeps no position. It fetches from the end of its log, and sends the epoch of its last
-record, so the leader sees at once whether the two logs agree (KIP-101, KIP-279, KIP-320, KIP-595).
+A follower stores no fetch position. It fetches from the end of its log, and sends the epoch of its
+last record, so the leader can tell immediately whether the two logs agree (KIP-101, KIP-279,
+KIP-320, KIP-595).
 
-A request names a partition only if its state has changed. Leader and follower remember the rest in
-a fetch session (KIP-227), so a thousand idle partitions cost nothing here. A response has at most
-`replica.fetch.response.max.bytes`, and partitions that received records move to the end of the
+A request includes a partition only if its state has changed. The leader and follower cache the rest
+in a fetch session (KIP-227), so a thousand idle partitions cost nothing here. A response has at
+most `replica.fetch.response.max.bytes`, and partitions that received records move to the end of the
 queue. See Kafka's AbstractFetcherThread and ReplicaFetcherThread.
 
-Partitions that are throttled are left out while this broker copies too fast (throttle.py).
+Throttled partitions are skipped while this broker exceeds its replication rate limit (throttle.py).
 
-Not done: several fetchers for one leader (num.replica.fetchers).
+Not done: multiple fetchers per leader (num.replica.fetchers).
 """
 
 from __future__ import annotations
@@ -52,12 +53,12 @@ LANE = "replication"
 NOT_SENT = -1
 NO_SESSION = 0
 FULL = 0
-"""The epoch of a request that names all partitions and asks for a session."""
+"""The epoch of a request that lists all partitions and opens a session."""
 LAST_EPOCH = (1 << 31) - 1
 
 
 class Fetcher:
-    """Copies the partitions that follow one leader."""
+    """Copies the partitions led by one broker."""
 
     def __init__(self, replicas: ReplicaManager, leader: int) -> None:
         self.replicas = replicas
@@ -65,14 +66,14 @@ class Fetcher:
         self.partitions: dict[Partition, int] = {}
         """The partitions to fetch, each with the leader epoch last sent for it, or NOT_SENT."""
         self._paused: set[Partition] = set()  # after an error
-        self._changed: dict[Partition, None] = {}  # to be named in the next request
-        self._dropped: dict[tuple[str, bytes, int], None] = {}  # the leader should forget them
+        self._changed: dict[Partition, None] = {}  # to include in the next request
+        self._dropped: dict[tuple[str, bytes, int], None] = {}  # to remove from the session
         self._session_id, self._session_epoch = NO_SESSION, FULL
         self._is_busy = False  # a request is in flight, or is about to be sent
 
-    # --- which partitions ---
+    # --- the partition set ---
     def add(self, partition: Partition, now: int) -> None:
-        """Start copying this partition. Safe to repeat."""
+        """Start copying this partition. This is idempotent."""
         if self.partitions.get(partition) != partition.leader_epoch:
             self._paused.discard(partition)
             self._mark_changed(partition)
@@ -116,7 +117,7 @@ class Fetcher:
 
     # --- Fetch ---
     def _send_soon(self, now: int) -> None:
-        """Send at the end of the turn, so that all changes of the turn share one request."""
+        """Send at the end of the turn, so that all of the turn's changes share one request."""
         if not self._is_busy:
             self._is_busy = True
             self.replicas.timers.at(now, self._send)
@@ -141,10 +142,10 @@ class Fetcher:
             return
         config, cluster = self.replicas.config, self.replicas.joined
         if self._session_epoch == FULL:
-            named = [each for each in self.partitions if each not in self._paused]
+            included = [each for each in self.partitions if each not in self._paused]
             forgotten = []
         else:
-            named, forgotten = list(self._changed), list(self._dropped)
+            included, forgotten = list(self._changed), list(self._dropped)
         self._changed.clear()
         self._dropped.clear()
         request = FetchRequest(
@@ -154,13 +155,13 @@ class Fetcher:
             max_bytes=config.replica_fetch_response_max_bytes,
             session_id=self._session_id,
             session_epoch=self._session_epoch,
-            topics=self._wanted(named),
+            topics=self._fetch_topics(included),
             forgotten_topics_data=[ForgottenTopic(t, i, [index]) for t, i, index in forgotten],
         )
         timeout_ms = config.replica_socket_timeout_ms
         cluster.peers.send(now, self.leader, request, self._on_response, LANE, timeout_ms)
 
-    def _wanted(self, partitions: list[Partition]) -> list[FetchTopic]:
+    def _fetch_topics(self, partitions: list[Partition]) -> list[FetchTopic]:
         topics: dict[str, FetchTopic] = {}
         max_bytes = self.replicas.config.replica_fetch_max_bytes
         for partition in partitions:
@@ -216,7 +217,7 @@ class Fetcher:
                 elif not self._append(found, result, now):
                     failed.append(found)
         if was_truncated:
-            self.replicas.logs.checkpoint_recovery_points(now)  # before anything is appended there
+            self.replicas.logs.checkpoint_recovery_points(now)  # before any new appends
         self._pause(failed, now)
         if out_of_range:
             self._request_start_offsets(out_of_range, now)
@@ -247,18 +248,18 @@ class Fetcher:
         """Remove the records that the leader lacks. Returns whether there were any."""
         offset = partition.truncation_offset(epoch, end_offset)
         if offset < (partition.log.cleaned_to or 0):
-            # After an unclean election: the lost records have replaced others, which count again.
+            # Records lost in an unclean election may have compacted away others, so refetch those.
             offset = min(offset, partition.log.log_start_offset)
         start_offset = partition.log.log_start_offset
         was_truncated = partition.log.truncate_to(offset, now)
-        if partition.log.log_start_offset < start_offset:  # the old one would hide new records
+        if partition.log.log_start_offset < start_offset:  # a stale checkpoint would hide records
             self.replicas.logs.checkpoint_log_start_offsets(now)
         partition.on_truncated()
         self._mark_changed(partition)
         self.replicas.changed(partition)
         return was_truncated
 
-    # --- where the leader's log begins ---
+    # --- the leader's log start offset ---
     def _request_start_offsets(self, partitions: list[Partition], now: int) -> None:
         """Ask where the leader's log starts, because our end offset is out of its range."""
         self._pause(partitions, now)  # until the response arrives or the backoff ends

@@ -7,21 +7,21 @@
           └── readers see these ┘ └ written, but not ┘
                                     on every in-sync replica yet
 
-A record is committed when every in-sync replica has it, so a change of the leader cannot lose it.
+A record is committed when every in-sync replica has it, so a leader change cannot lose it.
 The high watermark is the end of the committed records. Consumers do not read past it.
 
-Textbook Raft commits by majority. Kafka commits by *all in-sync replicas*, and lets the
-in-sync set shrink when one falls behind: f + 1 copies then survive f failures, where a
+Textbook Raft commits by majority. Kafka waits for *all in-sync replicas*, and lets the
+in-sync set shrink when one falls behind: f + 1 copies then survive f failures, whereas a
 majority needs 2f + 1. `min.insync.replicas` bounds how far the set may shrink before
 `acks=all` is refused.
 
-The leader epoch rises with each new leader. Every batch carries the epoch in which it was written,
-and a client sends the epoch that it knows. So both sides notice when one of them has missed a
-change of the leader (KIP-320). See Kafka's Partition.
+The leader epoch increases with each new leader. Every batch carries the epoch in which it was
+written, and a client sends its last known epoch. This lets either side detect a missed
+leader change (KIP-320). See Kafka's Partition.
 
-A replica leads or follows. The leader assigns offsets to the batches of clients. A follower copies
-batches with their offsets and epochs (fetcher.py). The state that only a leader needs is in
-`leadership` (leadership.py).
+A replica is either a leader or a follower. The leader assigns offsets to client batches. A follower
+copies batches with their offsets and epochs (fetcher.py). Leader-only state is in `leadership`
+(leadership.py).
 
 If a leader dies with records that no other replica has, it truncates them when it returns:
 
@@ -30,7 +30,7 @@ If a leader dies with records that no other replica has, it truncates them when 
       old leader   0 0 0 0 1                                            truncates and continues
 
 Not done: transactions, so the last stable offset is the high watermark.
-Not done: a lone broker does not begin a new leader epoch when it starts.
+Not done: a stand-alone broker does not begin a new leader epoch when it starts.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 ACKS_ALL = -1
 
 
-def nobody(node_id: int, broker_epoch: int) -> bool:
+def deny_join(node_id: int, broker_epoch: int) -> bool:
     """Without a cluster, no broker may join the ISR."""
     return False
 
@@ -72,7 +72,7 @@ class PartitionStatistics(NamedTuple):
 
 
 class Partition:
-    """See the module docstring. `emit` puts an event into its broker's trace, if it has one.
+    """See the module docstring. `emit` adds an event to the broker's trace, if there is one.
 
     Invariant: log.log_start_offset <= high_watermark <= log.log_end_offset.
     """
@@ -93,7 +93,7 @@ class Partition:
     ) -> None:
         """`high_watermark` comes from the checkpoint.
 
-        The only replica of a partition leads at once. Other replicas wait for their role.
+        A sole replica becomes the leader immediately. Other replicas wait for their role.
         """
         self.topic = topic
         self.is_internal = topic in INTERNAL_TOPICS
@@ -110,7 +110,7 @@ class Partition:
 
     # --- roles ---
     def become_leader(
-        self, image: PartitionImage, now: int, may_join: Callable[[int, int], bool] = nobody
+        self, image: PartitionImage, now: int, may_join: Callable[[int, int], bool] = deny_join
     ) -> bool:
         """Become the leader, or update the leadership from a new image.
 
@@ -133,7 +133,7 @@ class Partition:
         return is_new
 
     def become_follower(self, image: PartitionImage) -> bool:
-        """Follow the leader that the image names. Returns whether the role or epoch is new."""
+        """Follow the leader given in the image. Returns whether the role or epoch is new."""
         is_new = self.leadership is not None or image.leader_epoch != self.leader_epoch
         self.leadership = None
         self.image = image
@@ -149,7 +149,7 @@ class Partition:
 
     @property
     def isr(self) -> tuple[int, ...]:
-        """The in-sync replicas, as far as they are known here."""
+        """The in-sync replicas, as known to this broker."""
         return self.image.isr if self.leadership is None else self.leadership.isr
 
     @property
@@ -165,7 +165,7 @@ class Partition:
         If `from_client` is False, this broker built the batch, and its records are not checked.
 
         Raises KafkaError, and writes nothing: NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS if
-        acks=all and too few replicas are in sync, or an error of `Log.append`.
+        acks=all and too few replicas are in sync, or an error from `Log.append`.
         """
         leadership = self.leadership
         if leadership is None:
@@ -185,7 +185,7 @@ class Partition:
         """Read from the batch that holds `offset`. Raises KafkaError OFFSET_OUT_OF_RANGE.
 
         Returns at most `max_bytes`, so the last batch may be cut off. The first is never cut: if it
-        is too large, it is returned whole with `at_least_one`, and omitted otherwise.
+        is too large, it is returned whole if `at_least_one` is set, and omitted otherwise.
         """
         end = self.readable_end(is_follower)
         return self.log.read(offset, max_bytes, end=end, at_least_one=at_least_one)
@@ -208,8 +208,8 @@ class Partition:
         """Where the reader's log diverges from this one; None if it is a prefix (KIP-595).
 
         A reader at `offset` whose last record has `last_fetched_epoch` agrees with this log if that
-        epoch reaches that far here. Otherwise the result is the largest epoch that both can have,
-        and where it ends here: (epoch, end offset).
+        epoch extends to `offset` in this log. Otherwise the result is the largest epoch that the
+        logs may share and its end offset in this log.
         """
         if last_fetched_epoch < 0:
             return None
@@ -226,8 +226,8 @@ class Partition:
     def truncation_offset(self, epoch: int, end_offset: int) -> int:
         """Where to truncate this log if `epoch` ends at `end_offset` in the leader's log.
 
-        If this log has no records of `epoch`, it is truncated at the end of the previous epoch. The
-        next fetch then checks that epoch (KIP-279).
+        If this log has no records from `epoch`, it is truncated at the end of the previous epoch.
+        The next fetch then checks that epoch (KIP-279).
         """
         own_epoch, own_end_offset = self.log.end_offset_for_epoch(epoch)
         return min(own_end_offset, end_offset) if own_epoch == epoch else own_end_offset
@@ -251,14 +251,14 @@ class Partition:
         self.high_watermark = min(self.high_watermark, self.log.log_end_offset)
 
     def maybe_advance_high_watermark(self) -> bool:
-        """Call this after a follower or ISR change. Returns whether the high watermark rose."""
+        """Call this after a follower or ISR change. Returns whether the high watermark moved."""
         return self.leadership is not None and self._maybe_advance_high_watermark()
 
     def _maybe_advance_high_watermark(self) -> bool:
         """Commit the records that all in-sync replicas have. Returns whether there were any.
 
-        While the ISR is too small, nothing is committed, whatever `acks` says. So the last replicas
-        that left the ISR still have all committed records (KIP-966).
+        While the ISR is too small, nothing is committed, regardless of `acks`, so the last replicas
+        to leave the ISR still have all committed records (KIP-966).
         """
         committed = self.log.log_end_offset
         leadership = self.leadership

@@ -1,17 +1,17 @@
 """One turn of a node. The simulator and the socket driver share this loop.
 
-      what arrived ──► receive ──► receive ──► … ──► poll ──► what leaves
+      new messages ──► receive ──► receive ──► … ──► poll ──► outgoing messages
                           │                            │
-                          └── a response admits the next request of its channel
+                          └── a response admits the next request on its channel
 
 A driver collects the messages that have arrived and passes them to `turn`. It then makes sure that
 the node's writes have reached the operating system, and only then sends the messages in `leaving`.
 The drivers differ only in their transport and their clock.
 
-Kafka answers the requests of one connection one after another: the second waits until the first is
-answered, even when the first is a fetch that waits for data (a "muted" channel,
-`KafkaChannel.mute`). The loop keeps that rule, so no node has to. A node can keep a channel muted
-for longer with `Response.muted`.
+Kafka handles a connection's requests one at a time: each waits for the previous response, even if
+the previous request is a fetch waiting for data (a "muted" channel, `KafkaChannel.mute`). The loop
+enforces that rule, so no node has to. A node can keep a channel muted for longer with
+`Response.muted`.
 """
 
 from __future__ import annotations

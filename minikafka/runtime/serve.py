@@ -1,4 +1,4 @@
-"""A broker on real sockets: for the command line (until a signal) and for tests and notebooks."""
+"""Runs a broker on real sockets, for the command line, tests and notebooks."""
 
 from __future__ import annotations
 
@@ -44,14 +44,14 @@ def run_broker(
     membership: Membership | None = None,
     is_attached: bool = False,
 ) -> None:
-    """Run a broker, or a node of a cluster, until SIGTERM, SIGINT or SIGHUP, in this thread.
+    """Run a broker or cluster node in this thread until SIGTERM, SIGINT or SIGHUP.
 
-    `listen` ("host:port") replaces the listeners of the config. `on_ready` gets the addresses once
-    the broker serves requests. `metrics` ("host:port") is the address for Prometheus (metrics.py).
+    `listen` ("host:port") overrides the configured listeners. `on_ready` receives the addresses
+    once the broker is ready. `metrics` ("host:port") is the address for Prometheus (metrics.py).
     With `is_attached`, the broker also stops when standard input is closed.
 
     Raises CannotListen, an OSError, if an address is unavailable. Raises another OSError if the
-    directory is unusable (BlockingIOError: another broker uses it), or if the disk fails later.
+    directory is unusable (BlockingIOError: another broker is using it), or if the disk fails later.
     """
     if listen is not None:
         config = config.replace(
@@ -74,9 +74,9 @@ def run_broker(
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # `nohup` ignores SIGHUP
             signal.signal(number, lambda *_: driver.stop())
-    # Python runs the handler above only between two bytecodes. A signal that arrives just before
+    # Python runs the handler above only between bytecodes. A signal that arrives just before
     # the loop starts waiting would be handled after the wait, so the signal must wake the loop.
-    signal.set_wakeup_fd(driver.poker_number, warn_on_full_buffer=False)
+    signal.set_wakeup_fd(driver.wakeup_fd, warn_on_full_buffer=False)
     with ExitStack() as cleanup:
         if metrics is not None:
             from minikafka.runtime.metrics import serve_metrics  # takes 60 ms, and is rarely needed
@@ -103,7 +103,7 @@ def run_broker(
 
 @contextmanager
 def local_broker(*, trace: bool = False, **configs: Any) -> Iterator[Driver]:
-    """A real broker for a test or a notebook: a thread, a free port, a temporary directory.
+    """Run a real broker in a thread, on a free port and with a temporary data directory.
 
     `broker.address` is its "host:port", and `broker.node` is the broker itself. With `trace`,
     events are recorded in `broker.trace`.
@@ -165,16 +165,16 @@ def _claim(files: RealFiles, node_id: int, membership: Membership) -> Membership
     from minikafka.broker.format import claim
     from minikafka.runtime.cluster_id import cluster_id_of
 
-    def ask(servers: Sequence[str]) -> str:
+    def fetch_cluster_id(servers: Sequence[str]) -> str:
         name = f"broker-{node_id}"
         return cluster_id_of(servers, lambda why: log_event(name, "join_problem", {"why": why}))
 
     random = Random(os.urandom(16))
-    return claim(files, node_id, membership, random, time.time_ns() // 1_000, ask)
+    return claim(files, node_id, membership, random, time.time_ns() // 1_000, fetch_cluster_id)
 
 
 def _stop_at_end_of_input(driver: Driver) -> None:
-    """Stop when standard input closes, which happens however the parent process ends."""
+    """Stop when standard input closes, which happens no matter how the parent process exits."""
     while os.read(0, 1 << 16):
         pass
     driver.stop()

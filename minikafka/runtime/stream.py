@@ -23,11 +23,11 @@ from minikafka.runtime.poller import HANG_UP, QUIET, READ, WRITE
 from minikafka.wire.connection import SIZE_BYTES, ClientConnection, frame_size
 
 FIRST_FRAME_BYTES = 1 << 16
-"""The minimum initial buffer of a large frame. The buffer starts at four times the bytes that
+"""The minimum initial buffer size for a large frame. The buffer starts at four times the bytes that
 arrived with the length, and doubles as more arrive."""
 
 TRUSTED_FRAME_BYTES = 1 << 20
-"""Limits the buffer that is allocated in advance, to avoid the copies of a growing buffer.
+"""The preallocation limit. Preallocating avoids the copies needed to grow a buffer.
 
 After a complete frame, the next frame's buffer starts at twice that frame's size, up to twice
 this limit.
@@ -37,7 +37,7 @@ PROBE_BYTES = 4096
 """The size of the first read after a large frame."""
 
 MAX_FRAMES = 32
-"""The most frames that are taken from a connection at a time. The rest stays buffered."""
+"""The maximum number of frames taken from a connection at a time. The rest stay buffered."""
 
 MAX_UNSENT_BYTES = 4 << 20
 """A connection is not read while it has more unsent response bytes than this."""
@@ -47,7 +47,7 @@ SENDFILE_FROM_BYTES = 4096
 
 MSG_MORE = getattr(socket, "MSG_MORE", 0)
 MAX_PIECES = 512
-"""Pieces handed to one `sendmsg`; the kernel's own limit (IOV_MAX) is 1024."""
+"""The maximum number of buffers per `sendmsg`; the kernel's own limit (IOV_MAX) is 1024."""
 
 _NOTHING = memoryview(b"")
 _ROUND_OF_FRAMES = range(MAX_FRAMES)
@@ -55,7 +55,7 @@ _TRY_AGAIN = (errno.EAGAIN, errno.EWOULDBLOCK, errno.EINTR)
 
 
 class FrameReader:
-    """Cuts a stream into frames: four bytes of length, then that many bytes.
+    """Splits a stream into frames: a four-byte length, then that many bytes.
 
     Small frames are copied out of the shared scratch buffer, `MAX_FRAMES` at a time. While
     `has_more` is true, `feed` with empty data returns the next ones. An incomplete frame gets its
@@ -82,7 +82,7 @@ class FrameReader:
         return memoryview(frame)[self._filled :]
 
     def received(self, count: int) -> bytearray | None:
-        """`count` bytes arrived in `room()`; returns the frame if that completes it."""
+        """Record `count` bytes received into `room()`. Returns the frame if it is complete."""
         self._filled += count
         return self._complete() if self._filled == self._size else None
 
@@ -94,10 +94,10 @@ class FrameReader:
         size = len(data) - SIZE_BYTES
         if size >= 0 and not self._rest and frame_size(data, 0, self._limit) == size:
             return (bytearray(data[SIZE_BYTES:]),)
-        return self._cut(data)
+        return self._split(data)
 
-    def _cut(self, data: memoryview) -> Iterator[bytearray]:
-        """The general case of `feed`. Leftover bytes are copied once, however long they wait."""
+    def _split(self, data: memoryview) -> Iterator[bytearray]:
+        """The general case of `feed`. Leftover bytes are copied only once."""
         kept, self._rest = self._rest, _NOTHING
         if kept:
             data = memoryview(bytes(kept) + data) if data else kept
@@ -108,13 +108,13 @@ class FrameReader:
                 break
             size = frame_size(data, position, self._limit)
             position += SIZE_BYTES
-            after = position + size
-            if after > end:
+            frame_end = position + size
+            if frame_end > end:
                 self.has_more = False
                 self._begin(size, data[position:])
                 return
-            yield bytearray(data[position:after])
-            position = after
+            yield bytearray(data[position:frame_end])
+            position = frame_end
         else:
             self.has_more = True
         if position < end:
@@ -125,7 +125,7 @@ class FrameReader:
         room = max(FIRST_FRAME_BYTES, 4 * len(data), 2 * min(self._size, TRUSTED_FRAME_BYTES))
         self._size, self._filled = size, len(data)
         self._frame = frame = bytearray(min(size, room))
-        memoryview(frame)[: self._filled] = data  # the bytearray itself would copy twice
+        memoryview(frame)[: self._filled] = data  # without the view, this would copy twice
 
     def _complete(self) -> bytearray:
         frame, self._frame = self._frame, None
@@ -138,7 +138,7 @@ class Connection:
 
     __slots__ = (
         "active_at", "channel", "client", "ended", "events", "had_large_frame", "number", "out",
-        "peer", "queued_bytes", "reader", "sock", "unanswered", "unsent_bytes",
+        "peer", "queued_bytes", "reader", "send_notices", "sock", "unsent_bytes",
     )  # fmt: skip
 
     def __init__(self, sock: socket.socket, channel: Channel, limit_bytes: int) -> None:
@@ -152,16 +152,16 @@ class Connection:
         self.unsent_bytes = 0
         self.queued_bytes = 0  # the total so far, including unsent bytes
         # Requests that get no response, each with the value of `queued_bytes` after its last byte.
-        self.unanswered: deque[tuple[int, Response]] = deque()
-        self.events = 0  # what the poller watches for us
+        self.send_notices: deque[tuple[int, Response]] = deque()
+        self.events = 0  # the events registered with the poller
         self.active_at = 0  # µs; the time of the last read or write
         self.had_large_frame = False  # the last frame did not fit in the scratch buffer
-        self.ended = False  # the peer sends nothing more, but may still read
+        self.ended = False  # the peer has finished sending but may still read
 
     def receive(self, scratch: memoryview) -> Iterable[bytearray]:
         """Read from the socket once, and return up to `MAX_FRAMES` complete frames.
 
-        A client that has sent its last request (a half-closed socket) is still answered. Raises
+        A client that has sent its last request (a half-closed socket) still gets responses. Raises
         OSError when the peer is gone, and MalformedFrame for an invalid length.
         """
         reader = self.reader
@@ -198,7 +198,7 @@ class Connection:
             self.queued_bytes += size
 
     def send(self) -> None:
-        """Send as much as the socket takes. Raises OSError when the peer is gone."""
+        """Send as much as the socket accepts. Raises OSError when the peer is gone."""
         out = self.out
         try:
             while out:
@@ -215,7 +215,7 @@ class Connection:
     def _send_slice(self, piece: FileSlice) -> None:
         sent = os.sendfile(self.number, piece.fileno(), piece.position, len(piece))
         if sent == 0:
-            raise OSError(errno.EIO, "the file of a response was truncated")
+            raise OSError(errno.EIO, "a file was truncated while being sent")
         self.unsent_bytes -= sent
         self.out.popleft()
         if sent < len(piece):
@@ -223,7 +223,7 @@ class Connection:
             self.out.appendleft(rest)
 
     def _send_pieces(self) -> None:
-        """Send the pieces in memory, up to the first file slice."""
+        """Send the in-memory buffers, up to the first file slice."""
         out, flags = self.out, 0
         pieces = list(out) if len(out) <= MAX_PIECES else list(islice(out, MAX_PIECES))
         kinds = list(map(type, pieces))
@@ -244,20 +244,20 @@ class Connection:
         if sent:
             out[0] = memoryview(out[0])[sent:]
 
-    def departed(self) -> Iterator[Response]:
+    def pop_send_notices(self) -> Iterator[Response]:
         """Yield a notification for each newly sent request that gets no response."""
         sent_bytes = self.queued_bytes - self.unsent_bytes
-        while self.unanswered and self.unanswered[0][0] <= sent_bytes:
-            yield self.unanswered.popleft()[1]
+        while self.send_notices and self.send_notices[0][0] <= sent_bytes:
+            yield self.send_notices.popleft()[1]
 
-    def may_hand_in(self) -> bool:
+    def may_read(self) -> bool:
         """Whether more requests may be read from this connection. False means back-pressure."""
         return self.unsent_bytes <= MAX_UNSENT_BYTES and not self.channel.waiting
 
     def wants(self) -> int:
-        """The events to watch. They always include the loss of the peer."""
+        """The events to watch. A peer disconnect is always reported."""
         events = WRITE if self.out else 0
-        if not self.ended and self.may_hand_in():
+        if not self.ended and self.may_read():
             events |= READ
         return events or (QUIET if self.channel.muted else HANG_UP)
 
@@ -276,4 +276,4 @@ class Connection:
         """
         if not self.ended or self.out or (self.channel.muted and self.channel.waiting):
             return False
-        return not (self.reader.has_more and self.may_hand_in())
+        return not (self.reader.has_more and self.may_read())

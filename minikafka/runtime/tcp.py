@@ -5,23 +5,23 @@
             └────────────── until the node's next wake ◄─────────────────┘
 
 One thread runs one node. A round reads from all connections, gives the messages to the node in one
-turn, writes all appended data with one system call per file, and then sends the responses. Thus,
-small requests share the cost of every system call. Nothing on this path is handed to another
+turn, writes all appended data with one system call per file, and then sends the responses. Small
+requests therefore share the cost of every system call. Nothing on this path is handed to another
 thread, task or future.
 
-The driver uses no framework, because two things need direct access to the sockets: a fetch leaves
-by `sendfile` from the page cache to the socket without passing through Python, and a large frame is
-received straight into the buffer that is written to the log.
+The driver uses no framework, because two things need direct access to the sockets: fetched data is
+sent with `sendfile` from the page cache to the socket without passing through Python, and a large
+frame is received straight into the buffer that is written to the log.
 
 **Back-pressure.** A connection is not read while one request waits for its response and another is
 queued behind it, or while more than `MAX_UNSENT_BYTES` of responses are unsent. TCP then slows the
 sender down. A round takes at most `MAX_FRAMES` requests from each connection, so a client that
 sends thousands at once cannot hold up the others. A frame is limited to `socket.request.max.bytes`,
-and its buffer grows only as bytes arrive, so a false length costs almost nothing.
+and its buffer grows only as bytes arrive, so a bogus length costs almost nothing.
 
-**Client threads.** A blocking call of `Producer` or `Consumer` takes the driver's lock,
-changes its node, and runs the turn itself; the driver's thread is woken only to wait for
-something new.
+**Client threads.** A blocking call on a `Producer` or `Consumer` takes the driver's lock,
+changes its node, and runs the turn itself; the driver's thread is woken only if it has something
+new to wait for.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ from minikafka.wire.connection import (
     ClientConnection,
     decode_request,
     encode_response,
-    has_answer,
+    has_response,
 )
 from minikafka.wire.errors import KafkaError, MalformedFrame
 
@@ -84,7 +84,7 @@ INTERRUPTED_DEPTH = 8
 
 
 class _Entered:
-    """The context manager of `entered`: takes the lock, returns `now`, and ends with a turn.
+    """The context manager for `entered`: takes the lock, returns `now`, and ends with a turn.
 
     Ctrl-C is deferred until the end of the block.
     """
@@ -119,11 +119,11 @@ class Driver:
     # round reads attributes of this object 35 times.
     __slots__ = (
         "_acceptor", "_backlog", "_by_number", "_calling", "_clock", "_connections", "_connector",
-        "_ended", "_entered", "_files", "_housekeeping_at", "_last_logged", "_later", "_lock",
-        "_loop", "_max_idle_us", "_max_request_bytes", "_poked", "_poked_number", "_poker",
-        "_poller", "_scratch", "_served", "_stop", "_thread", "_touched", "_turned", "_waiters",
-        "_wake", "address", "connection_limit", "failure", "has_started", "meter", "node",
-        "poker_number", "trace", "unlock",
+        "_deferred", "_ended", "_entered", "_files", "_housekeeping_at", "_last_logged", "_lock",
+        "_loop", "_max_idle_us", "_max_request_bytes", "_poller", "_scratch", "_served", "_stop",
+        "_thread", "_touched", "_turned", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
+        "_wakeup_writer", "address", "connection_limit", "failure", "has_started", "meter", "node",
+        "trace", "unlock", "wakeup_fd",
     )  # fmt: skip
 
     def __init__(self, node: Node, files: Files | None, trace: Trace | None) -> None:
@@ -136,16 +136,16 @@ class Driver:
         self._loop = Loop(node, trace, self._failed)
         self._poller = Poller()
         self._acceptor = Acceptor(self._poller)
-        self._connector = Connector(self._poller, self._poke, self._report_later)
+        self._connector = Connector(self._poller, self._wake_loop, self._report_later)
         self._connections: dict[Channel, Connection] = {}
         self._by_number: dict[int, Connection] = {}  # the same, by descriptor
-        self._touched: dict[Connection, None] = {}  # connections for `_send_queued` to handle
+        self._touched: dict[Connection, None] = {}  # handled by `_send_queued`
         # Notifications for the next turn: failed connections, and sent requests that get no
         # response.
-        self._later: list[tuple[Message, int]] = []
+        self._deferred: list[tuple[Message, int]] = []
         self._backlog: dict[Connection, None] = {}  # connections with buffered complete frames
         self._calling: int | None = None  # the thread that is running `node.calls`
-        # By (kind, place): when it was last logged, and how many were suppressed since.
+        # Maps (kind, location) to the time last logged and the number of events suppressed since.
         self._last_logged: dict[tuple[str, str], tuple[int, int]] = {}
         self._housekeeping_at = NEVER
         self._scratch = memoryview(bytearray(SCRATCH_BYTES))
@@ -157,19 +157,19 @@ class Driver:
         self._ended = False
         self.unlock = self._lock.release
         self._entered = _Entered(self)
-        self._poked, self._poker = socket.socketpair()
-        self._poked.setblocking(False)
-        self._poker.setblocking(False)
-        self._poked_number = self._poked.fileno()
-        self.poker_number = self._poker.fileno()
+        self._wakeup_reader, self._wakeup_writer = socket.socketpair()
+        self._wakeup_reader.setblocking(False)
+        self._wakeup_writer.setblocking(False)
+        self._wakeup_read_fd = self._wakeup_reader.fileno()
+        self.wakeup_fd = self._wakeup_writer.fileno()
         """Writing to this descriptor wakes the loop."""
-        self._poller.register(self._poked_number, READ)
+        self._poller.register(self._wakeup_read_fd, READ)
         self._thread: threading.Thread | None = None
         self._served: Any = getattr(node, "served", {})
         self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
         self._max_idle_us: int = getattr(node, "max_idle_ms", 0) * MS
         self.connection_limit = NEVER
-        """How many connections this process can have; a node may set a lower limit."""
+        """The process-wide connection limit; a node may set a lower limit."""
         self.meter: Meter | None = None
         """Measures every request and response, for metrics."""
         self.failure: BaseException | None = None
@@ -185,14 +185,14 @@ class Driver:
     def listen(self, host: str, port: int) -> str:
         """Add a listener, and return "host:port" with the actual port.
 
-        An empty host means every address of this machine. Raises CannotListen, an OSError.
+        An empty host means all interfaces. Raises CannotListen, an OSError.
         """
         address = self._acceptor.listen(host, port)
         self.address = self.address or address
         return address
 
     def start(self) -> None:
-        """Start the node. Opening its files may take long; connections are accepted afterwards."""
+        """Start the node. Opening its files can be slow; connections are accepted afterwards."""
         now = self._now()
         self._record("started")
         self.node.start(now)
@@ -233,9 +233,9 @@ class Driver:
         return len(self._connections)
 
     def stop(self) -> None:
-        """Ask the loop to end, and return at once. Safe in any thread or signal handler."""
+        """Ask the loop to stop, without waiting. Safe in any thread or signal handler."""
         self._stop = True
-        self._poke()
+        self._wake_loop()
 
     def close(self) -> None:
         self.stop()
@@ -256,8 +256,8 @@ class Driver:
             self._connector.close()
             self._acceptor.close()
             self._poller.close()
-            self._poked.close()
-            self._poker.close()
+            self._wakeup_reader.close()
+            self._wakeup_writer.close()
             self._turned.notify_all()
 
     # --- Host --------------------------------------------------------------------
@@ -286,7 +286,7 @@ class Driver:
     def turn(self) -> None:
         """Run a turn after the caller has changed the node. The caller must hold the lock.
 
-        A node cannot recover from a half-finished turn. So an interrupt in here stops the driver,
+        A node cannot recover from a half-finished turn, so an interrupt here stops the driver,
         as it would in the driver's own thread.
         """
         before = min(self._wake, self._housekeeping_at)
@@ -296,8 +296,8 @@ class Driver:
             self.failure = failure
             self.stop()
             raise
-        if min(self._wake, self._housekeeping_at) < before or self.node.calls or self._later:
-            self._poke()
+        if min(self._wake, self._housekeeping_at) < before or self.node.calls or self._deferred:
+            self._wake_loop()
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         deadline = None if timeout_ms is None else monotonic() + timeout_ms / 1000
@@ -321,15 +321,15 @@ class Driver:
         if self._ended or self._stop:
             raise WorldStopped(f"{self.node.name} is closed") from self.failure
 
-    def _poke(self) -> None:
+    def _wake_loop(self) -> None:
         with suppress(OSError):  # if full, the loop wakes anyway; if closed, it has ended
-            self._poker.send(b"!")
+            self._wakeup_writer.send(b"!")
 
     # --- one round -----------------------------------------------------------------
     def _round(self) -> None:
         ready = self._poller.poll(self._poll_timeout())
         with self._lock:
-            arrived, self._later = self._later, []
+            arrived, self._deferred = self._deferred, []
             backlog, self._backlog = self._backlog, {}
             now = self._now()
             for number, events in ready:
@@ -337,10 +337,10 @@ class Driver:
                 if connection is not None:
                     connection.active_at = now
                     self._serve(connection, events, arrived)
-                elif number == self._poked_number:
+                elif number == self._wakeup_read_fd:
                     with suppress(BlockingIOError):
-                        self._poked.recv(4096)
-                    if self._connector.openings:  # a name may have been looked up
+                        self._wakeup_reader.recv(4096)
+                    if self._connector.openings:  # a DNS lookup may have finished
                         self._connect(now)
                 elif self._acceptor.listens(number):
                     self._accept(number, now)
@@ -377,7 +377,7 @@ class Driver:
 
     def _poll_timeout(self) -> float | None:
         """How long to wait for sockets, in seconds. None means no limit."""
-        if self._backlog or self._later or self.node.calls:
+        if self._backlog or self._deferred or self.node.calls:
             return 0.0
         wake = self._wake if self._wake < self._housekeeping_at else self._housekeeping_at
         if wake >= NEVER:
@@ -400,7 +400,7 @@ class Driver:
             self._turned.notify_all()
 
     def _enqueue(self, message: Message | Unmuted, now: int) -> None:
-        """Queue a message with its connection; `_send_queued` then sends once per connection."""
+        """Queue a message on its connection; `_send_queued` then sends once per connection."""
         channel = message.channel
         connection = self._connections.get(channel)
         if type(message) is Unmuted:
@@ -427,9 +427,9 @@ class Driver:
                     self.meter.answered(message, parts)
             elif connection.client is not None:
                 connection.queue(connection.client.send(message))
-                if not has_answer(message):
-                    left = Response(channel, None, message.version, message.correlation_id)
-                    connection.unanswered.append((connection.queued_bytes, left))
+                if not has_response(message):
+                    notice = Response(channel, None, message.version, message.correlation_id)
+                    connection.send_notices.append((connection.queued_bytes, notice))
         except (ValueError, KafkaError) as error:  # a value does not fit the version or the field
             self._drop(connection)
             self._log_rate_limited("unsendable", channel=str(channel), reason=str(error))
@@ -451,8 +451,10 @@ class Driver:
                     self._drop(connection)
                     self._report_later(Closed(connection.channel, _reason(error)))
                     continue
-                if connection.unanswered:
-                    self._later += ((left, NO_CAUSE) for left in connection.departed())
+                if connection.send_notices:
+                    self._deferred += (
+                        (notice, NO_CAUSE) for notice in connection.pop_send_notices()
+                    )
             if connection.is_idle():
                 continue
             if connection.is_over():
@@ -462,7 +464,7 @@ class Driver:
             events = connection.wants()
             if events != connection.events:
                 self._watch(connection, events)
-            if connection.reader.has_more and connection.may_hand_in():
+            if connection.reader.has_more and connection.may_read():
                 self._backlog[connection] = None
 
     def _watch(self, connection: Connection, events: int) -> None:
@@ -504,7 +506,7 @@ class Driver:
         self._log_rate_limited("no_more_connections", connections=len(self._connections))
 
     def _limit_for(self, host: str) -> int:
-        """The node's connection limit for a host. A bug in it must not stop the server."""
+        """The node's connection limit for a host. A bug in that hook must not stop the server."""
         try:
             return int(getattr(self.node, "max_connections_from", lambda host: NEVER)(host))
         except Exception as error:
@@ -531,7 +533,7 @@ class Driver:
         self._watch(connection, READ)
 
     def _do_housekeeping(self, now: int, arrived: list[tuple[Message, int]]) -> None:
-        """Resume accepting, try further addresses, and close idle connections."""
+        """Resume accepting, try remaining addresses, and close idle connections."""
         self._acceptor.open()
         self._housekeeping_at = NEVER
         self._connect(now)
@@ -549,23 +551,23 @@ class Driver:
     def _report_later(self, closed: Closed) -> None:
         """Report a failure that occurred while sending. The node gets it in the next turn."""
         closed.channel.link = _ENDED
-        self._later.append((closed, NO_CAUSE))
+        self._deferred.append((closed, NO_CAUSE))
 
     def _serve(
         self, connection: Connection, events: int, arrived: list[tuple[Message, int]]
     ) -> None:
         """Write and read as the poller's events allow. After an error or a hang-up, try both."""
-        if connection.events in (HANG_UP, QUIET):  # the peer left while its request was waiting
+        if connection.events in (HANG_UP, QUIET):  # the peer hung up with a request pending
             self._lost(connection, "closed by the peer", arrived)
             return
         self._touched[connection] = None
         try:
             if events & ~READ:
                 connection.send()
-                arrived += ((left, NO_CAUSE) for left in connection.departed())
-            if events & ~WRITE and connection.may_hand_in():
+                arrived += ((notice, NO_CAUSE) for notice in connection.pop_send_notices())
+            if events & ~WRITE and connection.may_read():
                 for frame in connection.receive(self._scratch):
-                    self._take(connection, frame, arrived)
+                    self._decode_frame(connection, frame, arrived)
         except MalformedFrame as error:
             self._log_rate_limited(
                 "malformed_frame", client=connection.channel.client, reason=str(error)
@@ -574,7 +576,7 @@ class Driver:
         except OSError as error:
             self._lost(connection, _reason(error), arrived)
 
-    def _take(
+    def _decode_frame(
         self, connection: Connection, frame: bytearray, arrived: list[tuple[Message, int]]
     ) -> None:
         message: Message
@@ -627,7 +629,7 @@ class Driver:
         self._report_later(Closed(message.channel, f"internal error: {error}"))
 
     def _log_rate_limited(self, kind: str, where: str = "", **fields: Any) -> None:
-        """Log an event at most once a minute per kind and place, to keep the log readable."""
+        """Log an event at most once a minute per kind and location, to keep the log readable."""
         now = self._clock.now()
         since, suppressed = self._last_logged.get((kind, where), (-LOG_INTERVAL_US, 0))
         if now - since < LOG_INTERVAL_US:
@@ -677,7 +679,7 @@ _ENDED: Any = object()
 
 
 class Sockets:
-    """The world of real sockets. `trace=True` gives every host a `Trace` of its own."""
+    """A `World` that uses real sockets. `trace=True` gives every host its own `Trace`."""
 
     def __init__(self, *, trace: bool = False) -> None:
         self._trace = trace

@@ -1,8 +1,8 @@
-"""Generates encoders and decoders from the declarations of messages.
+"""Generates encoders and decoders from message declarations.
 
-Interpreting a declaration field by field would be slow: a fetch of ten partitions has 80 fields. So
-this generates Python source when a message is first used, one function per message, version and
-direction:
+Interpreting a declaration field by field would be slow: a fetch of ten partitions has 80 fields.
+Instead, this module generates Python source when a message is first used, one function per message,
+version and direction:
 
       def decode(b, p, end):                        # FetchRequest v12
           o0 = new(FetchRequest)
@@ -21,17 +21,17 @@ direction:
               …
 
 The source is in `linecache`, so `inspect.getsource` prints it, tracebacks show its lines, and a
-debugger steps through it.
+debugger can step through it.
 
-Why it is fast: neighbouring fields of fixed size are read with one `struct` call, which also reads
-the length byte after them. Values are stored directly in the slots of an object that is made
-without `__init__`. The end of the frame is checked once: a slice beyond the end is too short, but
-`p` still advances.
+Why it is fast: adjacent fixed-size fields are read with one `struct` call, which also reads
+the length byte after them. Values are stored directly in the slots of an object created without
+`__init__`. The end of the frame is checked once: a slice beyond the end is too short, but `p` still
+advances.
 
 Why it is safe: a length is checked before `p` advances. (An invalid null would move `p` *back*, and
 an array of such strings would never end.) A count is compared with the remaining bytes and the
-smallest size of an element. So the number of received bytes limits memory use, and the declaration
-limits nesting.
+minimum element size. Memory use is therefore bounded by the bytes received, and nesting by the
+declaration.
 
 Not done: unknown tagged fields are skipped, not kept for re-encoding as Kafka does.
 """
@@ -62,14 +62,14 @@ if TYPE_CHECKING:
 MAX_LENGTH = 0x7FFF_FFFF
 MAX_STRING_BYTES = 0x7FFF
 LARGE_BYTES = 4096
-"""Larger records are sent without copying them. For smaller ones, a single send is faster."""
+"""Larger records are sent without copying. For smaller ones, a single send is faster."""
 
 
-# ------------------------------------------------------ what the generated code calls
+# ------------------------------------------------------ helpers for generated code
 
 
 def uvarint(b: bytes | bytearray, p: int) -> tuple[int, int]:
-    """Read an unsigned varint at `p`, with the low bits first. Returns value and next `p`."""
+    """Read an unsigned varint at `p`, low bits first. Returns the value and the next `p`."""
     value, shift = b[p], 7
     p += 1
     if value < 0x80:
@@ -85,23 +85,25 @@ def uvarint(b: bytes | bytearray, p: int) -> tuple[int, int]:
         if shift > 28:
             raise MalformedFrame("a varint is longer than 5 bytes")
     if value > MAX_LENGTH:
-        raise MalformedFrame(f"a varint says {value}, more than 31 bits")
+        raise MalformedFrame(f"varint {value} needs more than 31 bits")
     return value, p
 
 
-def uvarint_within(b: bytes | bytearray, p: int, low: int, high: int, what: str) -> tuple[int, int]:
+def uvarint_within(
+    b: bytes | bytearray, p: int, low: int, high: int, label: str
+) -> tuple[int, int]:
     """A compact length (length + 1; 0 is null) that must lie in low..high.
 
     Returns the length and the position of its last byte.
     """
     value, p = uvarint(b, p)
     if not low <= value <= high:
-        refuse_length(what, value - 1)
+        refuse_length(label, value - 1)
     return value, p - 1
 
 
 def skip_tags(b: bytes | bytearray, p: int, end: int) -> int:
-    """Skip tagged fields that this version does not know."""
+    """Skip tagged fields that are unknown in this version."""
     count, p = uvarint(b, p)
     for _ in range(count):
         _, p = uvarint(b, p)
@@ -116,7 +118,7 @@ def replace_not_utf_8(error: UnicodeError) -> tuple[str, int]:
     """Decode text. Invalid bytes become U+FFFD, as in Java.
 
     That character takes three bytes, so the string may become too long for other messages and for
-    metadata records. Then it is refused.
+    metadata records. Such a string is rejected.
     """
     assert isinstance(error, UnicodeDecodeError)
     rest = error.object[error.start :].decode("utf-8", "replace")
@@ -133,25 +135,25 @@ NOT_UTF_8 = "minikafka.replace"
 codecs.register_error(NOT_UTF_8, replace_not_utf_8)
 
 
-def refuse_length(what: str, length: int) -> NoReturn:
+def refuse_length(label: str, length: int) -> NoReturn:
     raise MalformedFrame(
-        f"{what} must not be null" if length == -1 else f"{what} has length {length}"
+        f"{label} must not be null" if length == -1 else f"{label} has length {length}"
     )
 
 
-def refuse_count(what: str, count: int, left: int) -> NoReturn:
-    raise MalformedFrame(f"{what} claims {count} elements, but only {max(left, 0)} bytes are left")
+def refuse_count(label: str, count: int, left: int) -> NoReturn:
+    raise MalformedFrame(f"{label} claims {count} elements, but only {max(left, 0)} bytes are left")
 
 
-def refuse_tag(what: str, size: int) -> NoReturn:
-    raise MalformedFrame(f"{what}: a tagged field does not match its size of {size} bytes")
+def refuse_tag(label: str, size: int) -> NoReturn:
+    raise MalformedFrame(f"{label}: a tagged field does not match its size of {size} bytes")
 
 
-def refuse_value(what: str, value: object, version: int) -> NoReturn:
-    raise UnsupportedVersion(f"{what} = {value!r} cannot be encoded in version {version}")
+def refuse_value(label: str, value: object, version: int) -> NoReturn:
+    raise UnsupportedVersion(f"{label} = {value!r} cannot be encoded in version {version}")
 
 
-def hand_on(parts: list[Part], out: list[bytes], records: Records) -> None:
+def append_records(parts: list[Part], out: list[bytes], records: Records) -> None:
     """Add records after `out`. Small ones are copied, and large ones become a separate part."""
     assert records is not None
     if len(records) > LARGE_BYTES:
@@ -165,7 +167,7 @@ def hand_on(parts: list[Part], out: list[bytes], records: Records) -> None:
 
 
 class _Uvarints(dict[int, bytes]):
-    """`UVARINT[n]` is n as an unsigned varint. Those of one and two bytes are cached."""
+    """`UVARINT[n]` is n as an unsigned varint. One- and two-byte values are cached."""
 
     def __missing__(self, n: int) -> bytes:
         out, rest = bytearray(), n
@@ -183,7 +185,7 @@ class _StringLengths(_Uvarints):
 
     def __missing__(self, n: int) -> bytes:
         if n > MAX_STRING_BYTES + 1:
-            raise ValueError(f"a string of {n - 1} bytes; at most {MAX_STRING_BYTES} are allowed")
+            raise ValueError(f"a string of {n - 1} bytes exceeds the limit of {MAX_STRING_BYTES}")
         return super().__missing__(n)
 
 
@@ -194,7 +196,7 @@ SHORT = [bytes([length + 1]) for length in range(127)]
 
 
 class _Layouts(dict[int, Layout]):
-    """`layouts[n]`: the layout of n numbers of one kind in a row.
+    """`layouts[n]`: the layout of n consecutive numbers of one type.
 
     Only small ones are cached, because n comes from the peer.
     """
@@ -222,14 +224,14 @@ class _Source:
         self.functions: dict[str, str] = {}  # other functions that it calls
         self.lines: list[str] = []
         self.indent = 0
-        self.codes: list[str] = []  # the current run of fields with fixed sizes
+        self.codes: list[str] = []  # the current run of fixed-size fields
         self.names: list[str] = []
 
     def __call__(self, line: str) -> None:
         self.lines.append("    " * self.indent + line)
 
     def block(self, opening: str) -> _Source:
-        """`with self.block("if x:"):` indents the lines that are added in it."""
+        """`with self.block("if x:"):` indents the lines added inside the block."""
         self(opening)
         return self
 
@@ -283,10 +285,10 @@ class _Source:
 class _Decoder(_Source):
     """Writes `decode(b, p, end) -> (message, next p)`.
 
-    Names in the source: `o0` the message, `o1` a struct in it, …; `a0` a list of `o0`, and `c0` how
-    many elements it still lacks; `n` the length or count just read, plus one in the compact
-    encoding, and `m` the second byte of a two-byte length. After a compact length, `p` stays on its
-    last byte, so the value ends at `p + n`.
+    Names in the source: `o0` is the message, `o1` a nested struct, and so on. `a0` is a list in
+    `o0`, and `c0` counts its unread elements. `n` is the length or count just read (plus one in the
+    compact encoding), and `m` is the second byte of a two-byte length. After a compact length, `p`
+    stays on its last byte, so the value ends at `p + n`.
     """
 
     def message(self, cls: type[Struct]) -> None:
@@ -314,7 +316,7 @@ class _Decoder(_Source):
             self("n = b[p]")
 
     def struct(self, cls: type[Struct], depth: int) -> None:
-        """Make `o<depth>` and fill all of its slots."""
+        """Create `o<depth>` and fill all of its slots."""
         o = f"o{depth}"
         self(f"{o} = new({self.bind(cls.__name__, cls)})")
         plain, tagged = _fields(cls, self.version)
@@ -352,31 +354,31 @@ class _Decoder(_Source):
         return name
 
     def field(self, cls: type[Struct], field: Field, target: str, depth: int) -> None:
-        what = f"{cls.__name__}.{field.name}"
+        label = f"{cls.__name__}.{field.name}"
         nullable = self.version in field.nullable
-        self.value(field.kind, target, what, depth, nullable, self.is_flexible(field))
+        self.value(field.kind, target, label, depth, nullable, self.is_flexible(field))
 
     def value(
-        self, kind: Kind, target: str, what: str, depth: int, nullable: bool, compact: bool
+        self, kind: Kind, target: str, label: str, depth: int, nullable: bool, compact: bool
     ) -> None:
         """Read one value into `target`."""
         if isinstance(kind, FixedKind):
             self.fixed(kind.code, target)
         elif isinstance(kind, StructKind):
-            self.nested(kind, target, what, depth, nullable)
+            self.nested(kind, target, label, depth, nullable)
         else:
-            self.length(kind, what, nullable, compact)
+            self.length(kind, label, nullable, compact)
             if not nullable:
-                self.content(kind, target, what, depth, compact)
+                self.content(kind, target, label, depth, compact)
                 return
             with self.block("if n:" if compact else "if n >= 0:"):
-                self.content(kind, target, what, depth, compact)
+                self.content(kind, target, label, depth, compact)
             with self.block("else:"):
                 self(f"{target} = None")
                 if compact:
                     self("p += 1")
 
-    def nested(self, kind: StructKind, target: str, what: str, depth: int, nullable: bool) -> None:
+    def nested(self, kind: StructKind, target: str, label: str, depth: int, nullable: bool) -> None:
         """A struct. A nullable one begins with a byte: 1 if present, else -1 (0 in a tag)."""
         if not nullable:
             self.struct(kind.cls, depth + 1)
@@ -391,14 +393,14 @@ class _Decoder(_Source):
             self.flush()
             self(f"{target} = o{depth + 1}")
 
-    def length(self, kind: Kind, what: str, nullable: bool, compact: bool) -> None:
+    def length(self, kind: Kind, label: str, nullable: bool, compact: bool) -> None:
         """Read a length into `n` and check it."""
         if not compact:
             self.fixed(kind.code if isinstance(kind, VariableKind) else "i", "n")
             self.flush()
             if not nullable:  # otherwise every negative length means null, as in Kafka
                 with self.block("if n < 0:"):
-                    self(f"refuse_length({what!r}, n)")
+                    self(f"refuse_length({label!r}, n)")
             return
         self.peek()
         is_string = isinstance(kind, VariableKind) and kind.name == "string"
@@ -408,15 +410,15 @@ class _Decoder(_Source):
                 self("n += (m << 7) - 128")
                 self("p += 1")
             with self.block("else:"):
-                self(f"n, p = uvarint_within(b, p, {low}, {high}, {what!r})")
+                self(f"n, p = uvarint_within(b, p, {low}, {high}, {label!r})")
 
-    def content(self, kind: Kind, target: str, what: str, depth: int, compact: bool) -> None:
+    def content(self, kind: Kind, target: str, label: str, depth: int, compact: bool) -> None:
         """Read the non-null value that follows the length."""
         if isinstance(kind, ArrayKind):
             if compact:
                 self("p += 1")
             self(f"c{depth} = n - 1" if compact else f"c{depth} = n")
-            self.array(kind.element, target, what, depth)
+            self.array(kind.element, target, label, depth)
             return
         assert isinstance(kind, VariableKind)
         span = "p + 1 : (p := p + n)" if compact else "p : (p := p + n)"
@@ -424,10 +426,10 @@ class _Decoder(_Source):
         slices = {"string": text, "bytes": f"bytes(b[{span}])", "records": f"mv[{span}]"}
         self(f"{target} = {slices[kind.name]}")
 
-    def array(self, element: Kind, target: str, what: str, depth: int) -> None:
+    def array(self, element: Kind, target: str, label: str, depth: int) -> None:
         count, smallest = f"c{depth}", _smallest(element, self.version, self.flexible)
         with self.block(f"if {count} * {smallest} > end - p:"):
-            self(f"refuse_count({what!r}, {count}, end - p)")
+            self(f"refuse_count({label!r}, {count}, end - p)")
         if isinstance(element, FixedKind) and element.size < 16:
             many = f"many_{element.code}".replace("?", "z")
             self.env[many] = _many(element.code)
@@ -442,7 +444,7 @@ class _Decoder(_Source):
                 item = f"o{depth + 1}"
             else:
                 item = "x"
-                self.value(element, item, what, depth + 1, False, self.flexible)
+                self.value(element, item, label, depth + 1, False, self.flexible)
             self.flush()
             self(f"a{depth}.append({item})")
 
@@ -491,8 +493,8 @@ class _Encoder(_Source):
             self.fixed("x", "")
             return
         self.flush()
-        quiet = " and ".join(self.is_default(cls, f, f"{o}.{f.name}") for f in tagged)
-        self(rf'out.append(b"\0" if {quiet} else {self.tags(cls, tagged)}({o}))')
+        all_default = " and ".join(self.is_default(cls, f, f"{o}.{f.name}") for f in tagged)
+        self(rf'out.append(b"\0" if {all_default} else {self.tags(cls, tagged)}({o}))')
 
     def refuse(self, cls: type[Struct], field: Field, value: str) -> None:
         """Refuse a value that this version cannot hold."""
@@ -565,7 +567,7 @@ class _Encoder(_Source):
             name = "r" if kind.name == "records" else "s"
             self(f"{name} = {value}.encode()" if kind.name == "string" else f"{name} = {value}")
             self.length(name, kind, compact)
-            self("hand_on(parts, out, r)" if kind.name == "records" else "out.append(s)")
+            self("append_records(parts, out, r)" if kind.name == "records" else "out.append(s)")
 
     def length(self, name: str, kind: Kind, compact: bool) -> None:
         """Write the pending fixed-size values, followed by the length of `name`."""
@@ -620,7 +622,7 @@ def _holds_records(kind: Kind) -> bool:
 
 
 def _smallest(kind: Kind, version: int, flexible: bool) -> int:
-    """The smallest size of an array's element, which limits the count."""
+    """The minimum size of an array element, which limits the count."""
     if isinstance(kind, FixedKind):
         return kind.size
     if isinstance(kind, VariableKind):
@@ -656,7 +658,7 @@ _CALLED: dict[str, Any] = {
     "SHORT": SHORT,
     "STRING_LENGTH": STRING_LENGTH,
     "UVARINT": UVARINT,
-    "hand_on": hand_on,
+    "append_records": append_records,
     "new": object.__new__,
     "refuse_count": refuse_count,
     "refuse_length": refuse_length,
@@ -692,7 +694,7 @@ def compile_encoder(cls: type[Struct], version: int, flexible: bool) -> Encode:
 
 
 def compile_constructor(cls: type[Struct]) -> Callable[..., None]:
-    """`__init__(self, …)` of a struct, with all fields in order and their defaults.
+    """A struct's `__init__(self, …)`, with all fields in order and their defaults.
 
     Keyword-only arguments would be slower: their defaults are in a dict.
     """

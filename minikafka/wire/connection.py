@@ -1,4 +1,4 @@
-"""A Kafka connection without a socket: bytes in, requests out, and back.
+"""A Kafka connection without a socket: bytes in, messages out, and vice versa.
 
       client                                                    server
       ClientConnection.send(request) ── parts ──▶ feed(data), next_request()
@@ -7,15 +7,16 @@
       a frame:   00 00 00 1b │ 00 12  00 04  00 00 00 07  00 02 m k  00 │ …
                  size        │ api 18 v4     correlation 7 "mk"    tags │ body
 
-As in h11, there is an object per connection, which does no I/O. Data may arrive in pieces of any
-size, and memory is only allocated for received bytes. Responses do not name their request, but
-arrive in the order of the requests. So the client keeps a queue of them.
+As in h11, each connection is an object that does no I/O. Data may arrive in pieces of any
+size, and memory is only allocated for received bytes. Responses do not identify their API, but they
+arrive in request order, so the client keeps a queue of pending requests.
 
 Like Apache Kafka, both ends accept some incorrect frames. They ignore bytes after the last field
-and unknown tagged fields, and replace each invalid byte of a text with U+FFFD. All other errors
-raise MalformedFrame and end the connection: after a wrong length, the next frame cannot be found.
+and unknown tagged fields, and replace each invalid byte in a string with U+FFFD. All other errors
+raise MalformedFrame and are fatal: after an invalid length, the next frame cannot be
+found.
 
-A driver with a receive buffer of its own does the framing itself, and uses only `decode_request`
+A driver with its own receive buffer does the framing itself, and uses only `decode_request`
 and `encode_response`.
 """
 
@@ -37,32 +38,32 @@ from minikafka.wire.types import Buffer, Part
 
 SIZE_BYTES = 4
 MAX_REQUEST_BYTES = 100 * 1024 * 1024
-"""Kafka's default of socket.request.max.bytes."""
+"""Kafka's default for socket.request.max.bytes."""
 NULL_LENGTH = -1
 _UNLIMITED = 0x7FFF_FFFF
 _SIZE = Layout(">i")
 _REQUEST_HEADER = Layout(">hhih")  # api key, version, correlation id, length of the client id
-_REQUEST = Layout(">ihhih")  # the same with the frame's size before it
+_REQUEST = Layout(">ihhih")  # the same, preceded by the frame size
 _CLIENT_ID_AT = _REQUEST_HEADER.size
 _RESPONSE = Layout(">ii")  # size, correlation id
-_FLEXIBLE_RESPONSE = Layout(">iix")  # the same, and no tagged fields
+_FLEXIBLE_RESPONSE = Layout(">iix")  # the same, plus an empty tag section
 
 Served = Mapping[int, tuple[int, int]]
-"""The APIs that a server serves: key -> (lowest version, highest version)."""
+"""The APIs that a server supports: key -> (lowest version, highest version)."""
 
 
 def frame_size(data: Buffer, position: int = 0, limit: int = MAX_REQUEST_BYTES) -> int:
     """The frame size in the four bytes at `position`. Raises MalformedFrame if it is not valid."""
     size: int = _SIZE.unpack_from(data, position)[0]
     if not 0 <= size <= limit:
-        raise MalformedFrame(f"a frame of {size} bytes; 0 to {limit} are allowed")
+        raise MalformedFrame(f"a frame of {size} bytes is outside the range 0 to {limit}")
     return size
 
 
 def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -> Request:
-    """The request in a frame (without its size).
+    """Decode a request frame (without its size prefix).
 
-    An unknown version of ApiVersions gives an empty request of that version, so that the server can
+    An unknown ApiVersions version yields an empty request of that version, so that the server can
     respond with the versions that it supports (KIP-511). Other APIs and versions that are not in
     `served` raise MalformedFrame.
     """
@@ -96,7 +97,7 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
 
 
 def _after_tags(frame: bytes | bytearray, position: int, end: int) -> int:
-    """The position after the tagged fields of a header, which are all unknown."""
+    """The position after a header's tagged fields, which are all unknown."""
     try:
         return skip_tags(frame, position, end) if frame[position] else position + 1
     except IndexError as error:
@@ -104,7 +105,7 @@ def _after_tags(frame: bytes | bytearray, position: int, end: int) -> int:
 
 
 def encode_request(request: Request) -> list[Part]:
-    """The request as a frame, size first, in parts (see `schema.encode`)."""
+    """Encode a request as the parts of a size-prefixed frame (see `schema.encode`)."""
     body: Message = request.body
     version = request.version
     parts = encode(body, version)
@@ -121,21 +122,21 @@ def encode_request(request: Request) -> list[Part]:
     return parts
 
 
-def has_answer(request: Request) -> bool:
-    """Whether this request gets a response. Only a produce with acks=0 gets none."""
+def has_response(request: Request) -> bool:
+    """Whether this request gets a response. Only a produce request with acks=0 gets none."""
     body = request.body
     return not (type(body) is ProduceRequest and body.acks == 0)
 
 
 def encode_response(response: Response) -> list[Part]:
-    """The response as a frame, in parts; no parts if nothing is to be sent."""
+    """Encode a response as the parts of a frame. Returns [] if there is nothing to send."""
     body: Message | None = response.body
     if body is None:
         return []
     version = response.version
     parts: list[Any] = encode(body, version)
     size = len(parts[0]) if len(parts) == 1 else sum(map(len, parts))
-    # Encoding a ResponseHeader message would take half the time of a small response.
+    # Encoding a ResponseHeader message would take half as long as a small response does.
     if version in body.FLEXIBLE and type(body) is not ApiVersionsResponse:  # as in `_has_tags`
         parts[0] = _FLEXIBLE_RESPONSE.pack(size + 5, response.correlation_id) + parts[0]
     else:
@@ -144,7 +145,7 @@ def encode_response(response: Response) -> list[Part]:
 
 
 def _has_tags(cls: type[Message], version: int) -> bool:
-    """Whether the header of this response is of version 1, which has tagged fields."""
+    """Whether this response uses header version 1, which has tagged fields."""
     return version in cls.FLEXIBLE and cls is not ApiVersionsResponse
 
 
@@ -154,13 +155,13 @@ class _Frames:
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self.received = bytearray()
-        self.position = 0  # of the next frame
+        self.position = 0  # the start of the next frame
 
     def feed(self, data: bytes | bytearray | memoryview) -> None:
         self.received += data
 
     def next(self) -> bytearray | None:
-        """The next whole frame without its size, or None until more arrives."""
+        """The next whole frame without its size, or None until more data arrives."""
         start = self.position + SIZE_BYTES
         if len(self.received) >= start:
             end = start + frame_size(self.received, self.position, self.limit)
@@ -174,12 +175,12 @@ class _Frames:
 
     @property
     def missing_bytes(self) -> int:
-        there = len(self.received) - self.position
-        if not there:
+        buffered = len(self.received) - self.position
+        if not buffered:
             return 0
-        known = there >= SIZE_BYTES
+        known = buffered >= SIZE_BYTES
         size = frame_size(self.received, self.position, self.limit) if known else 0
-        return SIZE_BYTES + size - there
+        return SIZE_BYTES + size - buffered
 
 
 class ServerConnection:
@@ -217,13 +218,13 @@ class ClientConnection:
     def __init__(self, channel: Channel) -> None:
         self.channel = channel
         self._frames = _Frames(_UNLIMITED)
-        self._asked: deque[Request] = deque()
+        self._pending: deque[Request] = deque()
 
     def send(self, request: Request) -> list[Part]:
         """Encode a request as parts to write to the socket, in order."""
         parts = encode_request(request)
-        if has_answer(request):
-            self._asked.append(request)
+        if has_response(request):
+            self._pending.append(request)
         return parts
 
     def feed(self, data: bytes | bytearray | memoryview) -> None:
@@ -236,14 +237,14 @@ class ClientConnection:
         return None if frame is None else self.decode_response(frame)
 
     def decode_response(self, frame: bytes | bytearray) -> Response:
-        """The response in a frame (without its size), which must belong to the oldest request.
+        """Decode a response frame (without its size prefix). It must match the oldest request.
 
-        A server that does not support this version of ApiVersions responds in version 0. The error
-        code, the first field in all versions, tells the client.
+        A server that does not support this version of ApiVersions responds in version 0. The client
+        detects this from the error code, the first field in all versions.
         """
-        if not self._asked:
+        if not self._pending:
             raise MalformedFrame(f"{self.channel}: received a response without a request")
-        request = self._asked.popleft()
+        request = self._pending.popleft()
         cls, version = request.body.RESPONSE, request.version
         correlation_id = int.from_bytes(frame[:4], "big", signed=True)
         if correlation_id != request.correlation_id:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from minikafka.bench.failover import FAULTS, KILLS, Wrong, check_replicas, report
+from minikafka.bench.failover import FAULTS, KILLS, Violation, check_replicas, report
 from minikafka.bench.traffic import Ledger
 from minikafka.cli.main import main
 
@@ -79,7 +79,9 @@ def test_replicas_are_compared_byte_for_byte(tmp_path: Path) -> None:
             (directory / "07.log").write_bytes(last if partition == 2 else b"y")
         nodes[node] = SimpleNamespace(data=tmp_path / str(node))
     cluster: Any = SimpleNamespace(nodes=nodes)
-    with pytest.raises(Wrong, match=r"the replicas of t-2 differ; their sizes: \{1: 2, 2: 2, 3: 2"):
+    with pytest.raises(
+        Violation, match=r"the replicas of t-2 differ; their sizes: \{1: 2, 2: 2, 3: 2"
+    ):
         check_replicas(cluster)
     (tmp_path / "3" / "t-2" / "07.log").write_bytes(b"y")
     check_replicas(cluster)

@@ -109,8 +109,8 @@ def test_a_record_that_is_lost_is_no_speed(per_s: float | None) -> None:
     class Doomed(Simulated):
         """Its broker dies when it was sent a few."""
 
-        def handed_over(self) -> None:
-            super().handed_over()
+        def on_sent(self) -> None:
+            super().on_sent()
             if self._client.node.statistics(self._sim.now).metrics.record_send_total >= 3:
                 (broker,) = self._sim.broker_hosts()
                 if broker.alive:

@@ -24,7 +24,7 @@ def test_the_search_takes_the_longest_wait_that_keeps_the_limit(
     assert chosen == (16_384, 7)
     assert found[16_384, 7]["p99_ms"] < 8 < found[16_384, 10]["p99_ms"]
     assert found[512, 7]["requests"] > 2 * found[16_384, 7]["requests"]
-    with pytest.raises(RuntimeError, match="no setting reaches this goal: at once"):
+    with pytest.raises(RuntimeError, match="no setting meets this goal: at once"):
         search(Machines(), Goal("at once", 2_000, "p50_ms", 0.001, "requests"))
 
 

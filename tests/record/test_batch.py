@@ -274,7 +274,7 @@ def test_batches_in_a_row() -> None:
 
 
 def test_encode_wants_consecutive_offsets() -> None:
-    with pytest.raises(BadDelta, match="offset 9 after 7"):
+    with pytest.raises(BadDelta, match="offset 9 cannot follow 7"):
         encode([Record(7, 0, None, b""), Record(9, 0, None, b"")])
 
 

@@ -5,8 +5,9 @@ KIPs: KIP-98 (idempotence), KIP-467 (error messages), KIP-516 (topic ids, from 1
 
 Batches stay opaque: records are decoded only if a topic's config requires it (validate.py). With
 acks=all, the response waits until every in-sync replica has the records (delayed_produce.py). With
-one replica, a written record is already committed, so the response comes at once, as with acks=1.
-acks=0 gets no response, so the only way to report an error is to close the connection.
+one replica, a written record is already committed, so the broker responds immediately, as with
+acks=1. With acks=0 there is no response, so the only way to report an error is to close the
+connection.
 
 Not done: transactions; a transactional batch is refused.
 """
@@ -50,8 +51,8 @@ ERRORS_WITH_LOG_START = {
     ErrorCode.INVALID_PRODUCER_EPOCH,
     ErrorCode.NOT_ENOUGH_REPLICAS,
 }
-"""With these errors, Kafka also returns the log start offset. It does so for every error of the log
-except size and checksum errors (ReplicaManager.appendRecordsToLeader)."""
+"""With these errors, Kafka also returns the log start offset. It does so for every log error except
+size and checksum errors (ReplicaManager.appendRecordsToLeader)."""
 
 MAGIC_AT = 16
 MAGIC_ATTRIBUTES = Struct(">b4xh")
@@ -86,7 +87,7 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
             broker.changed(partition)
             size_bytes += len(records)
             first, last, time_ms, log_start, _, _, _ = appended
-            # Keyword arguments would double the cost of an object, and every request creates three.
+            # Keyword arguments would double the cost of each of the three objects per request.
             result = PartitionProduceResponse(data.index, NONE, first, time_ms, log_start)
             results.append(result)
             if last >= partition.high_watermark and acks == ACKS_ALL:
@@ -103,17 +104,17 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
         return None
     response = ProduceResponse(topics, throttle_ms)
     if errors and version >= TOPIC_ID_VERSION:
-        name_leaders(broker, request, response)
+        add_current_leaders(broker, request, response)
     if waiting:
         DelayedProduce(broker, request, response, waiting, now).park()
         return None
     return response
 
 
-def name_leaders(broker: Broker, request: Request, response: ProduceResponse) -> None:
-    """Name the leader for a producer that has used the wrong broker (KIP-951).
+def add_current_leaders(broker: Broker, request: Request, response: ProduceResponse) -> None:
+    """Add the current leader to the response if the producer used the wrong broker (KIP-951).
 
-    Version 10 has this field too, but uses topic names, which may refer to a new topic by now.
+    Version 10 has this field too, but uses topic names, which may now refer to a recreated topic.
     """
     leaders = []
     for topic in response.responses:
@@ -125,7 +126,7 @@ def name_leaders(broker: Broker, request: Request, response: ProduceResponse) ->
 
 
 def check_records(records: Bytes | None, version: int, transactional_id: str | None) -> None:
-    """Check that this API version allows this kind of batch, which the log does not check.
+    """Check that this API version allows this kind of batch. The log does not check that.
 
     Raises KafkaError. See Kafka's ProduceRequest.validateRecords.
     """
@@ -144,7 +145,7 @@ def check_records(records: Bytes | None, version: int, transactional_id: str | N
         if transactional_id is None:
             raise KafkaError(
                 ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-                "a transactional batch without a transactional id",
+                "a transactional batch requires a transactional id",
             )
         raise KafkaError(ErrorCode.INVALID_TXN_STATE, "no transaction is in progress")
 
@@ -157,7 +158,7 @@ def refusal(
         index=index, error_code=error.code, base_offset=-1, error_message=error.message
     )
     if isinstance(error, RecordsRefused):
-        result.record_errors = [BatchIndexAndErrorMessage(*wrong) for wrong in error.wrong]
+        result.record_errors = [BatchIndexAndErrorMessage(*each) for each in error.record_errors]
     if error.code in ERRORS_WITH_LOG_START and not isinstance(error, NotOneBatch):
         result.log_start_offset = broker.replicas.partition(key, index).log.log_start_offset
     return result

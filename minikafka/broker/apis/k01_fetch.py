@@ -1,13 +1,13 @@
-"""Fetch: return committed batches from given offsets, now or as soon as there are enough.
+"""Fetch: return committed batches from the given offsets as soon as there is enough data.
 
-Versions: 4 to 18. KIPs: KIP-74 (a batch larger than every limit still comes through), KIP-227
+Versions: 4 to 18. KIPs: KIP-74 (an oversized batch is still returned), KIP-227
 (sessions), KIP-320 (leader epochs), KIP-516 (topic ids, from 13), KIP-595 (diverging epochs),
-KIP-951 (the current leader), KIP-392 (reading from the nearest replica), KIP-903 (the epochs of
-followers).
+KIP-951 (the current leader), KIP-392 (reading from the nearest replica), KIP-903 (follower broker
+epochs).
 
 delayed_fetch.py reads and waits for records, and sessions.py manages the sessions.
 
-Not done: the list of aborted transactions. In a log that Apache Kafka has written, a consumer with
+Not done: the list of aborted transactions. In a log written by Apache Kafka, a consumer with
 `read_committed` also gets the records of aborted transactions.
 """
 

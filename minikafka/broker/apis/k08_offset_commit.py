@@ -25,16 +25,16 @@ if TYPE_CHECKING:
 
 TOPIC_ID_VERSION = 10
 MEMBER_EPOCH_VERSION = 9
-"""The first version in which clients know member epochs and the error GROUP_ID_NOT_FOUND."""
+"""The first version that supports member epochs and the GROUP_ID_NOT_FOUND error."""
 
-LAST_MS = (1 << 63) - 1
-"""The latest time that a record can hold."""
+MAX_TIMESTAMP_MS = (1 << 63) - 1
+"""The largest timestamp that a record can hold."""
 
 
 def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse | None:
     body: OffsetCommitRequest = request.body
     now_ms, retention_ms = now // MS, body.retention_time_ms
-    expires = -1 if retention_ms < 0 else min(now_ms + retention_ms, LAST_MS)
+    expires = -1 if retention_ms < 0 else min(now_ms + retention_ms, MAX_TIMESTAMP_MS)
     response, records, pending = OffsetCommitResponse(), [], []
     for topic in body.topics:
         key = topic.name if request.version < TOPIC_ID_VERSION else topic.topic_id
@@ -74,7 +74,7 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
 
 
 def java_length(text: str) -> int:
-    """The length in UTF-16 units. Kafka limits metadata by this length, not by its bytes."""
+    """The length in UTF-16 units. Kafka's metadata size limit counts these, not bytes."""
     return len(text.encode("utf-16-le")) // 2
 
 

@@ -4,7 +4,7 @@ Versions: 0 to 9. KIPs: KIP-62 (rebalance timeout, from 1), KIP-394 (member id f
 KIP-345 (static members, from 5), KIP-559 (protocol type, from 7), KIP-814 (a leader that skips the
 assignment, from 9).
 
-The response is sent when all members have joined, or time is up: see group/classic.py.
+The response is sent when all members have joined or the rebalance times out: see group/classic.py.
 """
 
 from __future__ import annotations
@@ -43,6 +43,6 @@ def handle(broker: Broker, now: int, request: Request) -> None:
 
 
 def host_of(request: Request) -> str:
-    """The client's address as Java writes it: `/127.0.0.1`."""
+    """The client's address in Java's format: `/127.0.0.1`."""
     host, _, _ = request.channel.client.rpartition(":")
     return f"/{host.strip('[]')}"

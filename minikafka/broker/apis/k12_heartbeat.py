@@ -1,4 +1,4 @@
-"""Heartbeat: extend a member's session, and tell it whether it has to join again.
+"""Heartbeat: extend a member's session, and tell it whether it must rejoin.
 
 Versions: 0 to 4. KIPs: KIP-345 (static members, from 3).
 """

@@ -1,4 +1,4 @@
-"""SyncGroup: the leader sends the assignments of all members, and each member gets its own.
+"""SyncGroup: the leader sends all assignments, and each member receives its own.
 
 Versions: 0 to 5. KIPs: KIP-345 (static members, from 3), KIP-559 (protocol type, from 5).
 
