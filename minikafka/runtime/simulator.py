@@ -43,7 +43,7 @@ from minikafka.runtime.machine import SimulatedBroker, SimulatedHost
 from minikafka.runtime.network import ENDED, BytesOnWire, Network, Path, message_bytes
 from minikafka.runtime.recording import Recording, recorded
 from minikafka.trace import NO_CAUSE, Trace
-from minikafka.wire.connection import has_answer
+from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
     from minikafka.admin import Admin
@@ -522,7 +522,7 @@ class Simulator:
             parcel = (path.codec.encode(message), path, to_server)
         is_lost = direction.link.loss > 0.0 and direction.loses()
         at = direction.arrival(source.busy_until, message_bytes(message))
-        if type(message) is Request and not has_answer(message):
+        if type(message) is Request and not has_response(message):
             left = Response(channel, None, message.version, message.correlation_id)
             self.push(ceil(direction.free_at), source.deliver, left, sent)
         if is_lost:

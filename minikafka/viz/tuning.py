@@ -94,7 +94,7 @@ def _plot(
     goal, (left, top, wide) = GOALS[column], place
     first, last, bottom = left + LEFT, left + wide - RIGHT, top + ROW - FOOT
     across = _scale(every, goal.limited, first, last)
-    up = _scale(every, goal.wish, bottom, top + HEAD)
+    up = _scale(every, goal.objective, bottom, top + HEAD)
     head, tail = result["goal"].split(", ", 1)
     picture.text(first - 8, top + 32, head, size=12)
     picture.text(first - 8, top + 47, tail, "ink-2")
@@ -104,13 +104,13 @@ def _plot(
         picture.text(first - 6, up.x(tick) + 4, f"{tick:g}", "ink-3", 11, text_anchor="end")
     for tick in sorted({*across.ticks(), goal.limit}):
         picture.text(across.x(tick), bottom + 15, f"{tick:g}", "ink-3", 11, text_anchor="middle")
-    names = f"x: {MEASURES[goal.limited]} · y: {MEASURES[goal.wish]}"
+    names = f"x: {MEASURES[goal.limited]} · y: {MEASURES[goal.objective]}"
     picture.text((first + last) / 2, bottom + 31, names, "ink-3", 11, text_anchor="middle")
     x = across.x(goal.limit)
     picture.line(x, top + HEAD - 6, x, bottom, stroke="lost", stroke_width=2)
     for i, row in enumerate(result["rows"]):
         before, after = (
-            (across.x(row[kind][goal.limited]), up.x(row[kind][goal.wish])) for kind in KINDS
+            (across.x(row[kind][goal.limited]), up.x(row[kind][goal.objective])) for kind in KINDS
         )
         picture.line(*before, *after, stroke="edge")
         predicted_mark(picture, *before)
