@@ -5,6 +5,7 @@ import pytest
 from minikafka.group.coordinator import TOPIC
 from minikafka.node import MS, Request
 from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.delete_topics import DeleteTopicsRequest
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
@@ -29,16 +30,21 @@ def commit(index, metadata="", **fields):
     return OffsetCommitRequest(group_id="g", topics=[topic], **fields)
 
 
-def in_one_turn(broker, *bodies):
-    """Returns the error code of each request. Checks that it is the cause of its response."""
-    requests = [Request(Client(f"c{n}").channel, body, 8, n, "") for n, body in enumerate(bodies)]
+def turn(broker, requests):
+    """Deliver the requests in one turn. Checks that each is the cause of its response."""
     causes = [broker.trace.add("broker-1", "delivered", request) for request in requests]
     broker.loop.turn(broker.now, list(zip(requests, causes, strict=True)))
     broker.files.write_out()
     responses = [response for response, _ in broker.loop.leaving]
     broker.loop.leaving.clear()
-    assert [response.cause for response in responses] == causes
-    return [response.body.topics[0].partitions[0].error_code for response in responses]
+    assert {each.correlation_id: each.cause for each in responses} == dict(enumerate(causes))
+    return responses
+
+
+def in_one_turn(broker, *bodies):
+    """Send each commit on its own connection. Returns the error codes."""
+    requests = [Request(Client(f"c{n}").channel, body, 8, n, "") for n, body in enumerate(bodies)]
+    return [each.body.topics[0].partitions[0].error_code for each in turn(broker, requests)]
 
 
 def test_commits_share_one_batch_and_survive_a_crash(broker):
@@ -67,3 +73,23 @@ def test_old_clients_set_the_retention_time(broker):
     broker.ask(commit(0, retention_time_ms=2000), 2)
     stored = broker.broker.groups.shard("g").offsets.of("g")["t", 0]
     assert stored.value.expire_timestamp == broker.now // MS + 2000
+
+
+def test_pipelined_commits_keep_their_order_and_finish_in_one_turn(broker):
+    channel, bodies = Client("c").channel, [commit(0) for _ in range(3)]
+    for body, offset in zip(bodies, (7, 9, 8), strict=True):
+        body.topics[0].partitions[0].committed_offset = offset
+    responses = turn(broker, [Request(channel, body, 8, n, "") for n, body in enumerate(bodies)])
+    assert [response.correlation_id for response in responses] == [0, 1, 2]
+    assert committed(broker, "g") == [8]
+
+
+def test_a_commit_overtaken_by_a_topic_deletion_does_not_apply_to_the_next_topic(broker):
+    deletion = DeleteTopicsRequest(topic_names=["t"], timeout_ms=1000)
+    requests = [
+        Request(Client("a").channel, commit(0), 8, 0, ""),
+        Request(Client("b").channel, deletion, 4, 1, ""),
+    ]
+    assert [response.correlation_id for response in turn(broker, requests)] == [1, 0]
+    broker.create("t", 3)
+    assert committed(broker, "g") == []
