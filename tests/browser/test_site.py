@@ -123,6 +123,8 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
         page.set_viewport_size({"width": width, "height": 900})
         page.evaluate(TWO_FRAMES)
         assert page.evaluate("document.documentElement.scrollWidth") <= width
+        for table in page.locator(".mk-widget table").all():
+            assert table.evaluate("node => node.offsetWidth <= node.parentNode.offsetWidth")
         if SCREENS:
             page.screenshot(path=Path(SCREENS, f"{Path(name).stem}-{device}.png"), full_page=True)
     visit.leave()
