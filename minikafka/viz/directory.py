@@ -600,10 +600,10 @@ def _gap(segment: SegmentFiles, end: int | None, floor: int) -> Damage | None:
     position, following = 0, segment.base_offset
     for header in segment.batches:
         if following < header.base_offset > floor:
-            return Damage(position, f"offset {following} is missing, {header.base_offset} is next")
+            return Damage(position, f"offset {following} is missing; {header.base_offset} is next")
         position, following = position + header.size_bytes, header.next_offset
     if position == segment.log_bytes and end is not None and following < end > floor:
-        return Damage(position, f"offset {following} is missing, the next file begins at {end}")
+        return Damage(position, f"offset {following} is missing; the next segment begins at {end}")
     return None
 
 

@@ -304,7 +304,7 @@ def test_the_cut_is_where_recovery_cuts() -> None:
         assert found.log_end_offset == recovered.log_end_offset
         assert f"The log ends at {recovered.log_end_offset}" in told.steps[-1]
         after = SegmentBrowser(NAME, files=files, recovery=True)
-        assert "nothing is cut" in after.steps[-1]
+        assert "nothing is truncated" in after.steps[-1]
 
 
 def lose(files: MemoryFiles, log: Log, random: Random) -> None:
@@ -509,7 +509,7 @@ def test_the_reader_asks_for_another_offset_without_a_kernel(opened: Opened) -> 
     assert ".timeindex" in opened.text() and "the first match" in stored(opened)
     opened.page.get_by_role("button", name="Recover").click()
     opened.drawn()
-    assert "nothing is cut" in stored(opened)
+    assert "nothing is truncated" in stored(opened)
     assert not opened.page.get_by_label("Offset", exact=True).is_visible()
 
 

@@ -183,7 +183,7 @@ function searchOffset(directory, offset) {
   const run = new Steps(directory), { log_start, log_end, segments } = directory;
   if (offset < log_start || offset > log_end) {
     const holds = log_end > log_start ? `The log holds ${log_start} to ${log_end - 1}` : "The log is empty";
-    const behind = directory.cut && offset > log_end ? ", and recovery will cut off the rest" : "";
+    const behind = directory.cut && offset > log_end ? ", and recovery will truncate the rest" : "";
     run.addStep("names", "out", `${holds}${behind}: OFFSET_OUT_OF_RANGE`,
       { brief: "OFFSET_OUT_OF_RANGE" });
     return run.done(null, `out of range: the log begins at ${log_start} and ends at ${log_end}`);
@@ -329,11 +329,11 @@ function recovery(directory) {
   run.addStep("names", "point", why, { ...row(checked_from), brief: `check from ${name} on` });
   wholeFiles(run, checked_from, cut ? cut.segment : directory.was_closed ? checked_from : segments.length);
   if (cut) cutting(run, segments[cut.segment], cut, row(cut.segment));
-  const next = cut ? ": the next record gets this offset, and the indexes are rebuilt" : ", nothing is cut";
+  const next = cut ? ": the next record gets this offset, and the indexes are rebuilt" : ", nothing is truncated";
   run.addStep("names", "end", run.d.is_set_aside
     ? `All remaining records are below the log start: the files are moved aside, the log is empty and ends at ${log_end}`
     : `The log ends at ${log_end}${next}`, { brief: `it ends at ${log_end}` });
-  const lost = cut ? `${bytesText(cut.lost_bytes)} cut` : "nothing is damaged";
+  const lost = cut ? `${bytesText(cut.lost_bytes)} truncated` : "no damage found";
   return run.done(null, `${lost}, the log ends at ${log_end}`);
 }
 
@@ -360,8 +360,8 @@ function cutting(run, segment, cut, row) {
   run.addStep("names", "broken", `Byte ${at}: ${cut.reason}`,
     { ...row, brief: "damaged", position: cut.position, batch: good, read: Math.min(HEADER_BYTES, left) });
   const gone = [...(left ? [bytesText(left)] : []), ...(later ? [plural(later, "later file")] : [])].join(" and ");
-  run.addStep("names", "cut", `Cut at byte ${at}: remove ${gone}`,
-    { ...row, brief: "cut here" });
+  run.addStep("names", "cut", `Truncate at byte ${at}: remove ${gone}`,
+    { ...row, brief: "truncate" });
 }
 
 function ask(directory, by, value) {
@@ -387,7 +387,7 @@ function looksOf({ segments, cut, log_end }, by, { steps, found, segment: at, ou
     looks.push(["header", `The broker reads ${plural(skipped + 1, "header")}.`,
       `It skips ${batchesText(skipped)} and stops at batch ${spanOf(segment.batches[found.batch])}.`]);
   }
-  if (cut) looks.push(["torn", `Recovery cuts off ${bytesText(cut.lost_bytes)}.`, `Then the log ends at offset ${log_end}, after the last valid batch.`]);
+  if (cut) looks.push(["torn", `Recovery truncates ${bytesText(cut.lost_bytes)}.`, `Then the log ends at offset ${log_end}, after the last valid batch.`]);
   return looks;
 }
 
