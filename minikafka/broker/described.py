@@ -22,7 +22,7 @@ Not done: validating ignored configs. Their values are shown as given.
 
 from __future__ import annotations
 
-import os
+import pkgutil
 from collections.abc import Iterator, Mapping
 from enum import IntEnum
 from functools import cache
@@ -78,8 +78,7 @@ FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.value
 
 def read_lines(name: str) -> list[str]:
     """Read a file in this package. Importing `importlib.resources` would add 8 ms to the start."""
-    with open(os.path.join(os.path.dirname(__file__), name), encoding="utf-8") as file:
-        return file.read().splitlines()
+    return (pkgutil.get_data("minikafka.broker", name) or b"").decode().splitlines()
 
 
 @cache
