@@ -28,6 +28,8 @@ from minikafka.bench.apart import apart
 from minikafka.bench.crowd import RECEIVE_BYTES, exchange
 from minikafka.bench.line import TIMEOUT_S, Line
 from minikafka.bench.servers import Server, side_by_side, topic
+from minikafka.group.coordinator import TOPIC as OFFSETS_TOPIC
+from minikafka.group.coordinator import java_hash
 from minikafka.wire.compiler import UVARINT
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
@@ -58,6 +60,7 @@ MEASURES = {
     "rss_idle_mb": "memory when idle, with groups, MB",
 }
 TOPIC = "groups"
+OFFSETS_PARTITIONS = 50
 COMMITS = 5_000
 IN_FLIGHT = 10
 SUBSCRIPTION = b"\0\0" + b"\0\0\0\1" + b"\0\6groups" + b"\xff\xff\xff\xff"
@@ -274,9 +277,15 @@ def commits(address: str, group: str, count: int) -> float:
         await_coordinator(lines[0], group)
         response, response_bytes = lines[0].ask(body, 8)
         require(response.body.topics[0].partitions[0].error_code, ErrorCode.NONE)
+        index = abs(java_hash(group)) % OFFSETS_PARTITIONS
+        before = lines[0].end_offset(OFFSETS_TOPIC, index)
         frame, started = lines[0].frame(body, 8), time.perf_counter()
         exchange([line.sock for line in lines], frame, response_bytes, IN_FLIGHT, count)
-        return count / (time.perf_counter() - started)
+        taken_s = time.perf_counter() - started
+        stored = lines[0].end_offset(OFFSETS_TOPIC, index) - before
+    if stored < count:
+        raise RuntimeError(f"{count} commits were sent, but only {stored} were stored")
+    return count / taken_s
 
 
 def await_coordinator(line: Line, group: str) -> None:

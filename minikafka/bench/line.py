@@ -61,9 +61,9 @@ class Line:
             client.feed(data)
         return response, size_bytes
 
-    def end_offset(self, topic: str) -> int:
-        """The end offset of partition 0."""
-        partition = ListOffsetsPartition(partition_index=0, timestamp=LATEST)
+    def end_offset(self, topic: str, index: int = 0) -> int:
+        """The end offset of a partition."""
+        partition = ListOffsetsPartition(partition_index=index, timestamp=LATEST)
         wanted = ListOffsetsTopic(name=topic, partitions=[partition])
         response, _ = self.ask(
             ListOffsetsRequest(replica_id=-1, topics=[wanted]), LIST_OFFSETS_VERSION

@@ -45,5 +45,5 @@ def test_several_overdue_responses_cause_one_warning():
         call()
     assert warnings == [
         "no response from broker:9092 yet; still waiting",
-        "broker:9092 responds again after 12.0 s",
+        "broker:9092 is responding again after 12.0 s",
     ]

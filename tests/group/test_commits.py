@@ -2,7 +2,9 @@
 
 import pytest
 
+from minikafka.group.commits import Commit
 from minikafka.group.coordinator import TOPIC
+from minikafka.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
 from minikafka.node import MS, Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.delete_topics import DeleteTopicsRequest
@@ -14,6 +16,7 @@ from minikafka.wire.messages.offset_commit import (
 )
 from tests.broker.talk import Client, Conversation
 from tests.group.test_topic import committed
+from tests.group.world import GROUP, World
 
 
 @pytest.fixture
@@ -93,3 +96,27 @@ def test_a_commit_overtaken_by_a_topic_deletion_does_not_apply_to_the_next_topic
     assert [response.correlation_id for response in turn(broker, requests)] == [1, 0]
     broker.create("t", 3)
     assert committed(broker, "g") == []
+
+
+@pytest.mark.parametrize(
+    ("event", "code"),
+    [
+        (World.commit, None),
+        (World.fail_over, ErrorCode.NOT_COORDINATOR),
+        (lambda world: world.pass_time(6000), ErrorCode.COORDINATOR_NOT_AVAILABLE),
+    ],
+)
+def test_all_commits_in_a_batch_wait_for_the_followers(event, code):
+    world, codes = World(lambda kind, **fields: None), []
+    world.partition.is_late = True
+
+    def reply(now, error):
+        codes.append(error and error.code)
+
+    for index in range(3):
+        records = [GroupRecord(OffsetCommitKey(GROUP, "t", index), OffsetCommitValue())]
+        world.groups.commits.add(Commit(OffsetCommitRequest(GROUP), records, reply), world.now)
+    world.pass_time(1)
+    assert codes == []
+    event(world)
+    assert codes == [code] * 3

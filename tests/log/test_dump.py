@@ -220,8 +220,7 @@ def test_time_index_that_does_not_fit_its_log() -> None:
     assert problems(TIME_INDEX, data, log=EXAMPLE) == [
         "! at byte 0: Batch(5..6, epoch 3, pid 7) has max timestamp 1000",
         "! at byte 12: timestamp 998 comes after 999",
-        "! at byte 12: Batch(7..7, epoch 3, pid 7, transactional, control) "
-        "has max timestamp 1005",
+        "! at byte 12: Batch(7..7, epoch 3, pid 7, transactional, control) has max timestamp 1005",
         "! at byte 24: no batch in the log ends with offset 14",
         "! at byte 36: 3 bytes remain, but an entry needs 12",
     ]
