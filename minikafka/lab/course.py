@@ -35,7 +35,7 @@ CHAPTERS = [
     Chapter(
         "00",
         "00_the_whole_game.ipynb",
-        "The whole game in ten minutes",
+        "The whole game in 15 minutes",
         "A café writes orders, and two consumers read them: in a simulator, on a socket, "
         "and with a third-party client.",
         "write records, read them again, and identify offset, high watermark, position and lag.",

@@ -11,7 +11,7 @@
 # ---
 
 # %% [markdown] tags=["opening"]
-# # 00 · The whole game in ten minutes
+# # 00 · The whole game in 15 minutes
 #
 # ![Three brokers store orders. One of them dies, and another takes over.](failover.svg)
 

@@ -96,4 +96,4 @@ reveal("try.a", first.offset)
 # The answer comes from a broker that uses Kafka's protocol and file format, and runs inside this
 # notebook.
 #
-# **Next:** [00 · The whole game in ten minutes](00_the_whole_game.ipynb)
+# **Next:** [00 · The whole game in 15 minutes](00_the_whole_game.ipynb)

@@ -104,7 +104,7 @@ def test_make_lab_opens_the_contents_page_and_nothing_in_front_of_it(
         theatre.press("Home")
         theatre.get_by_text("The run begins").wait_for(timeout=60_000)
         # From the list of chapters; the page's last line leads there, too.
-        page.get_by_role("link", name="00 · The whole game in ten minutes").first.click()
+        page.get_by_role("link", name="00 · The whole game in 15 minutes").first.click()
         page.get_by_role("heading", name="Start a broker").wait_for(timeout=60_000)
         assert session.outside == []
         page.close()
@@ -253,7 +253,7 @@ def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     progress_file.write_text(json.dumps({**before, "exercises": ["00.2"]}))
     page.evaluate(SHOW, "Progress()")
     page.get_by_title("exercise 00.2: accepted").wait_for(timeout=20_000)
-    page.locator(".mk-progress").get_by_role("link", name="The whole game in ten minutes").click()
+    page.locator(".mk-progress").get_by_role("link", name="The whole game in 15 minutes").click()
     page.get_by_role("heading", name="Why a log?").wait_for(timeout=60_000)
     tabs = page.locator(".lm-DockPanel-tabBar .lm-TabBar-tabLabel").all_text_contents()
     assert tabs == ["index.ipynb", CHAPTER]
