@@ -14,7 +14,7 @@ elapsed. The destination depends on the request:
 
     create, grow, delete       the controller that Metadata names; with KRaft this is any
     topics                     broker, which forwards to the controller
-    list, describe topics      any broker: each has all metadata
+    list, describe topics      any broker: each has all the metadata
     delete records             the leader of each partition
     topic configs              any broker; likewise group configs and cluster-wide defaults
     broker configs             that broker: only it knows its own file
@@ -412,7 +412,7 @@ class Admin(Facade):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Change the configs of these resources. None resets a config to its default.
+        """Change the configs for these resources. None resets a config to its default.
 
         A resource is ("topic", name), ("group", id), ("broker", id), or ("broker", "") for all
         brokers. The configs of ("logger", broker id) are loggers, and their values are levels such
@@ -474,7 +474,7 @@ class Admin(Facade):
         self._call(CONTROLLER, body, answers.quotas_altered)
 
     def describe_quotas(self, entity: Mapping[str, str | None] = {}) -> list[Quotas]:
-        """Return the quotas of all matching entities (default: all quotas)."""
+        """Return the quotas for all matching entities (default: all quotas)."""
         components = [
             ComponentData(kind, DEFAULT_NAME if name is None else THIS_NAME, name)
             for kind, name in starmap(quota_entity, mapping("entity", entity, _ENTITY).items())

@@ -95,7 +95,7 @@ class ClusterDescription:
 
 
 class Quotas(NamedTuple):
-    """The quotas of one entity: {"client-id": "reports"}, {"producer_byte_rate": 1000.0}.
+    """The quotas for one entity: {"client-id": "reports"}, {"producer_byte_rate": 1000.0}.
 
     The name None stands for the default for that entity type.
     """

@@ -57,7 +57,7 @@ LAST_WITH_ONE_KEY = 3  # FindCoordinator 4 has a different format, for many grou
 
 
 class Group(NamedTuple):
-    """Stands for the broker that coordinates this group."""
+    """Represents the broker that coordinates this group."""
 
     id: str
 
@@ -145,7 +145,7 @@ class AdminNode(ClientNode):
         return task.result
 
     def mark_new(self, now: int, topics: Iterable[str]) -> None:
-        """Mark these topics, or their partitions, as new: some brokers may not know them yet."""
+        """Mark these topics, or their partitions, as new: brokers may not know about them yet."""
         self._new_until |= dict.fromkeys(topics, now + NEW_TOPIC_US)
 
     def deleted(self, topics: Iterable[str]) -> None:

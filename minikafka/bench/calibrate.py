@@ -134,7 +134,7 @@ PROBES = {
 
 
 def warm(address: str) -> None:
-    """Send requests until a JVM is warm."""
+    """Send requests until the JVM is warm."""
     perform(Sockets(address), ALONE, WARM)
 
 

@@ -67,7 +67,7 @@ class Plan:
         return (self.rounds + 1) * len(list(in_turn(self, 0)))
 
     def count(self, length: int) -> int:
-        """How many records of this length are sent."""
+        """How many records of this length to send."""
         return min(self.most_records, self.most_bytes // length)
 
 

@@ -129,9 +129,9 @@ FAULTS = {
         has_successors=False,
         serves_all=False,
     ),
-    "paused-leader": Fault("a leader stops for 12 s", lambda trial: [trial.leader], *PAUSE),
+    "paused-leader": Fault("a leader pauses for 12 s", lambda trial: [trial.leader], *PAUSE),
     "paused-controller": Fault(
-        "the active controller stops for 12 s", lambda trial: [trial.controller], *PAUSE
+        "the active controller pauses for 12 s", lambda trial: [trial.controller], *PAUSE
     ),
     "disk": Fault("a leader's disk is full", lambda trial: [trial.leader], fill_disk, restart),
     "clock": Fault("a leader's clock jumps by an hour", lambda trial: [trial.leader], *JUMP),
@@ -154,7 +154,7 @@ class Plan:
 
     @property
     def step_count(self) -> int:
-        """How often `advance` is called."""
+        """How many times `advance` is called."""
         return self.rounds * (2 if self.apache else 1)
 
 

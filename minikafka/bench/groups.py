@@ -237,7 +237,7 @@ def settled(address: str, group: str, group_count: int, member_count: int) -> fl
 
 
 def settle(address: str, group: str, group_count: int, member_count: int) -> float:
-    """How long it takes until all members of all groups are in one generation, in ms."""
+    """The time for all members of all groups to reach the same generation, in ms."""
     names = [f"{group}-{number}" for number in range(group_count)]
     members = [Member(address, name) for name in names for _ in range(member_count)]
     for name in names:
@@ -260,7 +260,7 @@ def settle(address: str, group: str, group_count: int, member_count: int) -> flo
 
 
 def are_settled(members: list[Member], member_count: int) -> bool:
-    """Whether each group is in one generation. The members of a group are adjacent in the list."""
+    """Whether each group shares a generation. The members of a group are adjacent in the list."""
     return all(
         0 < members[index].generation == members[index - index % member_count].generation
         for index in reversed(range(len(members)))  # the last members usually settle last

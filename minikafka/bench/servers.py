@@ -202,7 +202,7 @@ class ApacheKafka(Server):
         return self.directory / "server.properties"
 
     def _format(self) -> None:
-        """Write the configs, and let Kafka's own tool prepare the directory."""
+        """Write the configs, and have Kafka's own tool prepare the directory."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self._properties.write_text(self.properties())
         config = str(self._properties)

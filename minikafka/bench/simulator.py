@@ -60,7 +60,7 @@ LOADS: dict[str, tuple[Load, dict[str, Any]]] = {
     "arrivals": (arrivals, {}),
     "requests": (requests, {"linger_ms": 0}),
 }
-"""The load function and the producer configs of each workload."""
+"""The load function and the producer configs for each workload."""
 
 
 def world(load: str, bytes_on_wire: bool) -> Simulator:

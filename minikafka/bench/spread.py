@@ -27,7 +27,7 @@ EQUAL_BATCHES = {
 }
 EQUAL_FETCHES = {**LARGE_FETCHES, "fetch.message.max.bytes": LARGE_FETCHES["fetch.max.bytes"]}
 """Lets one partition fill a response as much as many partitions can. librdkafka has one fetch in
-flight, and a larger response delays its next fetch longer.
+flight, and a larger response delays its next fetch more.
 """
 Figures = dict[str, float]
 

@@ -41,10 +41,10 @@ BATCHES, FEWEST, MOST = 600, 8_000, 60_000
 """The full-speed program fills BATCHES batches, but sends between FEWEST and MOST records."""
 
 MEASURES = {
-    "records_per_s": "records a second",
+    "records_per_s": "records per second",
     "p50_ms": "median latency, ms",
     "p99_ms": "p99 latency, ms",
-    "requests": "requests a second",
+    "requests": "requests per second",
 }
 Figures = dict[str, float]
 

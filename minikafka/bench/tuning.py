@@ -42,7 +42,7 @@ Figures = dict[str, float]
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """Minimise the measure `objective` while the measure `limited` is at most `limit`."""
+    """Minimise the `objective` metric while the `limited` metric is at most `limit`."""
 
     name: str
     per_s: int

@@ -30,7 +30,7 @@ GONE = (ErrorCode.BROKER_NOT_AVAILABLE,)
 
 
 class ActiveController:
-    """Handles the requests of other nodes, and fences brokers whose process is gone."""
+    """Handles requests from other nodes, and fences brokers whose process is gone."""
 
     def __init__(self, member: Member) -> None:
         self.member = member

@@ -1,4 +1,4 @@
-"""Changes the configs of a topic, a group, this broker or all brokers, for both config APIs.
+"""Changes the configs for a topic, a group, this broker or all brokers, for both config APIs.
 
       topic t       overrides for t                                retention.ms, …
       broker 1      overrides broker 1's file                      log.retention.ms, …
@@ -56,7 +56,7 @@ def alter(
     response: Callable[[list[Outcome]], Any],
     with_loggers: bool = False,
 ) -> None:
-    """Change the configs of each resource. `response` builds the response from the outcomes."""
+    """Change the configs for each resource. `response` builds the response from the outcomes."""
     validate_only = request.body.validate_only
     counts = Counter(resource for resource, _ in wanted)
     outcomes: list[Outcome] = []
@@ -98,7 +98,7 @@ def alter(
 
 
 def _rules(broker: Broker, configs: Configs, resource: Resource) -> Rules:
-    """The rules for changing a resource. `configs` holds the configs of all resources."""
+    """The rules for changing a resource. `configs` holds the configs for all resources."""
 
     def check_topic(own: Mapping[str, str], changed: Set[str]) -> None:
         LogConfig.check_together(own, vars(broker.config))

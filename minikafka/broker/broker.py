@@ -312,7 +312,7 @@ class Broker(Node):
             if versions is None or not (
                 versions[0] <= version <= versions[1] or type(body) is ApiVersionsRequest
             ):
-                reason = f"{body.NAME} version {version} is not served"
+                reason = f"{body.NAME} version {version} is not supported"
                 self.outbox.append(Closed(message.channel, reason))
                 return
             if "request" not in self.loggers.unwanted:

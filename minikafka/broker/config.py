@@ -110,8 +110,8 @@ class BrokerConfig(
         True, "Create an unknown topic when a client asks for its metadata and allows it."
     )
     delete_topic_enable: bool = boolean(True, "Whether topics may be deleted.")
-    num_partitions: int = int_(1, "The default number of partitions of a new topic.", at_least(1))
-    default_replication_factor: int = int_(1, "The default replication factor of a new topic.")
+    num_partitions: int = int_(1, "The default number of partitions for a new topic.", at_least(1))
+    default_replication_factor: int = int_(1, "The default replication factor for a new topic.")
     fetch_max_bytes: int = int_(
         55 << 20,
         "The maximum size of a fetch response's records; a single larger batch is still sent.",

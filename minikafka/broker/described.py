@@ -77,7 +77,7 @@ FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.value
 
 
 def read_lines(name: str) -> list[str]:
-    """Read a file in this package. Importing `importlib.resources` would add 8 ms to the start."""
+    """Read a file in this package. Importing `importlib.resources` would add 8 ms to startup."""
     return (pkgutil.get_data("minikafka.broker", name) or b"").decode().splitlines()
 
 
@@ -95,7 +95,7 @@ def other_keys() -> list[ConfigKey]:
 
 
 def topic_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntry]:
-    """All configs of a topic with the overrides `own`, by name."""
+    """All configs for a topic with the overrides `own`, by name."""
     effective = layers.effective.topic(own)
     overrides = LogConfig.TABLE.parse_known(own)
     for key in sorted(LogConfig.TABLE, key=lambda key: key.name):
@@ -111,7 +111,7 @@ def topic_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntr
 
 
 def broker_entries(layers: Layers) -> Iterator[ConfigEntry]:
-    """All configs of this broker, by name."""
+    """All configs for this broker, by name."""
     entries = [
         ConfigEntry(
             key,
@@ -130,7 +130,7 @@ def broker_entries(layers: Layers) -> Iterator[ConfigEntry]:
 
 
 def group_entries(layers: Layers, own: Mapping[str, str]) -> Iterator[ConfigEntry]:
-    """All configs of a group with the overrides `own`, by name."""
+    """All configs for a group with the overrides `own`, by name."""
     others = {key.name: key for key in other_keys()}
     overrides = GroupConfig.TABLE.parse_known(own)
     for key in sorted(GroupConfig.TABLE, key=lambda key: key.name):

@@ -123,7 +123,7 @@ def _check_local_retention(topic: LogConfig, dynamic: Mapping[str, str]) -> None
 
 
 def stored(configs: Configs, static: BrokerConfig) -> tuple[Layers, list[LeftOut]]:
-    """Like `layered`, but takes the configs of all resources in the metadata log."""
+    """Like `layered`, but takes the configs for all resources in the metadata log."""
     defaults, own = (configs.get((BROKER_RESOURCE, name), {}) for name in ("", str(static.node_id)))
     return layered(static, defaults, own)
 

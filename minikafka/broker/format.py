@@ -60,7 +60,7 @@ def format_directory(files: Files, identity: Identity, voters: VoterSet, now: in
     """Write a node's initial files. Without `voters`, it discovers them later. `now` is in µs.
 
     Raises WrongDirectory if the directory is formatted, or if this node's id is among the voters
-    with another directory.
+    with a different directory.
     """
     if files.exists(META_PROPERTIES):
         raise WrongDirectory("this directory is already formatted; remove it to start over")

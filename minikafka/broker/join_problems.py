@@ -83,7 +83,7 @@ class JoinProblems:
                 why = f"node.id = {node_id}: another broker has this id, at {other}; {OTHER_ID}"
             case ErrorCode.INCONSISTENT_CLUSTER_ID:
                 why = f"cluster.id = {cluster_id} in meta.properties: the controllers belong to "
-                why += "another cluster; use another directory, or name other controllers"
+                why += "another cluster; use another directory, or specify different controllers"
             case ErrorCode.INVALID_REGISTRATION:
                 why = "directory.id in meta.properties: another broker has this id, so this "
                 why += "directory is a copy; use an empty one"

@@ -1,4 +1,4 @@
-"""A node of a cluster: a broker, a controller, or both (`process.roles`).
+"""A cluster node: a broker, a controller, or both (`process.roles`).
 
       ┌ quorum       raft.py: the metadata log, the same on all nodes
       ├ controller   active_controller.py, while this node leads the quorum: changes the metadata

@@ -65,7 +65,7 @@ class Purgatory:
     def park(self, operation: Delayed, keys: Iterable[Hashable]) -> None:
         """Park `operation` until its deadline, or until a change to one of `keys` completes it."""
         watched = tuple(dict.fromkeys(keys))
-        assert operation.channel not in self._parked, f"{operation.channel} waits twice"
+        assert operation.channel not in self._parked, f"{operation.channel} is already waiting"
         timer = self._timers.at(operation.deadline, partial(self._expire, operation))
         self._parked[operation.channel] = _Parked(operation, watched, timer)
         for key in watched:

@@ -3,7 +3,7 @@
       producer_byte_rate = 1000 B/s          11 windows of one second
                                              ┌───┬───┬───┬─ … ─┬───┐
       request of 16,000 B     ──► charge ──► │   │   │   │     │16k│  16,000 B in (at least) 10 s
-                                             └───┴───┴───┴─ … ─┴───┘  = 1,600 B/s: 600 too fast
+                                             └───┴───┴───┴─ … ─┴───┘  = 1,600 B/s: 600 over
       immediate response, throttle_time_ms = 600 / 1000 * 10 s = 6,000
       and the connection is muted for 6 s
 
@@ -144,7 +144,7 @@ class Quotas:
             self._rates[key, found[0]].add(-amount, now)
 
     def changes(self, key: str, request: Request, strict_from: int, now: int) -> Changes:
-        """The mutation quota of one request. It is strict from version `strict_from` on."""
+        """The mutation quota for one request. It is strict from version `strict_from` on."""
         found = self.bound(key, request.client_id)
         if found is None:
             return Changes(None, 0.0, strict=False)

@@ -5,7 +5,7 @@
       sequence 6    NOT_ENOUGH_REPLICAS again, because the broker caused the gap
 
 Differs: Kafka refuses the batch after a temporarily refused one with OUT_OF_ORDER_SEQUENCE_NUMBER.
-librdkafka then sends the unacknowledged batches of all partitions under a new epoch, so those that
+librdkafka then sends the unacknowledged batches in all partitions under a new epoch, so those that
 were already written are written twice. Here that batch gets the same error as the one before it.
 Differs: if the refused batch was a producer's first, Kafka accepts the next one, and the records
 are reordered. Here the next one is refused, too.

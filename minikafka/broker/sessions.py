@@ -10,7 +10,7 @@ last reported about each (high watermark, log start offset). An incremental requ
 partitions that are new or whose offset has moved. An incremental response leaves out every
 partition that has no records, no error and no other change.
 
-The epoch numbers the requests of a session. A duplicated or lost request shows up as a wrong epoch,
+The epoch numbers the requests in a session. A duplicated or lost request shows up as a wrong epoch,
 and the client falls back to a full fetch, so neither side has to guess what the other knows.
 
 The cache is bounded (`max.incremental.fetch.session.cache.slots`). A full cache refuses a new
@@ -147,7 +147,7 @@ class SessionlessFetch:
 
     @property
     def is_superseded(self) -> bool:
-        """Whether a newer fetch of the same session has replaced this one."""
+        """Whether a newer fetch in the same session has replaced this one."""
         return False
 
     def __init__(self, wanted: list[Wanted]) -> None:
@@ -207,7 +207,7 @@ class IncrementalFetch(SessionlessFetch):
 
 
 class SessionCache:
-    """All sessions of a broker, least recently used first."""
+    """All of a broker's sessions, least recently used first."""
 
     def __init__(self, slots: int, random: Random) -> None:
         self.slots = slots

@@ -11,7 +11,7 @@ cluster.py       show and change topics, configs and quotas
 steer.py         show the quorum, elect leaders, move partitions
 groups.py        show and reset consumer group offsets
 position.py      where to start reading: the beginning, an offset, a time
-produce.py       send the lines of a file as records
+produce.py       send the lines in a file as records
 lines.py         reads lines in the encoding that a file declares
 records.py       print the records in a topic or a file
 chaos.py         test a simulated cluster with random faults

@@ -77,7 +77,7 @@ def delete_topics(names: tuple[str, ...], server: str) -> None:
 def describe_topics(
     names: tuple[str, ...], offline: bool, under_replicated: bool, server: str, json_: bool
 ) -> None:
-    """Show the partitions of topics, with leaders and replicas.
+    """Show each topic's partitions, with leaders and replicas.
 
     Without a TOPIC, all topics are shown.
     """
@@ -125,7 +125,7 @@ def grow_topic(topic: str, partitions: int, server: str) -> None:
 )
 @bootstrap
 def trim_topic(topic: str, partition: int, before: int, server: str) -> None:
-    """Delete the oldest records of a partition.
+    """Delete the oldest records in a partition.
 
     Prints the partition's new start offset.
     """
@@ -228,7 +228,7 @@ def describe_configs(kind: str, name: str, all_: bool, server: str, json_: bool)
 def alter_configs(
     kind: str, name: str, configs: tuple[tuple[str, str], ...], unset: tuple[str, ...], server: str
 ) -> None:
-    """Change the configs of a topic, group or broker.
+    """Change the configs for a topic, group or broker.
 
     NAME is a topic, a group or a broker id. `broker ""` changes all brokers, and `logger ID`
     changes a broker's log levels until it restarts. If any change is rejected, none is applied.

@@ -48,7 +48,7 @@ def sim(
         return
     if scenario not in scenarios.SCENARIOS:
         names = ", ".join(scenarios.SCENARIOS)
-        wrong = f"no scenario {scenario}" if scenario else "specify a scenario"
+        wrong = f"unknown scenario {scenario}" if scenario else "specify a scenario"
         raise click.UsageError(f"{wrong}; choose from: {names}")
     try:
         world = scenarios.run(scenario, seed)
@@ -257,7 +257,7 @@ def bench_failover(
     from minikafka.bench import failover
 
     if unknown := sorted({*faults} - {*failover.FAULTS}):
-        raise click.UsageError(f"no fault {unknown[0]}; choose from: {', '.join(failover.FAULTS)}")
+        raise click.UsageError(f"unknown fault {unknown[0]}; choices: {', '.join(failover.FAULTS)}")
     if apache and {*faults} & {*failover.CLOCKS}:
         raise click.UsageError("Apache Kafka's clock cannot be set forward")
     run_benchmark(failover, failover.Plan(rounds, faults or failover.KILLS, apache), file)
@@ -279,7 +279,7 @@ def require_librdkafka() -> None:
     type=click.IntRange(min=1),
     default=10,
     show_default=True,
-    help="Size of the log at the end of a round; the disk needs 1.5 times as much.",
+    help="Size of the log at the end of a round; needs 1.5 times this in disk space.",
 )
 @results_file
 def bench_flat(rounds: int, size_mb: int, largest_gb: int, file: IO[str] | None) -> None:
@@ -413,7 +413,7 @@ def run_benchmark(benchmark: Any, plan: Any, file: IO[str] | None) -> None:
 def bench_widgets(json_: bool) -> None:
     """Measure how fast the notebook widgets draw.
 
-    Reports frame times, the time to the first drawing and the delay after a slider is released, in
+    Reports frame times, the time to first render and the delay after a slider is released, in
     ms, in headless Chromium.
     """
     from importlib.util import find_spec

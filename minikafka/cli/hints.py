@@ -36,7 +36,7 @@ KAFKA_OPTIONS = {
     "--to-latest": "--to end",
     "--to-offset": "--to",
 }
-"""Options of Kafka's command-line tools, and their equivalents in minikafka."""
+"""Options from Kafka's command-line tools, and their equivalents in minikafka."""
 
 
 def unknown_command(ctx: click.Context, word: str) -> click.UsageError:
@@ -72,7 +72,7 @@ def _every_command(root: click.Context) -> Iterator[str]:
 def unknown_option(error: click.NoSuchOption) -> str:
     """The error message for an unknown option."""
     name, ctx = error.option_name, error.ctx
-    text = f"no option {name}"
+    text = f"unknown option {name}"
     if ctx is None:
         return text
     command = ctx.command

@@ -55,7 +55,7 @@ DEFAULT_REPLICAS = 3
 @click.option(
     "--controllers",
     type=click.IntRange(min=1),
-    help="Number of controllers: the first brokers are controllers, too.  [default: 3, or all if "
+    help="Number of controllers: the first brokers are also controllers.  [default: 3, or all if "
     "there are fewer]",
 )
 @click.option("--dedicated", is_flag=True, help="Run the controllers as separate processes.")

@@ -1,4 +1,4 @@
-"""`minikafka produce`: send the lines of a file as records.
+"""`minikafka produce`: send the lines in a file as records.
 
 The command stops at the first line that cannot be sent. The error names that line and says how many
 records were sent.

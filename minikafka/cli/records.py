@@ -74,7 +74,7 @@ def consume(
     server: str,
     json_: bool,
 ) -> None:
-    """Print the records of a topic, one per line.
+    """Print the records in a topic, one per line.
 
     Waits for more records until Ctrl-C, unless --count or --until-end is given.
 

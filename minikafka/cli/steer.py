@@ -103,7 +103,7 @@ def reassign(
                 raise click.UsageError(f"--to {brokers}: must be broker ids, such as 3,1")
             wanted = [int(each) for each in brokers.split(",")]
             if len({*wanted}) < len(wanted):
-                raise click.UsageError(f"--to {brokers}: names a broker twice")
+                raise click.UsageError(f"--to {brokers}: lists a broker twice")
     with administer(server, [topic] if topic else []) as admin:
         if topic is not None and partition is not None:
             if throttle is not None and wanted is not None:

@@ -166,6 +166,6 @@ def convert_storage(file: IO[bytes]) -> None:
     convert(files, me, time.time_ns() // 1_000)
     at = me.listeners[0]
     click.echo(
-        f"{data} belongs to a cluster now; start it with `minikafka broker --config {file.name}`, "
+        f"{data} now belongs to a cluster; start it with `minikafka broker --config {file.name}`, "
         f"and others with {SERVERS}={at.host}:{at.port}"
     )

@@ -30,7 +30,7 @@ def topic_name(given: object) -> str:
     if not given:
         raise ValueError("topic must not be empty")
     if len(given) > LONGEST_TOPIC:
-        raise ValueError(f"topic must have at most {LONGEST_TOPIC} characters, not {len(given)}")
+        raise ValueError(f"topic must be at most {LONGEST_TOPIC} characters, not {len(given)}")
     utf8(f"topic {given!r}", given)
     return given
 
@@ -85,7 +85,7 @@ def regular_expression(what: str, given: object) -> re.Pattern[str]:
     try:
         return re.compile(given)
     except re.error as error:
-        raise ValueError(f"{what} {given!r} is not a regular expression: {error}") from None
+        raise ValueError(f"{what} {given!r} is not a valid regular expression: {error}") from None
 
 
 def utf8(what: str, given: str) -> bytes:

@@ -1,4 +1,4 @@
-"""The configs that every client has: Kafka 4.x's names, defaults and bounds.
+"""The configs common to all clients: Kafka 4.x's names, defaults and bounds.
 
 Not done: SSL and SASL; `security.protocol` can only be PLAINTEXT.
 """
@@ -14,7 +14,7 @@ REBOOTSTRAP = "rebootstrap"
 
 
 class ClientConfig(Config, kind="client"):
-    """The configs that every client has."""
+    """The configs common to all clients."""
 
     bootstrap_servers: tuple[str, ...] = list_(
         (), "The host:port addresses that the client uses to discover the cluster."

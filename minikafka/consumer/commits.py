@@ -311,7 +311,7 @@ class Commits(_Tasks):
     def failure(self, now: int, tp: TopicPartition, code: ErrorCode) -> KafkaError:
         if code in NOT_A_MEMBER and not self._has_rejoined():
             return self.membership.on_removed(code)
-        return KafkaError(code, f"cannot commit the offset of {tp}: {code.description}")
+        return KafkaError(code, f"cannot commit the offset for {tp}: {code.description}")
 
 
 class Committed(_Tasks):

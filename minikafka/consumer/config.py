@@ -178,7 +178,7 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
     )
     group_protocol: str = string(
         "classic",
-        "Who assigns the partitions. With classic, a member of the group does it. With "
+        "Who assigns the partitions. With classic, a group member does. With "
         "consumer, the broker does it, and members keep reading during a rebalance (KIP-848).",
         _Protocol(),
     )

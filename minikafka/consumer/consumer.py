@@ -190,7 +190,7 @@ class Consumer(Facade):
         if not isinstance(given.pattern, str):
             raise TypeError(f"{given!r} must hold a string such as 'orders-.*'")
         if not 0 < len(utf8("pattern", given.pattern)) <= MAX_STRING_BYTES:
-            raise ValueError(f"a SubscriptionPattern must have 1 to {MAX_STRING_BYTES} bytes")
+            raise ValueError(f"a SubscriptionPattern must be 1 to {MAX_STRING_BYTES} bytes")
         if self.config.group_protocol == "classic":
             raise ValueError("a SubscriptionPattern needs group.protocol = consumer")
         return given
@@ -432,7 +432,7 @@ class Consumer(Facade):
             return position
         if (trouble := state.trouble()) is not None:
             raise trouble
-        why = f"found no position for {tp} in {timeout:g} ms{self._node.trouble}"
+        why = f"no position found for {tp} in {timeout:g} ms{self._node.trouble}"
         raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, why)
 
     def current_lag(self, partition: tuple[str, int]) -> int | None:

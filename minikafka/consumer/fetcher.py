@@ -5,7 +5,7 @@
                     └───────── OFFSET_OUT_OF_RANGE ◄──────┘
 
 **When to fetch.** A partition is fetched when it has a position and no fetched records are left.
-That is all the flow control that a consumer needs: if the program rarely calls poll, one response
+That is all the flow control a consumer needs: if the program rarely calls poll, one response
 per partition is buffered, and nothing more is fetched. Each broker has at most one fetch in flight,
 covering all its partitions. The fetch has its own connection, since the broker may delay the
 response for fetch.max.wait.ms, and requests behind it would have to wait too (client/node.py).
@@ -557,7 +557,7 @@ class FetcherNode(ClientNode):
             return
         if fetched.is_empty:
             # A broker always sends at least one whole batch. Without one, the position cannot move.
-            why = f"{state.tp} at offset {position}: {len(records)} bytes, but no whole batch"
+            why = f"{state.tp} at offset {position}: {len(records)} bytes, but no complete batch"
             self.fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
             return
         state.fetched = fetched
@@ -579,7 +579,7 @@ class FetcherNode(ClientNode):
         if state.replica != NO_REPLICA:
             state.replica = NO_REPLICA
         elif self.config.auto_offset_reset == "none":
-            why = f"{state.tp} does not hold offset {state.position}, and auto.offset.reset is none"
+            why = f"{state.tp} has no offset {state.position}, and auto.offset.reset is none"
             self.fail(state, KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, why))
         else:
             state.move(None)

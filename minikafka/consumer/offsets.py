@@ -191,7 +191,7 @@ class Lookups:
                 continue
             if lookup.deadline <= now:
                 code = ErrorCode.REQUEST_TIMED_OUT
-                why = f"found no offset for {lookup.tp} in time{self.node.trouble}"
+                why = f"no offset found for {lookup.tp} in time{self.node.trouble}"
                 lookup.then(now, KafkaError(code, why))
                 continue
             kept.append(lookup)

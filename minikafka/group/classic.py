@@ -73,7 +73,7 @@ class State(Enum):
 TRANSITIONS: dict[tuple[State, State], str] = {
     (State.EMPTY, State.PREPARING): "a member joins",
     (State.PREPARING, State.COMPLETING): "all members have joined, or time is up",
-    (State.PREPARING, State.EMPTY): "no member is left",
+    (State.PREPARING, State.EMPTY): "no members remain",
     (State.COMPLETING, State.STABLE): "the leader's assignment is in the log",
     (State.COMPLETING, State.PREPARING): "a member joins, leaves or times out",
     (State.STABLE, State.PREPARING): "a member joins, leaves or times out",

@@ -1,4 +1,4 @@
-"""The committed offsets of all groups: how far each group has read.
+"""The committed offsets for all groups: how far each group has read.
 
       offset  record                            of group "g", partition t-0    open transactions
       10      g, t-0: 42                        42

@@ -34,8 +34,8 @@ class MemberState(Enum):
 TRANSITIONS: dict[tuple[MemberState, MemberState], str] = {
     (MemberState.STABLE, MemberState.UNREVOKED): "a new target takes partitions away",
     (MemberState.STABLE, MemberState.UNRELEASED): "other members still own its new partitions",
-    (MemberState.UNREVOKED, MemberState.UNRELEASED): "it has revoked, but other members have not",
-    (MemberState.UNREVOKED, MemberState.STABLE): "it has revoked, and has its whole target",
+    (MemberState.UNREVOKED, MemberState.UNRELEASED): "it is done revoking, but others are not",
+    (MemberState.UNREVOKED, MemberState.STABLE): "it is done revoking and has its full target",
     (MemberState.UNRELEASED, MemberState.STABLE): "it has received all its target partitions",
     (MemberState.UNRELEASED, MemberState.UNREVOKED): "a new target takes partitions away",
 }

@@ -7,7 +7,7 @@
       value  00 03 │ generation 5, protocol, leader, members      version 3, with their assignments
       value  null                                                 the group is deleted
 
-The topic is compacted: the latest value of each key wins. Formats and versions match
+The topic is compacted: the latest value for each key wins. Formats and versions match
 Apache Kafka 4.3, so a partition can move between its brokers and ours, and `kafka-dump-log
 --offsets-decoder` can print it.
 

@@ -199,7 +199,7 @@ class Chaos:
         self.check_records()
 
     def give_up(self) -> None:
-        raise Violation("Progress: a call does not return")
+        raise Violation("Progress: a call never returned")
 
     # --- clients ---
     def write(self, producer: Producer, number: int) -> None:

@@ -115,7 +115,7 @@ CHAPTERS = [
         "10",
         "10_compaction.ipynb",
         "Compaction: a log that remembers keys",
-        "The cleaner keeps the last record of each key. You watch it work, delete a key, and make "
+        "The cleaner keeps the last record for each key. You watch it work, delete a key, and make "
         "a consumer miss the deletion.",
         "build a table from a log, and choose how soon old values and tombstones disappear.",
     ),

@@ -49,7 +49,7 @@ class View(NamedTuple):
 
 
 class Invariants:
-    """Watches the brokers of one cluster."""
+    """Watches the brokers in one cluster."""
 
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
         self.hosts = {host.node.static.node_id: host for host in hosts}

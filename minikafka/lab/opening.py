@@ -1,6 +1,6 @@
 """The opening of a chapter: a widget that plays before any cell has run.
 
-Two cells have the tag "opening": the title with an animated picture, and the code of a widget.
+Two cells have the tag "opening": the title with an animated picture, and the code for a widget.
 
     a code host           runs no scripts, so it shows the animated picture
     the website           plays the widget instead (site/page.py)

@@ -124,7 +124,7 @@ class _Record:
         return Done()
 
     def _use_memory(self, error: OSError) -> Done:
-        _warn(f"progress is not kept: {error}")
+        _warn(f"progress cannot be saved: {error}")
         self._path = None
         return self._remembered
 

@@ -27,7 +27,7 @@ file. Damage is therefore rare, and it loses no records. If a file is missing:
     leader epochs       they are read from the batches
     topic id            the log gets the id of the topic with the same name
 
-A damaged file is reported with the event `file_damaged` and then treated as missing. Only
+A damaged file is reported with a `file_damaged` event and then treated as missing. Only
 meta.properties is required (broker/identity.py refuses to start without it). See Kafka's
 CheckpointFile, PartitionMetadataFile and CleanShutdownFileHandler.
 """

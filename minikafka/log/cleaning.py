@@ -15,7 +15,7 @@ A run has three passes:
    the values that it deletes.
 
 A tombstone (∅, a null value) is kept for `delete.retention.ms` after its first cleaning, so that
-consumers can see it. A transaction marker is kept equally long after its last batch is removed.
+consumers can see it. A transaction marker is kept just as long after its last batch is removed.
 
 Some batches keep their header when all their records are gone:
 

@@ -136,12 +136,12 @@ class LogConfig(Config, kind="topic"):
     )
     local_retention_bytes: int = long(
         -2,
-        "With tiered storage, retention.bytes of the local part; -2 means the same value.",
+        "With tiered storage, retention.bytes for the local part; -2 means the same value.",
         at_least(-2),
     )
     local_retention_ms: int = long(
         -2,
-        "With tiered storage, retention.ms of the local part; -2 means the same value.",
+        "With tiered storage, retention.ms for the local part; -2 means the same value.",
         at_least(-2),
     )
     max_compaction_lag_ms: int = long(
@@ -239,7 +239,7 @@ class LogConfig(Config, kind="topic"):
 
     @property
     def compact(self) -> bool:
-        """Whether the last record of each key must be kept; then every record needs a key."""
+        """Whether the last record for each key must be kept; then every record needs a key."""
         return "compact" in self.cleanup_policy
 
     @property

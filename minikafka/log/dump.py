@@ -247,7 +247,7 @@ def dump(
 ) -> Iterator[Row]:
     """The rows of a file. `name`, without a directory, decides how `data` is read.
 
-    With `records`, the records of each batch are included. If `log` is given, index entries are
+    With `records`, the records in each batch are included. If `log` is given, index entries are
     checked against its batches. Raises UnknownFile immediately. Invalid content yields a ProblemRow
     instead of an exception.
     """
@@ -306,7 +306,7 @@ def _whole_batch(data: Buffer, position: int) -> BatchHeader:
     header = read_header(data, position)
     remaining = len(data) - position
     if header.size_bytes > remaining:
-        raise BadLength(f"{header} has {header.size_bytes} bytes, but only {remaining} remain")
+        raise BadLength(f"{header} is {header.size_bytes} bytes, but only {remaining} remain")
     return header
 
 

@@ -435,7 +435,7 @@ class RealFiles:
             file.write_out()
 
     def lock(self) -> None:
-        """Claim the directory for this process, as Kafka does, by locking the file `.lock`.
+        """Claim the directory for this process, as Kafka does, by locking the `.lock` file.
 
         Raises BlockingIOError if another process holds the lock: two brokers must not share a log.
         """

@@ -146,7 +146,7 @@ class Log:
         """Files to remove, and when (µs). `LogDirectory` removes them for all its logs."""
         self.cleaner: Cleaner | None = None  # set by `LogDirectory`
         self.cleaned_to: int | None = None
-        """The end of the last cleaning. None if compaction has never left a gap in this log."""
+        """Where the last cleaner run ended. None if compaction has never left a gap in this log."""
         self.epochs = epochs
         self.producers = Producers(files, directory, config.producer_id_expiration_ms, emit)
         self.configure(config)

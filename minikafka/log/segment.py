@@ -488,7 +488,7 @@ class Segment:
         except CorruptBatch as error:
             damage = str(error)
         if damage is None and valid_bytes < self.size_bytes:
-            damage = f"{self.size_bytes - valid_bytes} bytes of an unfinished batch"
+            damage = f"{self.size_bytes - valid_bytes} bytes of an incomplete batch"
         self._largest = largest
         self.bytes_since_entry = valid_bytes - indexed
         self.seal()

@@ -97,7 +97,7 @@ NO_ERRORS: Mapping[int, KafkaError] = MappingProxyType({})
 
 @dataclass(frozen=True, slots=True)
 class QueueStatistics:
-    """The open, closed and sent batches of one partition."""
+    """The open, closed and sent batches in one partition."""
 
     topic: str
     partition: int
@@ -346,7 +346,7 @@ class PartitionQueue:
 
     def restart(self, producer: ProducerId) -> None:
         """Renumber all unacknowledged batches from 0, in a new epoch."""
-        assert self.in_flight == 0, f"{self} is renumbered with {self.in_flight} requests in flight"
+        assert self.in_flight == 0, f"{self} renumbered with {self.in_flight} requests in flight"
         unacknowledged, self.pending = self.pending, deque()
         self._begin(producer)
         for batch in unacknowledged:

@@ -72,7 +72,7 @@ class ProducerMetrics:
 
 @dataclass(frozen=True, slots=True)
 class TopicMetrics:
-    """The metrics of one topic (`producer-topic-metrics`)."""
+    """The metrics for one topic (`producer-topic-metrics`)."""
 
     record_send_rate: float
     record_send_total: int
@@ -87,7 +87,7 @@ class TopicMetrics:
 
 @dataclass(frozen=True, slots=True)
 class NodeMetrics:
-    """The metrics of one broker (`producer-node-metrics`)."""
+    """The metrics for one broker (`producer-node-metrics`)."""
 
     request_latency_avg: float | None
     request_latency_max: float | None

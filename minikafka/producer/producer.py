@@ -151,7 +151,7 @@ class Producer(Facade):
     A dict with Kafka's names also works: Producer({"bootstrap.servers": "localhost:9092"}).
 
     `partitioner` replaces Kafka's rule for records without a partition (partitioner.py).
-    `key_serializer` and `value_serializer` convert keys and values that are not bytes yet:
+    `key_serializer` and `value_serializer` convert keys and values that are not already bytes:
     `value_serializer=str.encode`.
 
     A producer is thread-safe. Unknown or invalid configs raise ConfigError.

@@ -5,7 +5,7 @@
       append     cleanup.policy: delete + compact       adds an element to a list
       subtract   cleanup.policy: delete,compact - delete
 
-A request lists only the changed configs, so two people can change different configs of a topic
+A request lists only the changed configs, so two people can change different configs for a topic
 without undoing each other's work (KIP-339). The old AlterConfigs lists all configs to set, and
 resets the rest. Both APIs produce a list of changes, which is applied atomically.
 

@@ -25,7 +25,7 @@ class Listener(Protocol):
 
     def on_leader(self, leader_id: int, epoch: int, now: int) -> None:
         """The quorum has a new leader, or none (-1). If it is this node, the listener has already
-        received all records of earlier epochs."""
+        received all records from earlier epochs."""
         ...
 
     def on_committed(self, records: Iterable[Record], end_offset: int, now: int) -> None:

@@ -55,7 +55,7 @@ class Rules(NamedTuple):
 
 
 def settle(old: PartitionImage, wanted: PartitionImage, rules: Rules) -> PartitionImage:
-    """Complete the state `wanted`: finish a reassignment, elect a leader, and update the epochs."""
+    """Complete the `wanted` state: finish a reassignment, elect a leader, and update the epochs."""
     new = _finish_reassignment(wanted)
     new = new._replace(eligible_leader_replicas=_eligible(old, new, rules))
     leader, is_unclean = _elect(old, new, rules)

@@ -10,7 +10,7 @@ requests the next record only when the previous one is on its disk. In the Raft 
 sends records and counts the responses (§5.3). Here, it counts the Fetch requests.
 
 These requests also show that the followers are alive. If no majority fetches, the leader may have
-been replaced without noticing, so it resigns (Raft's thesis, §6.2, "check quorum").
+been replaced without noticing, so it resigns (Ongaro's thesis, §6.2, "check quorum").
 """
 
 from __future__ import annotations

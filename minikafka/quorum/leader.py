@@ -4,7 +4,7 @@
                   │                                                 ├─ a majority: committed
                   └──────► waiting fetches ─► followers' next Fetch  ┘
 
-The leader sends records to the followers while it is still flushing them (Raft's thesis, §10.2.1),
+The leader sends records to the followers while it is still flushing them (Raft thesis, §10.2.1),
 so a commit takes one flush instead of two.
 
 Records from earlier epochs are never committed by counting alone (Raft §5.4.2). A leader therefore

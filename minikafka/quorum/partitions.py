@@ -10,7 +10,7 @@
 
 A leader's view of its partition may be out of date, so its request includes the leader epoch and
 the partition epoch, and is rejected if either is stale. A member of the new ISR is accepted only in
-the broker epoch in which it has caught up (KIP-903).
+the broker epoch in which it caught up (KIP-903).
 
 Each partition succeeds or fails independently. See Kafka's ReplicationControlManager; KIP-455,
 KIP-497, KIP-704, KIP-841.

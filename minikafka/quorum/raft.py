@@ -104,7 +104,7 @@ TRANSITIONS: dict[tuple[Role, Role], str] = {
     (Role.CANDIDATE, Role.PROSPECTIVE): "the election is lost or takes too long",
     (Role.CANDIDATE, Role.FOLLOWER): "another node is elected",
     (Role.CANDIDATE, Role.UNATTACHED): "a higher epoch begins",
-    (Role.LEADER, Role.RESIGNED): "no majority fetches any more, or the node stops",
+    (Role.LEADER, Role.RESIGNED): "a majority is no longer fetching, or the node stops",
     (Role.LEADER, Role.FOLLOWER): "a higher epoch has a leader",
     (Role.LEADER, Role.UNATTACHED): "a higher epoch begins",
     (Role.LEADER, Role.OBSERVER): "a higher epoch begins while the leader removes its own vote",
@@ -135,7 +135,7 @@ class Context(Listener, Protocol):
     peers: Peers
     cluster_id: str
     bootstrap_ids: Sequence[int]
-    """Nodes to ask for the leader besides the voters (`controller.quorum.bootstrap.servers`)."""
+    """Nodes besides the voters to ask who leads (`controller.quorum.bootstrap.servers`)."""
 
     def emit(self, kind: str, **fields: Any) -> None: ...
 

@@ -4,12 +4,12 @@
       AddRaftVoter(4) ─►
                          ApiVersions ──────────────► can it take part?      ◄── kraft.version 0 to 1
                          has it caught up?
-                         append KRaftVoters(1 2 3 4)                        a majority is three now
+                         append KRaftVoters(1 2 3 4)                        a majority is now three
             ◄── done     ... is committed
 
 Only one voter is added or removed at a time, and the next change waits until that is committed: see
 voters.py. The Raft paper (§6) changes any number at once through a joint configuration, which needs
-two majorities; Raft's thesis (§4.1) prefers single changes as simpler. A leader may remove itself.
+two majorities; Ongaro's thesis (§4.1) prefers simpler, single changes. A leader may remove itself.
 It leads until that is committed, without counting itself, and then resigns.
 
 With kraft.version 0, the voters are in every node's config, and cannot change. `upgrade` writes

@@ -52,7 +52,7 @@ from minikafka.wire.schema import Message
 
 DIRECTORY = f"{METADATA_TOPIC}-0"
 TOPIC_ID = bytes(15) + b"\x01"
-"""The id of the topic `__cluster_metadata`, the same in every cluster."""
+"""The id of the `__cluster_metadata` topic, the same in every cluster."""
 
 METADATA_LEVEL = 30
 """4.3-IV0, the default `metadata.version` if the log does not specify one."""

@@ -30,7 +30,7 @@ DEFAULT = -1
 """As a partition count or replication factor: use the broker's default or the assignments."""
 
 MAX_NAME_LENGTH = 249
-"""The directory is called `<name>-<partition>`, and file names may have 255 characters."""
+"""The directory is called `<name>-<partition>`, and file names are limited to 255 characters."""
 
 LEGAL_CHARACTERS = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")
 INTERNAL_TOPICS = frozenset(["__consumer_offsets", "__transaction_state", "__share_group_state"])
@@ -226,7 +226,7 @@ def check_topic_name(name: str) -> None:
     if not name:
         reason = "a topic name must not be empty"
     elif name in (".", ".."):
-        reason = f"{name!r} cannot be a topic name"
+        reason = f"{name!r} is not a valid topic name"
     elif len(name) > MAX_NAME_LENGTH:
         reason = f"the topic name has {len(name)} characters; the limit is {MAX_NAME_LENGTH}"
     elif not LEGAL_CHARACTERS.issuperset(name):

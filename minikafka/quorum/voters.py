@@ -5,7 +5,7 @@
       4        KRaftVoters                  1 2 3 4       ← applies as soon as it is appended
       9        KRaftVoters                  1 2 4         ← truncated: the line above applies again
 
-One voter is added or removed at a time (Raft's thesis, §4.1). A majority of the old set and a
+One voter is added or removed at a time (Ongaro's thesis, §4.1). A majority of the old set and a
 majority of the new one then have a voter in common, so they cannot elect two leaders. That is why a
 set takes effect as soon as its record is appended, and why the next change has to wait until this
 one is committed (KIP-853).
@@ -162,7 +162,7 @@ class VoterHistory:
     def may_vote(self, voter: Voter, high_watermark: int) -> bool:
         """Whether this node is a voter, or its removal is not committed yet.
 
-        Such a node keeps acting as a voter (Raft's thesis, §4.2.2). It may be the only one that has
+        Such a node keeps acting as a voter (Raft thesis, §4.2.2). It may be the only one that has
         the record of its removal. The others then need its vote, but cannot get it, because their
         logs are shorter.
         """

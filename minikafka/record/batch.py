@@ -297,7 +297,7 @@ def decompressed(
     header: BatchHeader,
     limit_bytes: int = DECOMPRESSED_LIMIT_BYTES,
 ) -> bytes:
-    """The encoded records of the batch at `position`, decompressed and with checked lengths.
+    """The encoded records in the batch at `position`, decompressed and with checked lengths.
 
     Raises BadCount, CorruptRecords, DecompressionTooLarge above `limit_bytes`, CodecNotAvailable.
     """

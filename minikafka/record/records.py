@@ -1,4 +1,4 @@
-"""Decodes the records of a batch for consumers.
+"""Decodes the records in a batch for consumers.
 
 All numbers in a record are varints (varint.py), except the attributes:
 
@@ -78,7 +78,7 @@ def decode(
     limit_bytes: int = DECOMPRESSED_LIMIT_BYTES,
     check_crc: bool = True,
 ) -> list[Record]:
-    """The records of a batch, with absolute offsets and timestamps.
+    """The records in a batch, with absolute offsets and timestamps.
 
     Also handles control batches, whose keys control.py decodes. Raises a subclass of CorruptBatch,
     DecompressionTooLarge above `limit_bytes`, or CodecNotAvailable.

@@ -49,7 +49,7 @@ def varint_size(value: int) -> int:
 def read_uvarint(data: bytes | bytearray | memoryview, position: int) -> tuple[int, int]:
     """The number at `position`, still in zigzag encoding, and the position after it.
 
-    Raises BadLength if it has more than ten bytes, and IndexError if the data is truncated.
+    Raises BadLength if it exceeds ten bytes, and IndexError if the data is truncated.
     """
     value = shift = 0
     for at in range(position, position + _MAX_BYTES):

@@ -14,7 +14,7 @@ last record, so the leader can tell immediately whether the two logs agree (KIP-
 KIP-320, KIP-595).
 
 A request includes a partition only if its state has changed. The leader and follower cache the rest
-in a fetch session (KIP-227), so a thousand idle partitions cost nothing here. A response has at
+in a fetch session (KIP-227), so a thousand idle partitions cost nothing here. A response holds at
 most `replica.fetch.response.max.bytes`, and partitions that received records move to the end of the
 queue. See Kafka's AbstractFetcherThread and ReplicaFetcherThread.
 

@@ -4,7 +4,7 @@
       t-1: isr 1 3   → 1   ├─► AlterPartition ─► controller ─► each is accepted, refused or
       u-4: isr 1     → 1 3 ┘                                   outdated; no response: retry
 
-When a broker dies, thousands of partitions need a new ISR at the same moment. So all proposals of a
+When a broker dies, thousands of partitions need a new ISR at the same moment. So all proposals in a
 turn share one request, and those that arrive while it is in flight share the next. See Kafka's
 AlterPartitionManager.
 """

@@ -11,7 +11,7 @@ before it could create it. If a log is on disk but not in the image, it belongs 
 broker or its deletion was interrupted. Its records may be valuable, so it is only renamed. A
 directory without a log is left unchanged. See Kafka's ReplicaManager and LogManager.
 
-A broker starts with the image of its last run, whose leaders may be out of date. So partitions with
+A broker starts with its last run's image, whose leaders may be out of date. So partitions with
 other replicas get their roles only after the broker has joined the cluster (`join`).
 
 Not done: moving a partition between directories.
@@ -414,7 +414,7 @@ class ReplicaManager:
         self.copying.throttle(name, config.follower_replication_throttled_replicas)
 
     def poll(self, now: int) -> int:
-        """Run the periodic tasks of the logs. Returns the time of the next call."""
+        """Run the logs' periodic tasks. Returns the time of the next call."""
         return self.logs.poll(now)
 
     def close(self, now: int) -> None:

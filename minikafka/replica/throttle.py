@@ -9,7 +9,7 @@ Only out-of-sync replicas are throttled. Throttling an in-sync replica would del
 push it out of the ISR. Its bytes still count towards the rate, so the limit must exceed the rate at
 which producers write, or a new replica never catches up.
 
-A leader sends no records of a throttled partition while its rate is too high: the follower's fetch
+A leader sends no records for a throttled partition while its rate is too high: the follower's fetch
 waits as if there were nothing new. A follower does not fetch such a partition. See Kafka's
 ReplicationQuotaManager.
 

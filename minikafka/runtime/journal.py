@@ -51,7 +51,7 @@ def log_event(node: str, kind: str, fields: Mapping[str, Any]) -> None:
 
 
 class _LazyFields:
-    """Formats the fields of a log message only when the message is printed."""
+    """Formats the fields in a log message only when the message is printed."""
 
     def __init__(self, fields: Mapping[str, Any]) -> None:
         self.fields = fields

@@ -33,7 +33,7 @@ _INTERNAL = {"add_callback", "tell"}  # public only because a DeliveryFuture cal
 
 
 class Call:
-    """One call. `created` holds the machines, clients or futures that it has returned."""
+    """One call. `created` holds the machines, clients or futures that it returned."""
 
     __slots__ = ("arguments", "created", "function", "keywords", "took_us")
 
@@ -77,7 +77,7 @@ class Recording:
         self.current: list[Call] | None = self.calls
         """The list for the next call. None while minikafka's own code runs, and after `stop`."""
         self.problem = ""
-        """Why the recording has stopped."""
+        """Why the recording stopped."""
         self._count = self._bytes = 0
         self._clients: list[Any] = []
 

@@ -68,7 +68,7 @@ def run_broker(
         and "stays_alone" not in broker.loggers.unwanted
     ):
         ignored = f"controller.quorum.{'voters' if membership.voters else 'bootstrap.servers'}"
-        why = f"a stand-alone broker has written this directory; {ignored} is ignored"
+        why = f"a stand-alone broker has used this directory; {ignored} is ignored"
         why += " until `minikafka storage convert` makes it the first node of a cluster"
         log_event(broker.name, "stays_alone", {"directory": data, "why": why})
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):

@@ -7,7 +7,7 @@
 
 Nothing happens between two entries, so virtual time jumps from one to the next, and an hour of
 waiting costs nothing. Entries with equal times are ordered by number, and every random generator is
-derived from the seed and its user's name. The same seed therefore gives the same trace, byte for
+derived from the seed and its owner's name. The same seed therefore gives the same trace, byte for
 byte.
 
 The public clients (`Producer`, `Consumer`, `Admin`) work as they do on sockets. A blocking call
@@ -250,7 +250,7 @@ class Simulator:
 
     def _require_free(self, address: str | None) -> None:
         if address in self._hosts:
-            raise ValueError(f"{address} is taken by {self._hosts[address]!r}")
+            raise ValueError(f"{address} is already in use by {self._hosts[address]!r}")
 
     def _bootstrap(self) -> str:
         if not self._hosts:

@@ -1,10 +1,10 @@
 """A copy of a running simulation, from which any number of forks can continue.
 
       copied    nodes, disks, the heap, and the variables that scheduled functions have captured
-      shared    code, constants, and the past events of the trace, because they never change
+      shared    code, constants, and the past events in the trace, because they never change
 
 `pickle` does the copying, because it is much faster than `copy.deepcopy`. Its bytes never leave
-this object. Some state cannot be copied: a generator, such as a log cleaning in progress, or a
+this object. Some state cannot be copied: a generator, such as a cleaner run in progress, or a
 global variable that a story's function uses. Then there is no checkpoint, and a fork starts from an
 earlier one or from time 0.
 """

@@ -1,4 +1,4 @@
-"""Turns the trace of a compacted partition into frames for the widget `Compaction`.
+"""Turns the trace of a compacted partition into frames for the `Compaction` widget.
 
 A frame is the whole picture after one event: records, segments, the cleaner's progress, and the
 table that each consumer has built. Keys and values come from the produce requests in the trace, so
@@ -89,7 +89,7 @@ class _Replay:
                 self.records += added
                 self.keys = [*dict.fromkeys([*self.keys, *(record.key for record in added)])]
                 if len(self.records) > MAX_RECORDS or len(self.keys) > MAX_KEYS:
-                    raise ValueError(f"at most {MAX_RECORDS} records and {MAX_KEYS} keys are drawn")
+                    raise ValueError(f"can draw at most {MAX_RECORDS} records and {MAX_KEYS} keys")
                 return f"The broker appends {', '.join(map(_pair, added))} at offset {offset}."
             case "roll", {"base_offset": offset}:
                 self.segments.append(offset)
@@ -144,7 +144,7 @@ class _Replay:
     def _produced(self, append: Event) -> list[Record]:
         request = getattr(self.trace.events[append.cause].what, "body", None)
         if not isinstance(request, ProduceRequest):
-            raise ValueError(f"no producer has sent the records of {self.topic}-{self.partition}")
+            raise ValueError(f"no producer has sent the records in {self.topic}-{self.partition}")
         return [
             record
             for topic in request.topic_data

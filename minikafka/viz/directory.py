@@ -268,7 +268,7 @@ def read(
         except FileNotFoundError:
             if not files.exists(path):
                 raise
-    raise FileNotFoundError(f"the files of {path} change too fast to be read")
+    raise FileNotFoundError(f"the files of {path} are changing too fast to read")
 
 
 class _Reader:
@@ -383,7 +383,7 @@ class _Reader:
         self._read_records(segment, log)
 
     def _fits(self, segment: SegmentFiles, log: ReadableFile) -> bool:
-        """Whether all batches of a segment can be read, or all up to the first damage."""
+        """Whether all batches in a segment can be read, or all up to the first damage."""
         position = 0
         for _ in range(self.batches_left):
             _, header = _header(log, position, segment.log_bytes)
@@ -406,7 +406,7 @@ class _Reader:
     def _entries(
         self, segment: SegmentFiles, file: ReadableFile, entry: Struct, relative: int
     ) -> list[tuple[int, int]]:
-        """The entries of an index. A running Kafka pads its index files with zeros."""
+        """The entries in an index. A running Kafka pads its index files with zeros."""
         found: list[tuple[int, int]] = []
         count = file.size_bytes // entry.size
         for first in range(0, count, ENTRIES_AT_ONCE):

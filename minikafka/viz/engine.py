@@ -41,7 +41,7 @@ def module(widget: str) -> str:
 
 
 def still(widget: str, **arguments: Any) -> Picture:
-    """Call the widget's function `still` and return its picture. Raises quickjs.JSException."""
+    """Call the widget's `still` function and return its picture. Raises quickjs.JSException."""
     drawn = run(widget, "still", **arguments)
     shapes = [Shape(shape["tag"], shape["attributes"], shape["text"]) for shape in drawn["shapes"]]
     anchors = {name: (x, y) for name, (x, y) in drawn["anchors"].items()}
@@ -49,7 +49,7 @@ def still(widget: str, **arguments: Any) -> Picture:
 
 
 def run(widget: str, function: str, **arguments: Any) -> Any:
-    """Call a function of the widget's module and return its result."""
+    """Call a function in the widget's module and return its result."""
     return json.loads(_engine(widget)(function, json.dumps(arguments)))
 
 

@@ -109,7 +109,7 @@ def as_it_happens(story: Journeys) -> list[Picture]:
 
 
 def sentences(story: Journeys) -> list[tuple[int, str]]:
-    """The captions of the lost acknowledgement, each with the time at which it appears."""
+    """The captions for the lost acknowledgement, each with the time at which it appears."""
     messages = (message for message in story.messages if message.api not in story.chatter)
     produce, ack, answer, fetch, again, known = messages
     halfway = ack.sent + (answer.arrived - answer.sent) * 62 // 100  # where its line ends

@@ -62,7 +62,7 @@ class _World(Simulator):
             super().run(ms)
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
-        """Schedule a call before all other events of its time, as `replay.play` does at time 0."""
+        """Schedule a call before all other events at that time, as `replay.play` does at time 0."""
         pushed, self.pushed = self.pushed, rank - sys.maxsize
         self.call_later(ms_of(at_ms * MS - self.now), call)
         self.pushed = pushed

@@ -89,7 +89,7 @@ class GroupRun:
             match act:
                 case (int(at_ms), str(what), member) if what in VERBS and member in NAMES:
                     if not 0 <= at_ms < self.seconds * 1_000:
-                        raise ValueError(f"{act} is not within the {self.seconds} s of the run")
+                        raise ValueError(f"{act} is outside the {self.seconds} s run")
                 case _:
                     raise ValueError(
                         f"an act is (ms, what, member), such as (9_000, 'kill', 'B'), not {act!r}; "

@@ -47,7 +47,7 @@ FOLLOWER_FETCH, QUORUM_FETCH = "Fetch by followers", "Fetch in the quorum"
 IDLE_FETCH = "idle Fetch by followers"
 """A follower's fetch that times out without new records."""
 METADATA_ID = bytes(15) + b"\1"
-"""Kafka's fixed topic id of the metadata log."""
+"""Kafka's fixed topic id for the metadata log."""
 PERIODIC = (IDLE_FETCH, QUORUM_FETCH, "BrokerHeartbeat")
 """Periodic messages within a cluster. They are hidden by default."""
 MAX_NUMBERS = 3
@@ -147,7 +147,7 @@ def journeys(
     until_us: int | None = None,
     nodes: Collection[str] | None = None,
 ) -> Journeys:
-    """The story of a trace, or of a part of it. Times in µs of the trace; `nodes` by name."""
+    """The story of a trace, or of a part of it. Times are trace times in µs; `nodes` by name."""
     return _StoryBuilder(trace, since_us, until_us, nodes).story
 
 
@@ -310,7 +310,7 @@ class _StoryBuilder:
             wait.api = api
 
     def end_all(self, event: Event) -> None:
-        """End all waits of a node that has crashed."""
+        """End all waits on a node that has crashed."""
         for key, open_batches in self._open.items():
             if key[0] == event.node:
                 for wait in open_batches:
@@ -329,7 +329,7 @@ class _StoryBuilder:
 
 # --- nodes ---
 def _lanes(trace: Trace, names: dict[str, str], wanted: Collection[str]) -> list[Lane]:
-    """All nodes of a trace, with their roles."""
+    """All nodes in a trace, with their roles."""
     apis: dict[str, set[str]] = {}
     for event in trace:
         if isinstance(event.what, Request):
@@ -445,7 +445,7 @@ def words_of(message: Request | Response) -> tuple[str, str]:
 
 
 def _describe_cluster_message(name: str, body: Any) -> tuple[str, str] | None:
-    """The label of a vote or an ISR change; None for other messages."""
+    """The label for a vote or an ISR change; None for other messages."""
     if name not in ("VoteRequest", "VoteResponse", "AlterPartitionRequest"):
         return None
     parts = [each for topic in body.topics for each in topic.partitions]
@@ -460,7 +460,7 @@ def _describe_cluster_message(name: str, body: Any) -> tuple[str, str] | None:
 
 
 def _outcome(title: str, parts: list[Any], words: str, numbers: list[int]) -> tuple[str, str]:
-    """The first error of a response, or else one number per partition."""
+    """The first error in a response, or else one number per partition."""
     codes = [ErrorCode.of(each.error_code) for each in parts]
     failed = [code.name for code in codes if code is not ErrorCode.NONE]
     return title, failed[0] if failed else _short_list(words, numbers)
@@ -517,7 +517,7 @@ def _completed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> N
 def _log_event_handler(
     row: str, title: str, kind: str, idea: str
 ) -> Callable[[_StoryBuilder, int, Event, Fields], None]:
-    """Make a handler that marks an event of a log. It ignores internal topics."""
+    """Make a handler that marks a log event. It ignores internal topics."""
 
     def take(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
         if what["topic"].startswith("__"):
@@ -571,7 +571,7 @@ _HANDLERS: dict[str, Callable[[_StoryBuilder, int, Event, Fields], None]] = {
     "paused": _named("paused", "is paused", "lost"),
     "resumed": _named("resumed", "resumes", "rule"),
     "cut": _named("cut", "cut off from {to}", "lost"),
-    "healed": _named("healed", "reaches {to} again", "rule"),
+    "healed": _named("healed", "can reach {to} again", "rule"),
     "leads": _log_event_handler("life", "leads, epoch {leader_epoch}", "leads", "rule"),
     "isr_changed": _isr_changed,
     "quorum_role": _quorum_role,

@@ -43,7 +43,7 @@ HEAD = 3
 
 
 class Text(str):
-    """Text whose repr is itself, so that a notebook shows lines and not `\\n`."""
+    """Text that is its own repr, so that a notebook shows lines and not `\\n`."""
 
     __slots__ = ()
 

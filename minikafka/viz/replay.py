@@ -168,7 +168,7 @@ class Take(NamedTuple):
         # Module names contain dots too.
         found = re.fullmatch(r"(.+?)\.(-?\d+)\.(\d*)((?:\.\d+[a-z][\d-]*)*)", token.strip())
         if found is None:
-            raise ValueError(f"{token!r} is not a token, such as failover.7.12352.11000k3")
+            raise ValueError(f"{token!r} is not a valid token; example: failover.7.12352.11000k3")
         story, seed, at, acts = found.groups()
         parsed = tuple(map(Act.parse, acts.split(".")[1:]))
         return cls(story, int(seed), parsed, int(at) if at else None)
@@ -224,7 +224,7 @@ def find(name: str) -> Story:
         try:
             signature(plain).bind(None, **groups[0])
         except TypeError as error:
-            raise ValueError(f"the settings in {name} do not fit the story: {error}") from None
+            raise ValueError(f"the settings in {name} do not match the story: {error}") from None
         return partial(plain, **groups[0])
     in_notebook = vars(sys.modules["__main__"]).get(name)
     if name not in STORIES and isfunction(in_notebook) and in_notebook.__module__ == "__main__":
@@ -234,8 +234,8 @@ def find(name: str) -> Story:
         story = getattr(import_module(module), function) if colon else STORIES[name]
     except (KeyError, ImportError, AttributeError):
         raise ValueError(
-            f"no story {name!r}; use {', '.join(STORIES)}, a function of this notebook, or a "
-            "function of a module, such as shop.tests:rush_hour"
+            f"no story {name!r}; use {', '.join(STORIES)}, a function in this notebook, or a "
+            "function in a module, such as shop.tests:rush_hour"
         ) from None
     return story
 

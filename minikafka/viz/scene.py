@@ -42,7 +42,7 @@ LOST, IN_TRANSIT = -1, -2
 UP, DOWN, PAUSED = 0, 1, 2
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
-"""The kinds of log strip moment that count as beats, with their colours."""
+"""The kinds of log strip moments that count as beats, with their colours."""
 NODE_BEATS = {
     "killed": "is killed", "crashed": "loses power", "paused": "is paused", "stopped": "stops",
     "started": "restarts", "resumed": "resumes",
@@ -454,7 +454,7 @@ class _SceneBuilder:
         self._read[name] = max(position, self._read.get(name, 0))
 
     def _reads(self, name: str, until: int, written: list[Row]) -> None:
-        """Store the waiting time of the oldest batch, if it is the longest so far."""
+        """Store the oldest batch's wait time, if it is the longest so far."""
         unread = self.scene.unread
         longest = unread[-1][1] - unread[-1][0] if unread else 0
         if written and until - written[0][1] > longest:

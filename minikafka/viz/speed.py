@@ -64,7 +64,7 @@ def cut(results: dict[str, Any]) -> dict[str, Any]:
 
 
 def chart(table: dict[str, Any], width: float) -> Picture:
-    """The table as a picture: a row for each measure."""
+    """Plot the table, with one row per metric."""
     ratios = table["times_better"]
     scale = axis(ratios, LABELS_WIDTH, width - NUMBERS_WIDTH)
     *rows, (_, _, bottom) = places()

@@ -276,7 +276,7 @@ class _StoryBuilder:
         return found
 
     def _find_replicas(self) -> dict[tuple[str, int], set[str]]:
-        """The brokers of each partition. Only the trace of a cluster has these events."""
+        """The brokers in each partition. Only cluster traces have these events."""
         found: dict[tuple[str, int], set[str]] = {}
         for event in self.trace.of("leads", "isr_changed", "follows"):
             brokers = found.setdefault((event.what["topic"], event.what["partition"]), set())
@@ -394,7 +394,7 @@ class _StoryBuilder:
         self._linked(event, "{} cannot reach {}", "{} and {} cannot reach each other")
 
     def on_healed(self, _: int, event: Event) -> None:
-        self._linked(event, "{} reaches {} again", "{} and {} reach each other again")
+        self._linked(event, "{} can reach {} again", "{} and {} can reach each other again")
 
     def _linked(self, event: Event, one_way: str, both_ways: str) -> None:
         """If both directions of a link change at once, they share one moment."""
@@ -771,7 +771,7 @@ def _records(count: int) -> str:
 
 
 def _wordings(sender: str, records: list[list[str | None]]) -> list[str]:
-    """The possible labels of a produce request, longest first."""
+    """The possible labels for a produce request, longest first."""
     short = f"{sender} · {_records(len(records))}"
     keys = list(dict.fromkeys(key for key, _ in records if key is not None))
     named = [f"{short} · {', '.join(keys)}"] if 0 < len(keys) <= 4 else []

@@ -107,7 +107,7 @@ def _plot(
     left: float,
     wide: float,
 ) -> None:
-    """One measure of one broker: a line for each linger.ms."""
+    """One metric for one broker: a line for each linger.ms."""
     first, last, bottom = left + LEFT, left + wide - RIGHT, scale.left
     step = (last - first - 16) / (len(BATCH_SIZES) - 1)
     places = [first + 8 + i * step for i in range(len(BATCH_SIZES))]

@@ -1,6 +1,6 @@
 """Charts how settings tuned in the simulator perform on real brokers, from a stored benchmark.
 
-  requests a second             │limit
+  requests per second             │limit
              ○╌■ 4 ms           │            ○ predicted   ■ measured    ◉ chosen
                     ○╌■ 5 ms ◉  │
                               ○╌┼■ 7 ms      lower is better; right of the line is over the limit
@@ -90,7 +90,7 @@ def _plot(
     column: int,
     place: tuple[float, float, float],
 ) -> None:
-    """One goal at one broker. x is the limited measure, and y is the optimised one."""
+    """One goal on one broker. x is the constrained metric, and y is the optimised one."""
     goal, (left, top, wide) = GOALS[column], place
     first, last, bottom = left + LEFT, left + wide - RIGHT, top + ROW - FOOT
     across = _scale(every, goal.limited, first, last)

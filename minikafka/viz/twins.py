@@ -11,11 +11,11 @@
 
     def sale(sim, acks): ...                     a story, as for the theatre, with settings
     both = twins(sale, {"acks": 1}, {"acks": "all"}, seeds=20)
-    both.a.lost                                  how many records each run has lost
+    both.a.lost                                  how many records each run lost
     both.figure()                                the picture above
     both.figure(of="leaderless_s")               the same for the time without a leader
 
-One run shows that something can happen. Many runs show how often. The seed decides everything that
+One run shows that something can happen. Many runs show how often. The seed controls everything that
 is random, so both settings get the same records at the same times, and the same faults.
 """
 
@@ -41,7 +41,7 @@ Z_95 = 1.96
 MEASURES = {
     "lost": ("How often are acknowledged records lost?", "lost records"),
     "duplicates": ("How often are records written twice?", "duplicates"),
-    "leaderless_s": ("How long does a partition have no leader?", "seconds without a leader"),
+    "leaderless_s": ("How long is a partition without a leader?", "seconds without a leader"),
     "unread_s": ("How long does a record stay unread?", "seconds until a record is read"),
 }
 """The fields of `Price` that a figure can show, with its title and the unit of its axis."""

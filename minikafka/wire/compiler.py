@@ -110,7 +110,7 @@ def skip_tags(b: bytes | bytearray, p: int, end: int) -> int:
         size, p = uvarint(b, p)
         p += size
         if p > end:
-            raise MalformedFrame(f"a tagged field of {size} bytes ends past the frame")
+            raise MalformedFrame(f"a tagged field of {size} bytes overruns the frame")
     return p
 
 

@@ -75,7 +75,7 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
     try:
         first, last = served[api_key]
     except KeyError:
-        raise MalformedFrame(f"API {api_key} (v{version}) is not served here") from None
+        raise MalformedFrame(f"API {api_key} (v{version}) is not supported") from None
     if length < 0:
         client_id, position = None, _CLIENT_ID_AT
     else:
@@ -92,7 +92,7 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
     elif cls is ApiVersionsRequest:
         body = ApiVersionsRequest()  # only its header can be decoded
     else:
-        raise MalformedFrame(f"{cls.NAME} v{version} is not served here, only v{first}-{last}")
+        raise MalformedFrame(f"{cls.NAME} v{version} is not supported, only v{first}-{last}")
     return Request(channel, body, version, correlation_id, client_id)
 
 

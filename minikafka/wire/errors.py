@@ -142,7 +142,7 @@ class ErrorCode(IntEnum):
     MEMBER_ID_REQUIRED = 79, "Rejoin with the member id in this response."
     PREFERRED_LEADER_NOT_AVAILABLE = 80, "The preferred leader is not available.", _REFRESH
     GROUP_MAX_SIZE_REACHED = 81, "The group is full."
-    FENCED_INSTANCE_ID = 82, "Another member uses this group.instance.id now."
+    FENCED_INSTANCE_ID = 82, "Another member now has this group.instance.id."
     ELIGIBLE_LEADERS_NOT_AVAILABLE = 83, "No replica is eligible to become leader.", _REFRESH
     ELECTION_NOT_NEEDED = 84, "The partition already has the requested leader.", _REFRESH
     NO_REASSIGNMENT_IN_PROGRESS = 85, "The partition is not being moved."
@@ -161,7 +161,7 @@ class ErrorCode(IntEnum):
     SNAPSHOT_NOT_FOUND = 98, "There is no such snapshot."
     POSITION_OUT_OF_RANGE = 99, "The position is outside the snapshot."
     UNKNOWN_TOPIC_ID = 100, "This broker has no topic with this id.", _REFRESH
-    DUPLICATE_BROKER_REGISTRATION = 101, "Another broker uses this id."
+    DUPLICATE_BROKER_REGISTRATION = 101, "Another broker is using this id."
     BROKER_ID_NOT_REGISTERED = 102, "No broker is registered under this id."
     INCONSISTENT_TOPIC_ID = 103, "The topic's log has a different topic id.", _REFRESH
     INCONSISTENT_CLUSTER_ID = 104, "The request is meant for another cluster."
@@ -211,7 +211,7 @@ class KafkaError(Exception):
     clients raise it again on the other side.
 
     The reason may quote a client's input, so it is truncated to LONGEST_MESSAGE characters. A
-    string on the wire has at most 32,767 bytes, and an error must always fit into a response.
+    string on the wire is at most 32,767 bytes, and an error must always fit into a response.
     """
 
     def __init__(self, code: ErrorCode | int, why: str | None = None) -> None:

@@ -74,11 +74,11 @@ from minikafka.viz import Pipelines
 Pipelines(caption="A simplified model, not Kafka yet")
 
 # %% [markdown]
-# Each of your actions applies to both designs. Try these, and press play:
+# Everything you do applies to both designs. Try these, and press play:
 #
 # 1. **Add** a source and a target. With pipelines, the new target gets only new records. From the
 #    log, it also gets all earlier records.
-# 2. **Swap the database** of `search`. With pipelines, every source has to change a program. With
+# 2. **Swap the database** of `search`. With pipelines, every source needs a code change. With
 #    the log, only the `search` program changes.
 # 3. **Break** `search`. Its pipelines' buffers are full after five seconds. Then `shop` and
 #    `payments` have to wait, so *no other system gets their records either*, and `sensors` and
@@ -165,7 +165,7 @@ for record in billing.poll(timeout_ms=1_000):
     print(record.partition, record.offset, record.key.decode(), record.value.decode())
 
 # %% [markdown]
-# The records of each partition arrive in order. Kafka does not guarantee any order *between*
+# Each partition's records arrive in order. Kafka does not guarantee any order *between*
 # partitions.
 #
 # `billing` has now read all four records. A second consumer, `audit`, also starts at the earliest

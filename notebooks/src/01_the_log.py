@@ -87,7 +87,7 @@ reveal("01.a", letters)
 # <details><summary>The answer, and why</summary>
 #
 # `acegbdfh`. Each partition is in order: `aceg` and `bdfh`. This consumer fetches both partitions.
-# It returns the records of the first, then those of the second. A consumer with other limits or a
+# It returns the first one's records, then the second's. A consumer with other limits or a
 # slower network would mix them differently.
 # </details>
 #
@@ -460,10 +460,10 @@ check("01.3", place)
 #
 # - **The hash is the same.** A test checks that keys go where Kafka's Java client sends them.
 # - **Partitions are spread over several brokers**, so that clients can read and write in parallel.
-#   In this chapter, one broker has them all.
+#   In this chapter, one broker hosts them all.
 # - **A slow broker gets fewer keyless records.** Both Kafka's producer and ours prefer partitions
 #   with few waiting batches. You cannot see that with one broker.
-# - **Consumers also find a new partition late**, after up to five minutes (`metadata.max.age.ms`).
+# - **Consumers are slow to see new partitions**, after up to five minutes (`metadata.max.age.ms`).
 #   With the default `auto.offset.reset=latest`, a consumer starts at the end of the new partition
 #   and misses its first records.
 # - **Retries can break the order within a partition**, if a batch fails and the next one succeeds.

@@ -183,7 +183,7 @@ at_ms = 1_500_000
 SegmentBrowser(
     "meter-0", files=broker.files, timestamp_ms=at_ms,
     title="What was written from minute 25 on?",
-    settings="Topic meter; the clock of this run began at 0",
+    settings="Topic meter; this run's clock started at 0",
     caption="seed 4",
 )  # fmt: skip
 
@@ -356,7 +356,7 @@ partition("orders").log_end_offset, round(took_ms), round(careful_ms)
 
 # %% [markdown]
 # All eight orders survive, but writing them took 34 ms instead of 8. For each order, the broker
-# flushes the log and its two indexes, and this disk needs a millisecond per flush. Most operators
+# flushes the log and its two indexes, and this disk takes a millisecond per flush. Most operators
 # avoid that cost. They keep copies on three machines, which are unlikely to lose power in the same
 # second. This is replication, the subject of [chapter 06](06_replication.ipynb).
 

@@ -41,7 +41,7 @@
 import minikafka as mk
 from minikafka.lab import predict, reveal
 
-predict("03.smallest", "How many bytes does the smallest request have, without its size?")
+predict("03.smallest", "How many bytes is the smallest request, excluding its size?")
 
 # %%
 import socket
@@ -195,7 +195,7 @@ WireExplorer(
 # |---|---|---|
 # | frame | one message, with its size in front | `capture.frames[0].frame` |
 # | API key | the type of a request; 0 is Produce | `ProduceRequest.API_KEY` |
-# | version | which layout the fields have | `request.version` |
+# | version | the layout of the fields | `request.version` |
 # | correlation id | the number that a response echoes | `request.correlation_id` |
 # | error code | a number in a response; 0 means success | `mk.ErrorCode` |
 # | flexible version | has short lengths and room for new fields | `ProduceRequest.FLEXIBLE` |
@@ -248,7 +248,7 @@ WireExplorer(
 # %%
 predict(
     "03.back",
-    "The batch has 87 bytes. How many of them did the broker change between producer and consumer?",
+    "The batch is 87 bytes. How many of them did the broker change between producer and consumer?",
 )
 
 # %%
@@ -326,7 +326,7 @@ list(asked)
 # %%
 predict(
     "03.unnoticed",
-    "The request has 128 bytes. In how many does a flipped lowest bit go unnoticed?",
+    "The request is 128 bytes. In how many does a flipped lowest bit go unnoticed?",
 )
 
 # %%
@@ -504,7 +504,7 @@ check("03.3", zigzag)
 #   broker, in all versions of Kafka 4. It advertises only those that it handles.
 # - **Memory.** Kafka allocates the whole request as soon as it has read the size, up to 100 MiB
 #   (`socket.request.max.bytes`). Our buffer grows as the bytes arrive.
-# - **Text.** Kafka decodes a name with invalid UTF-8 as well as it can. Our broker closes the
+# - **Text.** Kafka decodes a name with invalid UTF-8 as best it can. Our broker closes the
 #   connection.
 # - **Encryption and authentication.** Production clusters usually use TLS, and a client must
 #   identify itself (SASL) before it can send other requests.

@@ -118,9 +118,9 @@ print(f"B: {b.requests:4} requests, {b.sent_bytes:7,} bytes, p99 {b.acknowledged
 # |---|---|---|
 # | batch | records for one partition that are sent together | event `batch_opened` |
 # | linger | how long an open batch waits for more records | `linger_ms` |
-# | in flight | sent, but without a response yet | `max_in_flight_requests_per_connection` |
+# | in flight | sent, and awaiting a response | `max_in_flight_requests_per_connection` |
 # | accumulator | holds the batches until they are sent | `buffer_memory` |
-# | acknowledgement | the broker's response that the batch is written | `future.result()` |
+# | acknowledgement | the broker's confirmation that the batch is written | `future.result()` |
 # | latency | here: the time from a record's arrival to its acknowledgement | `.acknowledged` |
 # | p50, p99 | the latency that 50 % or 99 % of the records stay within | `.acknowledged.p99` |
 #
@@ -150,7 +150,7 @@ crowd
 crowd.result.a.batches
 
 # %% [markdown]
-# In quiet times, `linger.ms` closes the batches. In the rush, they are full long before it expires.
+# At low load, `linger.ms` closes the batches. In the rush, they are full long before it expires.
 # In other words, `linger.ms` adds latency when there is little traffic, and none under load. That
 # is why 5 ms works as a default.
 #
@@ -242,7 +242,7 @@ Chart(
 #
 # ## Compression
 #
-# `compression.type` compresses a whole batch, not each record. It saves the bytes that repeat from
+# `compression.type` compresses a whole batch, not each record. It removes bytes that repeat from
 # one record to the next. The records here are lines of JSON.
 
 # %%
@@ -272,7 +272,7 @@ for (ms, codec), size in bytes_sent.items():
 
 # %% [markdown]
 # The broker stores and serves a batch compressed, so its disk and all consumers benefit too. The
-# producer pays with CPU time: gzip takes several times as long as lz4. `batch.size` applies to the
+# producer pays in CPU time: gzip takes several times as long as lz4. `batch.size` applies to the
 # size *after* compression. The producer estimates that size from the topic's recent batches. It
 # lowers the estimate slowly, by half a per cent per batch, and raises it immediately.
 #
@@ -334,7 +334,7 @@ display_svg(themed(svg(trade.chart(apache, 832))), raw=True)
 # - On the left, it misses medium batch sizes. With a JVM on the same machine, a request of 40
 #   records costs more than the simulator estimates from a single record.
 #
-# The left side also has a surprise. A program that sends as fast as it can fills its batches even
+# The left side also holds a surprise. A program that sends as fast as it can fills its batches even
 # with `linger.ms` = 0. It holds Python's interpreter lock, so the thread that reads the responses
 # runs late. All in-flight slots stay occupied, and records pile up. Without this effect, the
 # simulator would predict less than half of the real throughput at `batch.size` 16,384.

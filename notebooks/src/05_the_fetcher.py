@@ -50,7 +50,7 @@ billing.poll(timeout_ms=100)
 predict(
     "05.a",
     "fetch.max.wait.ms is 500. The order is written after 300 ms. After how many ms does billing "
-    "have it?",
+    "get it?",
     [300, 500, 800],
 )
 
@@ -235,7 +235,7 @@ for asked in requests:
 # The epoch counts the fetches in the session. If one is lost, the epochs no longer match and the
 # broker returns an error. The consumer then starts a new session and lists all partitions again.
 #
-# ## Larger than all limits
+# ## Larger than every limit
 #
 # A record is 50,000 bytes long, but the consumer accepts at most 1,000 bytes per fetch.
 

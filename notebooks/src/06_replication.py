@@ -400,7 +400,7 @@ check("06.3", theatre.sim)
 # One replica is the leader, and the followers fetch from it. Their fetch offsets tell the leader
 # what they have. A record is committed when every in-sync replica has it. Then the leader responds
 # to `acks=all`, and consumers can read the record. A silent or slow follower leaves the ISR after a
-# timeout, and rejoins it when it has caught up. `min.insync.replicas` is the smallest ISR size at
+# timeout, and rejoins once it has caught up. `min.insync.replicas` is the smallest ISR size at
 # which the leader accepts `acks=all` writes.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

@@ -63,7 +63,7 @@ crash
 # bottom takes you back to any earlier run. Select **the original run** there before each of these
 # experiments:
 #
-# 1. Kill the leader of `orders-1`. How long does the partition have no leader?
+# 1. Kill the leader of `orders-1`. How long is the partition without a leader?
 # 2. Kill brokers 1 and 3 at the same moment. Why does broker 2 not take over? Restart one of them.
 # 3. Press **message** until a `Produce` request is selected, and **drop** it. What does the shop
 #    do?

@@ -280,7 +280,7 @@ views[5]
 #
 # ## Playground
 #
-# Click a bar to choose a member and a time, then change the group. **Try to reach these goals:**
+# Click a bar to choose a member and a time, then change the group. **Try these challenges:**
 #
 # 1. Stop all partitions of the eager group at the same time, for 3 seconds or more.
 # 2. Get a record processed twice without killing a member.
@@ -373,7 +373,7 @@ check("09.3", configs)
 #
 # ### 4 · Deploy a new version
 #
-# Replace A and B with two new members. The partitions must be unread for less than 10 seconds in
+# Replace A and B with two new members. The partitions must go unread for less than 10 seconds in
 # total. Change the group in the picture, then run the check.
 
 # %%
@@ -391,7 +391,7 @@ check("09.4", deploy)
 # deploy = GroupView(acts, protocols=["cooperative"], seconds=20)
 # ```
 #
-# Let the old members leave instead of killing them. In a program, that means calling `close()`.
+# Have the old members leave instead of killing them. In a program, that means calling `close()`.
 # </details>
 
 # %% [markdown]

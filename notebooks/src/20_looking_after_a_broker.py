@@ -13,7 +13,7 @@
 # %% [markdown]
 # # 20 · Looking after a broker
 #
-# A running broker needs an operator. A topic keeps too much data, one client takes all the
+# A running broker needs an operator. A topic keeps too much data, one client hogs the
 # bandwidth, the power fails, or a client sends garbage. This chapter goes through all four cases
 # and shows how the broker reacts.
 #
@@ -180,7 +180,7 @@ SpaceTime(
 # %%
 predict(
     "20.power",
-    "20 records were acknowledged when the power failed. Are all of them there afterwards, by "
+    "20 records had been acknowledged when the power failed. Are all of them there afterwards, by "
     "default, and with flush.messages = 1?",
     ["yes and yes", "no and yes", "no and no"],
 )

@@ -46,7 +46,7 @@ def test_machines_are_kept_in_a_file() -> None:
 def test_two_programs_are_played_by_the_simulator_the_same_each_time() -> None:
     first, again = (trade.play(Simulated(MACHINES), 4_096, 5) for _ in range(2))
     assert first == again
-    # 5 ms of linger and a round trip; 2,000 records a second in batches of about 5 ms.
+    # 5 ms of linger and a round trip; 2,000 records per second in batches of about 5 ms.
     assert 5 < first["p99_ms"] < 6
     assert first["requests"] == pytest.approx(2_000 / (1 + 2 * 5), rel=0.1)
 
@@ -97,7 +97,7 @@ def test_the_report_has_a_row_for_each_batch_size(monkeypatch: pytest.MonkeyPatc
     probes = {"measured": {"large": 2.0}, "fitted": {"large": 2.0}}
     broker = {"cells": cells, "median_error": errors, "probes": probes}
     text = trade.report({"brokers": {"minikafka": broker}, "machine": {"cpus": 2, "load": 0.5}})
-    assert "records a second; median error 10%" in text
+    assert "records per second; median error 10%" in text
     row = [line for line in text.splitlines() if line.strip().startswith("65,536")]
     assert len(row) == len(trade.MEASURES)
     assert row[0].count("13k → 13k (+10%)") == len(trade.LINGER_MS)

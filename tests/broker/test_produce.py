@@ -200,4 +200,4 @@ def test_versions_that_are_advertised_for_librdkafka_are_not_served(
     client = Client("old")
     request = Request(client.channel, produce_request(b""), version, 1, None)
     broker.turn([request], client)
-    assert client.closed == f"Produce version {version} is not served"
+    assert client.closed == f"Produce version {version} is not supported"

@@ -315,7 +315,7 @@ def test_a_stand_alone_broker_becomes_the_first_node_of_a_cluster(tmp_path: Path
     broker = write(tmp_path, "broker", text, port)
     assert "must describe a broker and controller" in storage("convert", "-c", broker).stderr
     done = storage("convert", "--config", combined)
-    assert done.stdout.startswith(f"{tmp_path}/server-data belongs to a cluster now; start it ")
+    assert done.stdout.startswith(f"{tmp_path}/server-data now belongs to a cluster; start it ")
     assert done.stdout.endswith(f"and others with {SERVERS}=localhost:{port + 1}\n")
     assert "not belong to a stand-alone broker" in storage("convert", "-c", combined).stderr
     nodes = [Started("--config", file) for file in (combined, broker)]

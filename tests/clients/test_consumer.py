@@ -222,7 +222,7 @@ def test_out_of_range_does_what_auto_offset_reset_says() -> None:
     request = b.take_one(FetchRequest)
     b.answer(request, fetched(request, errors={0: ErrorCode.OFFSET_OUT_OF_RANGE}))
     assert b.node.has_news()
-    with pytest.raises(KafkaError, match="t-0 does not hold offset 0") as error:
+    with pytest.raises(KafkaError, match="t-0 has no offset 0") as error:
         b.node.take(1)
     assert type(error.value) is KafkaError  # something may have been lost
 
@@ -535,5 +535,5 @@ def test_bytes_that_are_no_batches_are_an_error_and_no_loop() -> None:
     b = ready(T0)
     request = b.take_one(FetchRequest)
     b.answer(request, fetched(request, {0: batch(0, 3)[:-1]}))
-    with pytest.raises(KafkaError, match="no whole batch"):
+    with pytest.raises(KafkaError, match="no complete batch"):
         b.node.take(1)

@@ -689,7 +689,7 @@ def test_a_commit_does_not_wait_for_a_deleted_topic() -> None:
     b.turn()
     request = b.take_one(OffsetCommitRequest)
     b.answer(request, committed(request, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
-    assert "cannot commit the offset of t-0" in str(errors[0])
+    assert "cannot commit the offset for t-0" in str(errors[0])
 
 
 def test_old_brokers_get_old_versions() -> None:

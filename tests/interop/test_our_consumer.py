@@ -84,7 +84,7 @@ def test_by_duration_waits_for_a_record_that_is_young_enough(
     now_ms = int(time.time() * 1_000)
     fill(server, topic, 3, timestamp_ms=now_ms - HOUR_MS)
     consumer = consume((topic, 0), auto_offset_reset="by_duration:PT1M", request_timeout_ms=300)
-    with pytest.raises(KafkaError, match="found no position for"):
+    with pytest.raises(KafkaError, match="no position found for"):
         consumer.position((topic, 0), timeout_ms=100)
     fill(server, topic, 1)
     assert [record.offset for record in read(consumer, 1)] == [3]
@@ -107,7 +107,7 @@ def test_out_of_range_is_for_auto_offset_reset(
     with pytest.raises(KafkaError, match="seek first"):
         consumer.poll(120_000)
     consumer.seek((topic, 0), 1_000)
-    with pytest.raises(KafkaError, match="does not hold offset 1000") as error:
+    with pytest.raises(KafkaError, match="has no offset 1000") as error:
         consumer.poll(120_000)
     assert error.value.code is ErrorCode.OFFSET_OUT_OF_RANGE
     consumer.seek((topic, 0), 3)
@@ -124,7 +124,7 @@ def test_a_reader_that_the_log_start_has_overtaken(
         admin.delete_records({(topic, 0): 6})
     for consumer in (late, careful):
         consumer.seek((topic, 0), 2)
-    with pytest.raises(KafkaError, match="does not hold offset 2"):
+    with pytest.raises(KafkaError, match="has no offset 2"):
         careful.poll(120_000)
     assert [record.offset for record in read(late, 4)] == [6, 7, 8, 9]
     assert late.statistics().records_lead_min == 4

@@ -29,12 +29,12 @@ def test_the_leaders_rule(answer: Any, hint: str) -> None:
 @pytest.mark.parametrize(
     ("copies", "least", "acks", "hint"),
     [
-        (3, 1, "all", "only one broker had"),
-        (3, 2, 1, "only one broker had"),
+        (3, 1, "all", "held by only one broker"),
+        (3, 2, 1, "held by only one broker"),
         (3, 2, "0", "no more orders were acknowledged"),
         (3, 3, "all", "no more orders were acknowledged"),
         (2, 2, "all", "no more orders were acknowledged"),
-        (1, 1, "all", "only one broker had"),
+        (1, 1, "all", "held by only one broker"),
         (4, 2, "all", "and there are 3"),
         (3, 0, "all", "min.insync.replicas"),
         (3, 2, "most", "acks"),

@@ -54,7 +54,7 @@ def test_unclean_loss(acts: list[str], hint: str) -> None:
         ("failover.7.5000.3000k1", "changed once"),
         ("failover.7..3000k1.4000k2", "changed once"),
         ("failover.7..5000k3", "did not change"),
-        ("failover", "is not a token"),
+        ("failover", "is not a valid token"),
     ],
 )
 def test_two_elections(token: str, hint: str) -> None:

@@ -105,7 +105,7 @@ def test_a_damaged_file_is_told_and_kept_aside(file: Path, damage: str) -> None:
 
 def test_where_nothing_can_be_written_it_is_told_once_and_remembered(file: Path) -> None:
     file.parent.write_text("a file where a folder should be")
-    with pytest.warns(UserWarning, match="progress is not kept") as told:
+    with pytest.warns(UserWarning, match="progress cannot be saved") as told:
         progress.accept("00.1")
         progress.accept("00.2")
     assert len(told) == 1
@@ -114,7 +114,7 @@ def test_where_nothing_can_be_written_it_is_told_once_and_remembered(file: Path)
 
 def test_a_folder_in_its_place_stops_nothing(file: Path) -> None:
     file.mkdir(parents=True)
-    with pytest.warns(UserWarning, match="progress is not kept"):
+    with pytest.warns(UserWarning, match="progress cannot be saved"):
         assert progress.done().exercises == []
     with warnings.catch_warnings():
         warnings.simplefilter("error")

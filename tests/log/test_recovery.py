@@ -152,7 +152,7 @@ def test_a_clean_mark_that_lies_is_noticed_at_the_end_of_the_log() -> None:
     log = place.open(clean=True)
     assert log.log_end_offset == 4
     assert place.of("recovered")[0]["offset"] == 4
-    assert "unfinished batch" in place.of("recovered")[0]["reason"]
+    assert "incomplete batch" in place.of("recovered")[0]["reason"]
 
 
 def test_a_hole_that_nobody_can_read_costs_nothing() -> None:

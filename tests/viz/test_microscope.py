@@ -146,7 +146,7 @@ def test_memory_that_is_used_up_makes_the_program_late() -> None:
     late = [at - due for at, due in zip(told.taken, told.arrivals, strict=True)]
     assert max(late) > 5 * MS and told.measured().blocked_ms > 10
     assert look({}, Arrivals(per_ms=2)).measured().blocked_ms == 0
-    why = "program delayed: send() blocks as buffer.memory is full"
+    why = "program delayed: send() blocks because buffer.memory is full"
     assert why in words_of(Microscope(narrow, arrivals=Arrivals(per_ms=5)))
     flushes = Arrivals(per_ms=5, flush_ms=(20, 40))
     assert why not in words_of(Microscope(narrow, arrivals=flushes)), "it may be flush() as well"

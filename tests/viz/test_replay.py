@@ -41,8 +41,8 @@ def test_a_story_is_found_by_its_name() -> None:
 @pytest.mark.parametrize(
     ("token", "wrong"),
     [
-        ("", "is not a token"),
-        ("failover", "is not a token"),
+        ("", "is not a valid token"),
+        ("failover", "is not a valid token"),
         ("failover.7.100.5000x3", "'5000x3' is not an act"),
         ("failover.7.100.5000k", "'5000k' is not an act"),
         ("nothing.7.100", "no story 'nothing'; use failover"),

@@ -256,7 +256,7 @@ def test_old_side_branches_make_room_and_undo_always_works() -> None:
         ("k", "is not an act"),
         ("5c1-1", "two different nodes"),
         ("5d3", "needs a delay"),
-        ("5l99999", "has not been sent"),
+        ("5l99999", "had not been sent"),
     ],
 )
 def test_an_impossible_act_is_refused(act: str, error: str) -> None:

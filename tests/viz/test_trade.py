@@ -215,4 +215,4 @@ def test_one_broker_alone_is_drawn_too() -> None:
 
 def test_the_picture_in_words() -> None:
     label = chart(cut(results()), WIDTH).label
-    assert "Apache Kafka 4.3.1: median error of the simulator: records a second 10%" in label
+    assert "Apache Kafka 4.3.1: median error of the simulator: records per second 10%" in label

@@ -71,7 +71,7 @@ def test_a_token_reopens_both_runs_or_one(both: TwoTheatres) -> None:
     assert scene_of(replay(both.token.replace("~acks=all", ""))).price == both.prices[0]
     with pytest.raises(ValueError, match="names two runs"):
         replay(both.token)
-    with pytest.raises(ValueError, match="do not fit the story"):
+    with pytest.raises(ValueError, match="do not match the story"):
         replay("failover~acks=1.7.0")
 
 

@@ -117,11 +117,11 @@ def test_a_client_refuses_a_negative_size_too():
         ("0003 0001", "shorter than its header"),
         ("0003 0001 00000001 7fff 61", "has a client id of 32767"),
         ("03e8 0000 00000001 ffff", r"API 1000 \(v0\) is not served"),
-        ("0000 0002 00000001 ffff", "Produce v2 is not served here, only v3-13"),
+        ("0000 0002 00000001 ffff", "Produce v2 is not supported, only v3-13"),
         ("0000 ffff 00000001 ffff", "Produce v-1 is not served"),
         ("0000 0009 00000001 ffff", "ends inside its header"),
         ("0000 0009 00000001 ffff 01", "ends inside its header"),
-        ("0001 0013 00000001 ffff", "Fetch v19 is not served here, only v4-18"),
+        ("0001 0013 00000001 ffff", "Fetch v19 is not supported, only v4-18"),
     ],
 )
 def test_a_frame_that_is_no_request(frame, why):

@@ -81,4 +81,4 @@ class _Handlers(dict[int, Handler]):
 
 
 HANDLERS: dict[int, Handler] = _Handlers()
-"""The handler of each API key."""
+"""The handler for each API key."""

@@ -131,7 +131,7 @@ def check_records(records: Bytes | None, version: int, transactional_id: str | N
     Raises KafkaError. See Kafka's ProduceRequest.validateRecords.
     """
     if records is None or len(records) < HEADER_BYTES:
-        raise NotOneBatch(ErrorCode.INVALID_RECORD, "there must be one batch for each partition")
+        raise NotOneBatch(ErrorCode.INVALID_RECORD, "expected one batch per partition")
     magic, attributes = MAGIC_ATTRIBUTES.unpack_from(records, MAGIC_AT)
     if magic != MAGIC:
         is_old_format = 0 <= magic < MAGIC  # any other value was never a valid format

@@ -126,7 +126,7 @@ def find(broker: Broker, requested: MetadataRequestTopic, version: int) -> Topic
     image = broker.image
     if requested.topic_id != ZERO_UUID or requested.name is None:
         if version < TOPIC_ID_VERSION:
-            raise KafkaError(ErrorCode.INVALID_REQUEST, f"no topic ids in version {version}")
+            raise KafkaError(ErrorCode.INVALID_REQUEST, f"v{version} does not support topic ids")
         if requested.topic_id not in image.topics_by_id:
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(requested.topic_id))
         return image.topics_by_id[requested.topic_id]

@@ -1,11 +1,11 @@
-"""OffsetFetch: return the committed offsets of groups.
+"""OffsetFetch: return each group's committed offsets.
 
 Versions: 1 to 10. KIPs: KIP-320 (leader epochs, from 5), KIP-447 (stable offsets, from 7), KIP-709
 (several groups at once, from 8), KIP-848 (member epochs, from 9; topic ids, from 10).
 
       a partition without a committed offset    offset -1, and no error
       a group that does not exist               the same for each partition
-      topics: null                              all committed offsets of the group
+      topics: null                              all committed offsets for the group
 
 The coordinator responds in the newest version's format, which is converted for older clients.
 """

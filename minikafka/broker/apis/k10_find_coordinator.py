@@ -2,7 +2,7 @@
 
 Versions: 0 to 6. KIPs: KIP-98 (transactions), KIP-699 (many keys at once, from 4).
 
-Groups are stored in the topic `__consumer_offsets`, which is created on the first request. Apache
+Groups are stored in the `__consumer_offsets` topic, which is created on the first request. Apache
 Kafka fails that request, and the client retries; here the response waits until the topic exists.
 
 Not done: transactions and share groups. For transactions the response is COORDINATOR_NOT_AVAILABLE,

@@ -1,4 +1,4 @@
-"""DescribeConfigs: the configs of a topic, a group or this broker, and where they were set.
+"""DescribeConfigs: the configs for a topic, a group or this broker, and where they were set.
 
 Versions: 1 to 4. KIPs: KIP-133, KIP-226 (sources and synonyms), KIP-569 (types, docs), KIP-412
 (loggers).
@@ -81,7 +81,7 @@ def levels(broker: Broker, name: str) -> list[DescribeConfigsResourceResult]:
 
 
 def find(broker: Broker, resource: DescribeConfigsResource) -> list[ConfigEntry]:
-    """All configs of this resource. Raises KafkaError when there is no such resource here."""
+    """All configs for this resource. Raises KafkaError when there is no such resource here."""
     name = resource.resource_name
     if resource.resource_type == TOPIC_RESOURCE:
         check_topic_name(name)

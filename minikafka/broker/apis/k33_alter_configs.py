@@ -1,4 +1,4 @@
-"""AlterConfigs: set these configs of a resource, and reset all its other configs.
+"""AlterConfigs: set these configs for a resource, and reset all its other configs.
 
 Versions: 0 to 2. KIPs: KIP-133; deprecated by KIP-339, whose IncrementalAlterConfigs does not
 overwrite concurrent changes.

@@ -1,4 +1,4 @@
-"""DescribeClientQuotas: list the quotas of the entities that match a filter.
+"""DescribeClientQuotas: list the quotas for the entities that match a filter.
 
 Versions: 0 to 1. KIPs: KIP-546.
 

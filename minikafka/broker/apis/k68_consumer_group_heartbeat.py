@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from minikafka.broker.broker import Broker
 
 OWN_MEMBER_ID_VERSION = 1
-DISABLED = "The consumer protocol is disabled: the feature group.version is 0."
+DISABLED = "The consumer protocol is disabled: the group.version feature is 0."
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:

@@ -1,4 +1,4 @@
-"""Exercises of chapter 00, the whole game: positions, reading again, files."""
+"""Exercises for chapter 00, the whole game: positions, reading again, files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The exercises of chapter 01: the log."""
+"""Exercises for chapter 01: the log."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def in_order(answer: Callable[[Producer, dict[str, str]], None]) -> Verdict:
         own = sorted(set(where[n::12]))
         if len(own) > 1:
             return not_yet(
-                f"events of {taxi} are in partitions {', '.join(map(str, own))}. "
+                f"events for {taxi} are in partitions {', '.join(map(str, own))}. "
                 "Which key keeps them together?"
             )
     if len(used) == 1:

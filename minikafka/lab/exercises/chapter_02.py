@@ -1,4 +1,4 @@
-"""The exercises of chapter 02: segments and indexes."""
+"""Exercises for chapter 02: segments and indexes."""
 
 from __future__ import annotations
 

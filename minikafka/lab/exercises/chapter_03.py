@@ -1,4 +1,4 @@
-"""Exercises of chapter 03, the wire: a header, splitting a stream into frames, zigzag encoding."""
+"""Exercises for chapter 03, the wire: a header, splitting a stream into frames, zigzag encoding."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def _read_a_frame(answer: tuple[Any, Any, Any]) -> Verdict:
     hints = {
         "API key": (3, "Read the two bytes after the size."),
         "version": (1, "Read the two bytes after the API key."),
-        "correlation id": (42, "It has four bytes, most significant first."),
+        "correlation id": (42, "It is four bytes long, most significant first."),
     }
     for given, (name, (wanted, hint)) in zip(answer, hints.items(), strict=True):
         if given is ...:

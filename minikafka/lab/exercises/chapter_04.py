@@ -1,4 +1,4 @@
-"""The exercises of chapter 04: the producer."""
+"""Exercises for chapter 04: the producer."""
 
 from __future__ import annotations
 

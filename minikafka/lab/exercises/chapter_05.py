@@ -1,4 +1,4 @@
-"""The exercises of chapter 05: the fetcher."""
+"""Exercises for chapter 05: the fetcher."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def when(answer: Any) -> Verdict:
     if answer == 100:
         return not_yet("there are only 1,000 bytes by then, and the fetch needs 10,000.")
     if answer != 500:
-        return not_yet(f"it is not {answer!r}. The wait ends on enough bytes or a timeout.")
+        return not_yet(f"it is not {answer!r}. Enough bytes or a timeout will end the wait.")
     return accepted("after 500 ms, the broker returns the bytes that it has.")
 
 

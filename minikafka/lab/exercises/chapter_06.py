@@ -1,4 +1,4 @@
-"""The exercises of chapter 06: replication."""
+"""Exercises for chapter 06: replication."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def settings(answer: Mapping[str, Any]) -> Verdict:
     except (ConfigError, KafkaError) as error:
         return not_yet(f"{error}.")
     if is_alone:
-        return not_yet("two brokers died, and an order was acknowledged that only one broker had.")
+        return not_yet("two brokers died, and an order held by only one broker was acknowledged.")
     if not is_taken:
         return not_yet("one broker died, and no more orders were acknowledged.")
     return accepted("the topic accepts orders with one broker down, and rejects them with two.")
@@ -107,7 +107,7 @@ def lose_one(sim: Simulator) -> Verdict:
 
 
 def _acks(trace: Trace) -> set[str]:
-    """The acks settings that the producers of a run used."""
+    """The acks settings used by a run's producers."""
     bodies = [event.what.body for event in trace.of("sent")]
     asked = {body.acks for body in bodies if type(body).__name__ == "ProduceRequest"}
     return {"all" if acks == -1 else str(acks) for acks in asked}

@@ -1,4 +1,4 @@
-"""The exercises of chapter 07: the quorum."""
+"""Exercises for chapter 07: the quorum."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def votes(answer: Callable[[dict[str, Any], dict[str, Any]], object]) -> Verdict
         if bool(answer(dict(me), dict(candidate))) is not wanted:
             said = "no" if wanted else "yes"
             return not_yet(f"me = {me}, candidate = {candidate}: you say {said}, but {why}.")
-    return accepted(f"right in {len(VOTES)} cases. This is Raft's voting rule.")
+    return accepted(f"correct in all {len(VOTES)} cases. This is Raft's voting rule.")
 
 
 def split_vote(sim: Simulator) -> Verdict:

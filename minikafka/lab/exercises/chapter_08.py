@@ -1,4 +1,4 @@
-"""The exercises of chapter 08: failover."""
+"""Exercises for chapter 08: failover."""
 
 from __future__ import annotations
 

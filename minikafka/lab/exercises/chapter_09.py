@@ -1,4 +1,4 @@
-"""The exercises of chapter 09: groups."""
+"""Exercises for chapter 09: groups."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def one_repeat(handle: Callable[..., object]) -> Verdict:
             if len(billed) > ORDERS + 1:
                 twice = sorted({each for each in billed if billed.count(each) > 1})
                 return not_yet(f"{crash}, and {twice} were billed twice.")
-    return accepted("four different crashes skipped no order, and each repeated at most one.")
+    return accepted("none of four crashes skipped an order, and each repeated at most one.")
 
 
 def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool) -> list[int]:
@@ -103,7 +103,7 @@ def deploy(view: GroupView) -> Verdict:
     run = GroupRun(view.run.acts, seconds=20)
     ended = {member for _, what, member in run.acts if what in ("kill", "leave")}
     if old := sorted({"A", "B"} - ended):
-        return not_yet(f"the old version still runs on {' and '.join(old)}.")
+        return not_yet(f"the old version is still running on {' and '.join(old)}.")
     trace = run.play("cooperative").trace
     assert trace is not None
     history = GroupHistory(trace, begin_ms=WARM_UP_MS)

@@ -1,4 +1,4 @@
-"""The exercises of chapter 10: compaction."""
+"""Exercises for chapter 10: compaction."""
 
 from __future__ import annotations
 

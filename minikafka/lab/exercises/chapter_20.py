@@ -1,4 +1,4 @@
-"""Exercises of chapter 20, looking after a broker: quotas and configs."""
+"""Exercises for chapter 20, looking after a broker: quotas and configs."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def _two_retention_times(answer: Callable[[Admin], None]) -> Verdict:
         found = configs["retention.ms"].value
         if found != expected:
             return not_yet(f"{topic} has retention.ms = {found}.")
-    return accepted("audit keeps everything. All other topics, even new ones, keep an hour.")
+    return accepted("audit keeps everything. Other topics, even new ones, keep an hour's worth.")
 
 
 EXERCISES: dict[str, Judge] = {

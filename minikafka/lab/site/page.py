@@ -148,7 +148,7 @@ class Site:
         return self.asset("plotly.js", get_plotlyjs())
 
     def asset(self, name: str, content: str | bytes) -> str:
-        """Write a file, unless it exists already. Returns its path relative to the pages."""
+        """Write a file, unless it already exists. Returns its path relative to the pages."""
         data = content.encode() if isinstance(content, str) else content
         stem, _, suffix = name.rpartition(".")
         path = f"assets/{stem}-{hashlib.sha256(data).hexdigest()[:8]}.{suffix}"
@@ -180,7 +180,7 @@ class _Page:
     styles: list[str] = field(default_factory=list)
     scripts: list[str] = field(default_factory=list)
     outcome: str = ""
-    """The name of the prediction that was revealed last."""
+    """The name of the prediction most recently revealed."""
     sources: list[str] = field(default_factory=list)
 
     def cell(self, cell: Cell) -> str:

@@ -4,7 +4,7 @@
     Compaction(sim.trace, "prices", at="record_discarded")    # in the middle of the last cleaning
 
 It plays the appends, and each step of the cleaner. Beside the log it shows the table that a new
-consumer would build, and the tables of the first two consumers of the run.
+consumer would build, and the tables of the first two consumers in the run.
 """
 
 from __future__ import annotations

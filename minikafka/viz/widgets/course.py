@@ -21,7 +21,7 @@ from minikafka.viz.widgets.base import Widget
 
 
 class CourseWidget(Widget, files="course"):
-    """The base of the three widgets. `shown` names the traits that the picture needs."""
+    """The base class for the three widgets. `shown` names the traits that the picture needs."""
 
     kind = traitlets.Unicode().tag(sync=True)
     shown: tuple[str, ...] = ()
@@ -82,7 +82,7 @@ class Outcome(CourseWidget):
 
 
 class ProgressView(CourseWidget):
-    """Chapters, their exercises with a tick each, predictions made, and the next step.
+    """Chapters, a tick for each exercise, predictions made, and the next step.
 
     The page increments `asked` to request the current progress.
     """

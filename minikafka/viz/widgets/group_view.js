@@ -7,7 +7,7 @@
 // Without a kernel, the stored run can be played but not changed.
 
 // The actions for the selected member: [act, label, key].
-const MEMBER_ACTS = [["kill", "kill", "k"], ["leave", "let it leave", "l"], ["slow", "slow down", "s"], ["mend", "speed up", "f"]];
+const MEMBER_ACTS = [["kill", "kill", "k"], ["leave", "make it leave", "l"], ["slow", "slow down", "s"], ["mend", "speed up", "f"]];
 
 export function still({ story, time, width }) {
   const at = Math.max(0, Math.min(story.end, time ?? firstInstant(story))), layout = layOutGroup(story, story.lanes, width, FRAME_PICTURE_PX);

@@ -46,7 +46,7 @@ function activityOf(lane, member, time) {
   if (state === "dead") return [`died ${inSeconds(time - since)} ago`, "is dead"];
   if (state === "removed") return ["is out of the group", "is out"];
   if (gap) return [`polled ${inSeconds(time - gap[0])} ago`, "is busy"];
-  if (state === "joining") return owned.length ? [`rejoins, ${reads}`, "rejoins and reads", "reads"] : ["waits for the others", "waits"];
+  if (state === "joining") return owned.length ? [`rejoins, ${reads}`, "rejoins and reads", "reads"] : ["is waiting for the others", "waits"];
   return owned.length ? [reads, `reads ${owned.length} partitions`, "reads"] : ["has no partition", "is idle"];
 }
 
@@ -71,7 +71,7 @@ function remarksOn(lanes, end) {
     if (dead) add("dead", dead, `${dead.member} is dead but keeps its partitions`, `for ${length(dead)}: the group waits for its heartbeats.`);
     if (needless) add("needless", needless, `${ownerAt(needless, needless.until)} gives up ${needless.partition.name}`, `and gets it back ${length(needless)} later (${lane.name}).`);
     else if (moved) add("moved", moved, "Only partitions that move are revoked", `(${lane.name}). ${moved.partition.name} reaches ${ownerAt(moved, moved.until)} after ${length(moved)}.`);
-    if (late) add("late", late, `${ownerAt(late, late.from - 1)} polls too late`, "and loses its partitions, although it sends heartbeats.");
+    if (late) add("late", late, `${ownerAt(late, late.from - 1)} polls too late`, "and loses its partitions, despite sending heartbeats.");
   });
   return [...found.values()];
 }

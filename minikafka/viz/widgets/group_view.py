@@ -37,7 +37,7 @@ class GroupView(Played, files="group_view"):
     `records_per_s`, `seed` and `configs`. Alternatively, `source` is a simulator or a trace, and
     `group` selects the group to show.
 
-    The playhead starts at `at_ms`, or in the longest period in which a partition was unread.
+    The playhead starts at `at_ms`, or in the longest period that a partition went unread.
     """
 
     at_ms = traitlets.Int(None, allow_none=True).tag(sync=True)

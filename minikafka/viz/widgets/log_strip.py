@@ -26,7 +26,7 @@ class LogStrip(Played, files="log_strip"):
     """Segments, offsets, log end, high watermark, log start and readers, as a trace plays.
 
     It zooms from single records to whole files. If the partitions do not fit the frame, all but one
-    are folded.
+    are collapsed.
 
     `topics` selects the topics (by default, all but internal ones). `look_for` replaces the
     sentences generated from the trace. The playhead starts at the end of the trace.

@@ -219,7 +219,7 @@ class Microscope(Played, files="microscope"):
         return f"Microscope({len(self.runs['a'].arrivals)} records: {', '.join(values)})"
 
     def svg(self, width: int = 720) -> str:
-        """Arrivals, both configurations, their histograms, and all settings as a line."""
+        """Arrivals, both configurations, their histograms, and all settings on one line."""
         return svg(self._still(width))
 
     def _still(self, width: int) -> Picture:

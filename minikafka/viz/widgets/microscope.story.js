@@ -87,7 +87,7 @@ export function headline(story) {
 const because = counts => Object.entries(counts).map(([why, count]) => `${count} ${CLOSE_REASONS[why] ?? why}`).join(", ");
 
 // Why a program was blocked: it waited for memory, unless it calls flush() itself.
-const lateWords = ({ batches }) => batches.flush ? "send() or flush() blocks" : "send() blocks as buffer.memory is full";
+const lateWords = ({ batches }) => batches.flush ? "send() or flush() blocks" : "send() blocks because buffer.memory is full";
 
 function sideWords({ label, measured: m, settings }, names) {
   const own = names.map(name => `${knobName(name)} = ${knobText(name, settings[name])}`).join(", ");

@@ -30,7 +30,7 @@ Moment = tuple[str, Sequence[Act], int]
 """A caption, the actions so far, and a time in seconds."""
 
 START = 8
-"""The widget opens at this second, so that the log is not empty."""
+"""The widget opens at this time, so that the log is not empty."""
 
 
 class Pipelines(Widget, files="pipelines"):
@@ -82,7 +82,7 @@ class Pipelines(Widget, files="pipelines"):
         )
 
     def _moments(self) -> list[Moment]:
-        """The start and the current moment. Without any action, show the effect of a break."""
+        """The start and the current moment. Without any action, show the effect of a failure."""
         start: Moment = (f"At the start, after {START} s", [], START)
         if self.acts:
             return [start, (f"After {self.tick} s", self.acts, self.tick)]

@@ -263,7 +263,7 @@ class SegmentBrowser extends Player {
         element("code", {}, hex.slice(at, at + length).join(" "))));
       at += length;
     }
-    const head = `${fileName(s.base)}, byte ${thousands(batch.position)}: a header of 61 bytes`;
+    const head = `${fileName(s.base)}, byte ${thousands(batch.position)}: a 61-byte header`;
     this.detail.replaceChildren(element("h3", {}, head), element("div", { class: "mk-fields" }, ...rows));
   }
 

@@ -27,7 +27,7 @@ MAX_LINES = 12
 
 
 class SegmentBrowser(Played, files="segment_browser"):
-    """Files, index entries and batches of a partition; a search or a recovery, step by step.
+    """Files, index entries and batches in a partition; a search or a recovery, step by step.
 
     `by` is "offset", "timestamp" or "recovery", and `value` is the offset or the timestamp (ms).
     Set them to start another search. `moment` is the current step; 0 is before the first. By

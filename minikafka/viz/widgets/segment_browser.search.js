@@ -233,7 +233,7 @@ function searchTimestamp(directory, timestamp) {
       { low: at, high: at + 1, middle: at, brief: compared, read: 12 });
     const found = inSegment(run, segment, timestamp);
     if (found) return found;
-    run.addStep("names", "next", `${fileName(segment.base)}: no readable record is new enough`,
+    run.addStep("names", "next", `${fileName(segment.base)}: no readable record is recent enough`,
       { low: at, high: at + 1, middle: at, brief: "none here" });
   }
   run.addStep("names", "end", `No record at or after ${target}: the broker returns offset -1`);

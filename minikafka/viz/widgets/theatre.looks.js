@@ -36,16 +36,16 @@ function* quorumLooks(state) {
     const { name, id, term, role } = node, rivals = running.filter(other => other.role === "Candidate" && other.term === term);
     if (role === "Candidate") {
       const votes = votesFor(state, node).filter(vote => vote !== "missing").length, winner = voters.find(other => other.role === "Leader" && other.term >= term);
-      if (winner) yield [3, name, `Controller ${id} has lost the election.`, `It does not know yet that ${winner.id} has won.`];
+      if (winner) yield [3, name, `Controller ${id} has lost the election.`, `It does not yet know that ${winner.id} has won.`];
       else if (votes >= majority) yield [7, name, "The deciding vote is on its way.", `When it arrives, controller ${id} has ${votesNeeded} and leads term ${term}.`];
       else if (running.length - rivals.length + 1 < majority) yield [7, name, `The vote in term ${term} is split.`, `Controllers ${listOf(rivals.map(each => each.id))} voted for themselves, so none can get ${votesNeeded}. They will try again.`];
-      else yield [6, name, `Controller ${id} asks for votes.`, `It needs ${votesNeeded} to lead term ${term}. Each controller votes once per term.`];
+      else yield [6, name, `Controller ${id} is asking for votes.`, `It needs ${votesNeeded} to lead term ${term}. Each controller votes once per term.`];
     } else if (role === "Prospective")
-      yield [active ? 1 : 6, name, `Controller ${id} asks for pre-votes.`, state.reachesMajority(node) ? `It starts term ${term + 1} only if a majority would vote for it.` : `It cannot reach a majority, so it stays in term ${term}.`];
+      yield [active ? 1 : 6, name, `Controller ${id} is asking for pre-votes.`, state.reachesMajority(node) ? `It starts term ${term + 1} only if a majority would vote for it.` : `It cannot reach a majority, so it stays in term ${term}.`];
     else if (role === "Leader" && !state.reachesMajority(node))
       yield [6, name, `Controller ${id} leads without a majority.`, "It cannot commit a decision. It resigns when its timer expires."];
     else if (role === "Follower" && node.isOverdue)
-      yield [active ? 1 : 4, name, `Controller ${id} gets no response from ${node.leader}.`, "When its timer expires, it tries to start an election."];
+      yield [active ? 1 : 4, name, `Controller ${id} is getting no response from ${node.leader}.`, "When its timer expires, it tries to start an election."];
   }
   if (!active && !running.some(isStanding)) yield [3, running.find(state.reachesMajority).name, "No controller is active.", "The first one to time out starts an election."];
   if (active) yield [active.term > 1 && state.time - active.since < RECENT_US ? 2 : 0, active.name, `Controller ${active.id} leads term ${active.term}.`, "It is the active controller: it chooses the leader of each partition."];
@@ -65,7 +65,7 @@ function* partitionLooks(state, partition) {
   for (const broker of brokers) {
     const own = replicas[broker], extra = ownRecords(partition, broker), them = extra.length > 1 ? "them" : "it";
     if (own.role === "leads" && own.epoch < epoch && own.life === UP)
-      yield [7, broker, `Broker ${idOf(broker)} still acts as the leader of ${name}.`, `It does not know that broker ${idOf(leader)} leads epoch ${epoch}. The records that it accepts now will be deleted.`];
+      yield [7, broker, `Broker ${idOf(broker)} is still acting as the leader of ${name}.`, `It does not know that broker ${idOf(leader)} leads epoch ${epoch}. The records that it accepts now will be deleted.`];
     else if (extra.length)
       yield [5, broker, `The leader lacks ${extra.length > 1 ? `records ${extra[0]} to ${extra.at(-1)}` : `record ${extra[0]}`} from broker ${idOf(broker)}.`,
         `Broker ${idOf(broker)} will delete ${them} when it follows the new leader.${extra[0] < own.high ? " Committed data is lost." : ""}`];

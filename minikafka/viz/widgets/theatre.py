@@ -93,7 +93,7 @@ class Theatre(Stage, files="theatre"):
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The drawing data of each run (viz/scene.py)."""
+        """The drawing data for each run (viz/scene.py)."""
         return [each.scenes[0].to_json() for each in self._runs.values()]
 
     def __repr__(self) -> str:
@@ -105,7 +105,7 @@ class Theatre(Stage, files="theatre"):
         return svg(still("theatre", width=width - 2 * MARGIN, **self._view))
 
     def text(self) -> str:
-        """The same as text."""
+        """The same picture in text form."""
         return str(run("theatre", "inWords", **self._view))
 
     @property

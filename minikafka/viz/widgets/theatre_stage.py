@@ -128,7 +128,7 @@ class Stage(Widget):
         if act.what in FOR_MESSAGES and len(parent.sims) > 1:
             raise ValueError(f"cannot {act.words}: a message exists in only one of the two runs")
         if act.what in FOR_MESSAGES and not _is_sent(parent.sims[0], act):
-            raise ValueError(f"cannot {act.words}: it has not been sent by {act.at_ms} ms")
+            raise ValueError(f"cannot {act.words}: it had not been sent by {act.at_ms} ms")
 
     def _preview(self, act: str) -> str:
         """The scenes of a fork at its act, with the clients and the length of the selected run."""

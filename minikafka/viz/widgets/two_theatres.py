@@ -6,7 +6,7 @@
     both.prices                                          # what the faults have cost in A and in B
     TwoTheatres(both.token)                              # "shop~acks=1~acks=all.7..4000i3"
 
-The seed decides everything that is random, so records arrive at the same times in both runs. One
+The seed determines all random choices, so records arrive at the same times in both runs. One
 pair of runs shows what can happen. `twins` (viz/twins.py) shows how often it happens.
 
 Not done: a message exists in only one of the runs, so it cannot be dropped, delayed or duplicated.
@@ -87,7 +87,7 @@ class TwoTheatres(Stage, files="two_theatres"):
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The drawing data of A and of B (viz/scene.py)."""
+        """The drawing data for A and B (viz/scene.py)."""
         return [scene.to_json() for scene in self._run.scenes]
 
     def __repr__(self) -> str:

@@ -93,7 +93,7 @@ class WireExplorer(Widget, files="wire_explorer"):
 
     @property
     def outcomes(self) -> dict[str, int]:
-        """The number of corrupt bytes with each result: `{"checksum": 66, "same": 17, …}`."""
+        """The number of corrupt bytes per result: `{"checksum": 66, "same": 17, …}`."""
         results = self.corruptions.get(str(self.version))
         return dict(Counter(kinds_of(results, self.mask))) if results else {}
 

@@ -1,4 +1,4 @@
-"""AlterConfigs (33): set the configs of a resource, and reset all others (KIP-133).
+"""AlterConfigs (33): set the configs for a resource, and reset all others (KIP-133).
 
 Versions 0-2. v2 is flexible. Prefer `IncrementalAlterConfigs`.
 """

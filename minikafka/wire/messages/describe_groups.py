@@ -1,6 +1,6 @@
 """DescribeGroups (15): describe the members and assignments of classic groups.
 
-Versions 0-6. v3 adds the authorized operations (KIP-430), v4 static members (KIP-345), v5 is
+Versions 0-6. v3 adds authorized operations (KIP-430), v4 static members (KIP-345), v5 is
 flexible, v6 adds GROUP_ID_NOT_FOUND (KIP-1043).
 """
 

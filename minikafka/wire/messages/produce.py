@@ -1,11 +1,11 @@
 """Produce (0): append batches to partitions.
 
-Versions 3-13. v3 adds record batches v2 and transactions (KIP-98), v7 zstd (KIP-110), v8 per-record
+Versions 3-13. v3 adds v2 record batches and transactions (KIP-98), v7 zstd (KIP-110), v8 per-record
 errors (KIP-467), v9 is flexible, v10 names the new leader in the response (KIP-951), v12 adds a
-partition to its transaction implicitly (KIP-890), v13 adds topic ids instead of names (KIP-516).
+partition to its transaction implicitly (KIP-890), v13 uses topic ids instead of names (KIP-516).
 
 Kafka's brokers still *advertise* 0-13, because librdkafka assumes that a broker without version 0
-does not support batches v2 (KAFKA-18659). Requests in versions 0-2 are rejected like any unknown
+does not support v2 batches (KAFKA-18659). Requests in versions 0-2 are rejected like any unknown
 version.
 """
 
