@@ -1,9 +1,8 @@
-"""What all tests share: the servers, and the rule about skipping.
+"""Shared server fixtures and the skip policy.
 
-Some judges are programs that a machine may lack (kcat, Chromium, Java). Their tests
-skip with a plain reason there. Where all of them are said to be present,
-`MINIKAFKA_NO_SKIP=1` turns every skip into a failure, so that a judge that has gone
-missing cannot pass for one that agrees.
+Some tests need programs that may not be installed (kcat, Chromium, Java), and skip with a clear
+reason without them. On machines that should have them all, `MINIKAFKA_NO_SKIP=1` turns every skip
+into a failure, so a missing program cannot be mistaken for a pass.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The written pages agree with the code.
+"""The documentation matches the code.
 
-ARCHITECTURE.md prints the one loop whole (`MINIKAFKA_REWRITE=1` prints it again), and
-FIDELITY.md is what `make fidelity` would write.
+ARCHITECTURE.md lists the event loop in full (`MINIKAFKA_REWRITE=1` updates the listing), and
+FIDELITY.md matches the output of `make fidelity`.
 """
 
 from __future__ import annotations

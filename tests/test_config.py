@@ -1,4 +1,4 @@
-"""Config keys: parsing, bounds, and errors that help; the topic configs and their synonyms."""
+"""Config keys: parsing, bounds, and helpful errors; the topic configs and their synonyms."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an installation is made of: the files of the wheel, and the packages that it asks for."""
+"""Packaging: the wheel's files and dependencies."""
 
 from __future__ import annotations
 

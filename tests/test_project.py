@@ -1,6 +1,6 @@
-"""What holds for the project as a whole: linter and type checker agree, who may import what,
-how fast an import is, that a skip can be forbidden, and that the stored notebooks are what
-their scripts give."""
+"""Project-wide checks: linting, types, import rules, import time, the no-skip option, and that
+the stored notebooks match their scripts.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`.properties` files as java.util.Properties reads them, with Java itself as the judge."""
+"""`.properties` files as java.util.Properties reads them, with Java itself as the reference."""
 
 from __future__ import annotations
 

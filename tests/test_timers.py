@@ -1,4 +1,4 @@
-"""Timers: called in order of time, each once, unless they were cancelled."""
+"""Timers fire once each, in time order, unless they are cancelled."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`bench clients`: every library is driven alike, and the sums are right. How fast is no matter."""
+"""`bench clients` drives all libraries the same way and totals correctly. Speed is not tested."""
 
 from __future__ import annotations
 

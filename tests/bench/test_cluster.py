@@ -1,4 +1,4 @@
-"""`bench cluster` measures what it says. How fast it is is no matter."""
+"""`bench cluster` measures what it claims to. Speed is not tested."""
 
 from __future__ import annotations
 

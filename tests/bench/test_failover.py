@@ -1,4 +1,4 @@
-"""`bench failover` notices what a cluster does wrong. What ours does: interop/test_cluster.py."""
+"""`bench failover` detects a faulty cluster. interop/test_cluster.py runs it against ours."""
 
 from __future__ import annotations
 

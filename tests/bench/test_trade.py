@@ -1,4 +1,4 @@
-"""The model of the machines: the fit finds them again, and the programs do what they say."""
+"""The machine model: fitting recovers its parameters, and the programs behave as described."""
 
 from __future__ import annotations
 

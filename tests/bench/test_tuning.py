@@ -1,4 +1,4 @@
-"""A search in the simulator, and when its choice is said to have held."""
+"""The settings search in the simulator, and the criteria for confirming its choice."""
 
 from __future__ import annotations
 

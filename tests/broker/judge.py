@@ -1,7 +1,7 @@
-"""Two brokers that are asked the same: ours and Apache Kafka.
+"""Sends the same requests to our broker and to Apache Kafka.
 
-An answer is compared field by field; `OWN` names the fields that each may fill in its own
-way (addresses, texts, clocks), and ids count as equal when both are there.
+Responses are compared field by field. `OWN` lists the fields that may differ (addresses, messages,
+times), and ids count as equal if both are present.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""How a test talks with a broker: real frames in both directions, a clock that the test moves.
+"""A broker test harness with real frames in both directions and a manual clock.
 
       broker = Conversation(tmp_path, num_partitions=2)
       answer = broker.ask(MetadataRequest(topics=None), version=12)
 
-There is no socket, but there is everything else: requests and answers pass through their
-bytes, answers keep their order per channel, and the files are real.
+Only the socket is missing: requests and responses are encoded and decoded, responses stay in order
+on each channel, and the files are real.
 """
 
 from __future__ import annotations

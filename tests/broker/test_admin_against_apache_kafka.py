@@ -1,4 +1,4 @@
-"""What administrators ask, put to this broker and to Apache Kafka: the answers must be the same."""
+"""Admin requests get the same responses from this broker and from Apache Kafka."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The same requests to this broker and to Apache Kafka: the answers must be the same.
+"""The same requests get the same responses from this broker and from Apache Kafka.
 
-The two run as processes of their own, and each story below is told to both, in every
-version. How answers are compared is told in judge.py.
+Each broker runs in its own process, and every scenario runs against both, in every version.
+judge.py describes how responses are compared.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Configs that change while the broker runs: in force at once, and still there after a crash."""
+"""Dynamic config changes take effect immediately and survive a crash."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Ordinary requests in less ordinary combinations, put to this broker and to Apache Kafka.
+"""Unusual combinations of ordinary requests, sent to this broker and to Apache Kafka.
 
-What happens when a topic is deleted while somebody reads it, where a timestamp leads after
-records were deleted, what a topic is that nobody created: the answers must be the same.
+The cases include deleting a topic during a fetch, looking up a timestamp after deleting records,
+and using a topic that was never created. The responses must match.
 """
 
 from __future__ import annotations

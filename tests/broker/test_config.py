@@ -1,4 +1,4 @@
-"""Broker configs: Kafka's names and defaults, and errors that help."""
+"""Broker configs: Kafka's names and defaults, and helpful error messages."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Odd values for every config, judged by Apache Kafka: it and this broker must agree.
+"""This broker and Apache Kafka accept and reject the same unusual values for every config.
 
-What a broker starts with is judged by Verdicts.java, in one process; what changes while it runs by
-a running broker, which is asked to validate only.
+Verdicts.java checks startup configs in a single process. A running broker checks dynamic configs
+through validate-only requests.
 """
 
 from __future__ import annotations

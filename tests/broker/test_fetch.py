@@ -1,4 +1,4 @@
-"""Fetch: limits, waiting, epochs, and what reaches a reader at all."""
+"""Fetch: limits, waiting, epochs, and which records a consumer can see."""
 
 from __future__ import annotations
 

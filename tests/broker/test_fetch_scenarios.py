@@ -1,4 +1,4 @@
-"""Why parked fetches are answered: the story in tests/scenarios/parked_fetch.txt."""
+"""Events that complete parked fetches: runs tests/scenarios/parked_fetch.txt."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The server.properties that people bring: those of Apache Kafka 3 and 4, and their own."""
+"""Loading server.properties files: those shipped with Apache Kafka 3 and 4, and custom ones."""
 
 from __future__ import annotations
 

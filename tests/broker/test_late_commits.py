@@ -1,4 +1,4 @@
-"""Metadata whose commits come late, as from a quorum of several: nobody hears of it too early."""
+"""Metadata stays invisible until committed, even if commits lag as in a multi-node quorum."""
 
 from __future__ import annotations
 

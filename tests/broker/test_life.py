@@ -1,4 +1,4 @@
-"""Starting, stopping and crashing: what a broker finds again, and what it refuses."""
+"""Broker startup, shutdown and crashes: which state is recovered and which is rejected."""
 
 from __future__ import annotations
 

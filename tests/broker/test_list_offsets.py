@@ -1,4 +1,4 @@
-"""ListOffsets: real timestamps, the special ones, and who may see what."""
+"""ListOffsets: real timestamps, special timestamps, and offset visibility."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Listeners as their configs describe them: names, addresses, and what clients are told."""
+"""Listener configs: names, addresses, and the endpoints advertised to clients."""
 
 from __future__ import annotations
 

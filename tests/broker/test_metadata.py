@@ -1,4 +1,4 @@
-"""Metadata: which topics are told, which are created, and what is told of them."""
+"""Metadata: topic listing, automatic creation, and the details returned for each topic."""
 
 from __future__ import annotations
 

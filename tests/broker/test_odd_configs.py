@@ -1,6 +1,6 @@
-"""Odd values for every config: what a broker refuses, and that it lives with what it accepts.
+"""For every config, the broker either rejects an unusual value or keeps working with it.
 
-Apache Kafka's own verdict on the same values is in test_configs_against_apache_kafka.py.
+test_configs_against_apache_kafka.py checks the same values against Apache Kafka.
 """
 
 from __future__ import annotations

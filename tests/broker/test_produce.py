@@ -1,4 +1,4 @@
-"""Produce: what is written, what is refused, and what acks mean."""
+"""Produce: accepted and rejected batches, and the semantics of acks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The purgatory on its own, with requests that only note what happens to them."""
+"""The purgatory in isolation, with stub requests that record their callbacks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What one node says of its cluster and its quorum: the same as a single node of Apache Kafka."""
+"""A single node describes its cluster and quorum as a single Apache Kafka node does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Quotas: who is too fast is told for how long to wait, and is not heard meanwhile."""
+"""Quotas: a client that exceeds its quota gets a throttle time and is muted for that long."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""CreateTopics and DeleteTopics: the rules, and that a topic survives what it must."""
+"""CreateTopics and DeleteTopics: validation rules and topic durability."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What a produced batch must be, asked of this broker and of Apache Kafka (LogValidator).
+"""This broker validates produced batches as Apache Kafka's LogValidator does.
 
-Each batch below is told to both; then the answers must be the same, and what is stored too,
-byte by byte.
+Each batch is sent to both brokers. The responses must match, and the stored data must be
+byte-identical.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
-"""What happens to a partition wakes those who wait for it: in the same turn, without a look at the
-other partitions, and the trace says which event did it."""
+"""A partition event wakes the requests waiting on that partition in the same turn, without
+scanning other partitions. The trace records the event as the cause.
+"""
 
 from __future__ import annotations
 

@@ -1,13 +1,13 @@
-"""Tests that are stories: commands, a line `----`, and what came of them.
+"""Transcript tests: commands, a `----` line, and the expected output.
 
       # A fetch waits for enough bytes.
       fetch A t-0@0 min_bytes=600 max_wait_ms=500
       ----
       0 ms   A parked: 0 of 600 bytes
 
-A file holds many such blocks, with an empty line between them; they follow one another in one
-world. What a command does is for the test to say. `MINIKAFKA_REWRITE=1` writes down what
-happened now; read the difference before you keep it.
+A file holds many such blocks, separated by blank lines. They run in order in one world, and each
+test defines its own commands. `MINIKAFKA_REWRITE=1` records the current output; review the diff
+before you commit it.
 """
 
 from __future__ import annotations

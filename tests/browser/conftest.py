@@ -1,4 +1,4 @@
-"""JupyterLab and Chromium for the tests that play a notebook as a reader would."""
+"""JupyterLab and Chromium for the tests that run a notebook as a reader would."""
 
 from __future__ import annotations
 

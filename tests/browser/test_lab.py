@@ -1,7 +1,7 @@
-"""The course in JupyterLab: what a widget and a notebook do to each other, and what is kept.
+"""The course in JupyterLab: interaction between widgets and notebooks, and saved state.
 
-What a widget does by itself is tested in tests/viz; there a page is opened in a second. The
-simulator behind a slider is asked in JupyterLab by tests/viz/test_measured.py.
+tests/viz covers widgets in isolation, where a page opens in a second. tests/viz/test_measured.py
+covers sliders that call the simulator in JupyterLab.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The course as web pages: every page, from a file server and from a folder, asking nobody.
+"""Every page of the course site works from a file server or a folder, with no external requests.
 
-Built once. MINIKAFKA_SCREENS names a folder for pictures of all pages, for people to look at.
+The site is built once. Set MINIKAFKA_SCREENS to a folder to save screenshots of all pages.
 """
 
 from __future__ import annotations

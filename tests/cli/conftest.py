@@ -1,4 +1,4 @@
-"""The command line called in the process of the test: quicker than a process for each call."""
+"""Runs the CLI inside the test process, which is faster than starting a process per call."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The benchmark measures what it says: the load reaches the broker, the sums are right."""
+"""The benchmark is accurate: the load reaches the broker and the totals are correct."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`minikafka broker` with a file of Kafka's: what the log says, and which options are stronger."""
+"""`minikafka broker` with a Kafka properties file: log output and option precedence."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The command line as a person and a script meet it: its output and its exit code.
+"""The CLI as users and scripts see it: output and exit codes.
 
-A broker is a process here, and so is a command that reads its standard input.
+Brokers run as subprocesses here, as do commands that read standard input.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`bench flat`: each load is what it says it is, and the sums are right."""
+"""`bench flat`: each workload matches its description, and the totals are correct."""
 
 from __future__ import annotations
 

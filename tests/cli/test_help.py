@@ -1,4 +1,4 @@
-"""What the command line says to somebody who does not know it yet."""
+"""The CLI's help for new users."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`minikafka lab`: what it says when it cannot open the course."""
+"""`minikafka lab`: error messages when the course cannot be opened."""
 
 from __future__ import annotations
 

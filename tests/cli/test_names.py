@@ -1,4 +1,4 @@
-"""A command that is given a name which does not exist names a similar one."""
+"""Commands suggest a similar name when given one that does not exist."""
 
 from __future__ import annotations
 

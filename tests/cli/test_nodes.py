@@ -1,4 +1,4 @@
-"""`minikafka cluster`, and directories that belong to a cluster or to a broker alone."""
+"""`minikafka cluster`, and the data directories of cluster nodes and stand-alone brokers."""
 
 from __future__ import annotations
 

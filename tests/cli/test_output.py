@@ -1,4 +1,4 @@
-"""Readers that leave early, full disks, brokers that come back, and Ctrl-C."""
+"""Closed pipes, full disks, broker restarts, and Ctrl-C."""
 
 from __future__ import annotations
 

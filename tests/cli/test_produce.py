@@ -1,4 +1,4 @@
-"""`minikafka produce` with files as people save them, and with lines that are no records."""
+"""`minikafka produce` with real-world input files and lines that are not valid records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An address that has no broker is told at once, and one that does not answer soon."""
+"""An address with no broker is reported immediately, and an unresponsive one after a short wait."""
 
 from __future__ import annotations
 

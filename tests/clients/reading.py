@@ -1,4 +1,4 @@
-"""A consumer's machine on the bench of scripted.py, and the answers that brokers might give it."""
+"""A consumer state machine on the scripted.py test bench, with sample broker responses."""
 
 from __future__ import annotations
 

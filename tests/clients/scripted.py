@@ -1,4 +1,4 @@
-"""A client machine and, on the other side, the test.
+"""Drives a client state machine, with the test acting as the broker.
 
       bench = Bench(SenderNode(config), Cluster({"t": 2}))
       bench.connect()                       # ApiVersions, Metadata, InitProducerId are answered
@@ -6,9 +6,9 @@
       (request,) = bench.take(ProduceRequest)
       bench.answer(request, produced(…))
 
-There is no socket and no clock: time is `bench.now`, and what the node sends waits in
-`bench.sent` until the test answers it, in any order it likes. Every request and answer passes
-through its bytes, so what the machine says can be said in the version that it chose.
+There is no socket or clock. The time is `bench.now`, and requests wait in `bench.sent` until the
+test responds, in any order. Every request and response is encoded and decoded, which checks that it
+is valid in the version that the client chose.
 """
 
 from __future__ import annotations

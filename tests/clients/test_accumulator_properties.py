@@ -1,17 +1,18 @@
-"""Whatever happens to its requests, a producer loses nothing, doubles nothing, keeps the order.
+"""A producer never loses, duplicates or reorders records, whatever happens to its requests.
 
-Random arrivals, answers, errors, lost connections and brokers that take less than batch.size, with
-and without compression, against a model of a leader that is a list of values and Kafka's rule for
-sequence numbers. When all is over:
+The test randomizes arrivals, responses, errors, disconnects and broker limits below batch.size,
+with and without compression. The leader is modelled as a list of values plus Kafka's rule for
+sequence numbers. At the end:
 
-- each record was told exactly once what became of it;
-- an acknowledged record is in the log where its offset says, once;
+- each record's outcome was reported exactly once;
+- an acknowledged record is in the log exactly once, at its reported offset;
 - a record that failed is there once at most;
-- none has failed that waited when the brokers were well again, unless it was too large;
+- no record still pending when the brokers recovered has failed, unless it was too large;
 - the records of a partition are there in the order in which they were sent;
 - all memory is back in the pool.
 
-Without idempotence, and one request in flight, a record may be there twice. The rest holds.
+Without idempotence and with one request in flight, a record may be duplicated. The other properties
+still hold.
 """
 
 from __future__ import annotations

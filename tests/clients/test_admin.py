@@ -1,4 +1,4 @@
-"""What an Admin asks again, what it takes for an answer, and what it leaves to the broker."""
+"""Admin: retries, response handling, and the decisions left to the broker."""
 
 from __future__ import annotations
 

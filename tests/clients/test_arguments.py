@@ -1,4 +1,4 @@
-"""What a program hands in is checked where it comes in: named if wrong, and harmless to others."""
+"""Arguments are validated on entry: the error names the bad one, and other calls are unaffected."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""Who reads what: tables that can be read, and what must hold for every group.
+"""Partition assignors: readable example tables, and properties that hold for every group.
 
-The properties are checked for groups of all shapes, drawn with a seed:
+The properties are checked for groups of all shapes, generated from a seed:
 
-    none missed   a partition that somebody subscribes to has a reader
+    none missed   every subscribed partition has an owner
     none twice    ... and only one, who subscribes to its topic
-    balance       nobody could have fewer by giving one to somebody who has two fewer
-    stickiness    nothing moves without need
+    balance       no member could pass a partition to a member that has two fewer
+    stickiness    partitions move only when necessary
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Connections, versions, timeouts and metadata: what every client does the same way."""
+"""Connections, versions, timeouts and metadata: behaviour shared by all clients."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""How much goes into a compressed batch (`CompressionRatioEstimator`).
+"""Sizing of compressed batches (`CompressionRatioEstimator`).
 
-A batch is full when it would have batch.size bytes after compression. What that will be is a
-guess from the topic's earlier batches: better than expected, and the next batch is taken to
-compress a little better (by 0.005); worse, and it is believed at once (by 0.05 at the least).
+A batch is full when its estimated compressed size reaches batch.size. The estimate comes from the
+topic's earlier batches. If a batch compresses better than expected, the estimated ratio drops
+slightly (by 0.005). If it compresses worse, the ratio rises immediately (by at least 0.05).
 """
 
 from __future__ import annotations

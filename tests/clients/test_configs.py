@@ -1,4 +1,4 @@
-"""Configs have Kafka's names and defaults, and a bad one is refused by name."""
+"""Configs have Kafka's names and defaults, and errors name the invalid config."""
 
 from __future__ import annotations
 

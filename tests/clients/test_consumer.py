@@ -1,4 +1,4 @@
-"""The consumer's machine: positions, fetches, and records in chunks."""
+"""The consumer state machine: positions, fetches, and records in chunks."""
 
 from __future__ import annotations
 

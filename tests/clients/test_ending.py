@@ -1,4 +1,4 @@
-"""A program that ends without closing its clients loses nothing, or says what it lost."""
+"""A program that ends without closing its clients loses nothing, or reports the loss."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What a consumer does when the world changes around its positions.
+"""The consumer's handling of changes that affect its positions.
 
-Leaders that come and go (KIP-320), followers nearby (KIP-392), transactions that were aborted,
-sessions that end (KIP-227), partitions that pause, and the numbers it tells about all that.
+Covers leader changes (KIP-320), fetching from nearby followers (KIP-392), aborted transactions,
+ended sessions (KIP-227), paused partitions, and the related metrics.
 """
 
 from __future__ import annotations

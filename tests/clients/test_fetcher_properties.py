@@ -1,15 +1,14 @@
-"""Whatever happens around a consumer, it hands out each record once, in the order of its partition.
+"""Under random faults, a consumer returns each record exactly once, in partition order.
 
-Three brokers lead four partitions. Random records (with holes, as compaction leaves them),
-leaders that change, connections that break, sessions that a broker forgets, seeks and pauses in
-the middle of everything. The brokers' half of the sessions is the real one; the rest is a model:
-a log is a list of batches, and a fetch is cut at LIMIT_BYTES. Always:
+Three brokers lead four partitions. The test interleaves random records (with compaction gaps),
+leader changes, disconnects, evicted sessions, seeks and pauses. The broker's session code is real.
+The rest is a model: a log is a list of batches, and a fetch is cut at LIMIT_BYTES. Invariants:
 
-- a record is the first one at or behind the position, by what was handed out or sought before;
+- a record is the first one at or after the position set by the last returned record or seek;
 - nothing comes from a partition that is paused;
 - no broker has two fetches open.
 
-When all is over everything was read.
+By the end, every record has been read.
 """
 
 from __future__ import annotations

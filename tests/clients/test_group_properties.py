@@ -1,10 +1,10 @@
-"""Groups under disorder: members come, go, sleep and crash, connections break, the broker restarts.
+"""Groups under faults: members join, leave, stall and crash, connections drop, the broker restarts.
 
 Whatever happens, for every seed:
 
     at least once      every record is read by some member
     one reader         no two members own a partition at the same time, as their listeners see it
-    it settles         when the disorder ends, each partition has one reader, and all are even
+    it settles         after the faults, each partition has one reader and the load is balanced
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Consumers in groups, as programs use them: in the simulator, through bytes, and on sockets.
+"""Consumers in groups, via the public API: simulated, simulated with encoding, and on sockets.
 
 One thread polls all members in turn, so a rebalance takes some rounds of `Group.poll`.
 """

@@ -1,7 +1,7 @@
-"""One member of a group, and a coordinator whose every answer the test gives.
+"""A single group member, with every coordinator response scripted by the test.
 
-m = Bench(…)              a consumer's machine that has found its coordinator
-m.poll()                  what the program does: returns what it has to be told
+m = Bench(…)              a consumer state machine that has found its coordinator
+m.poll()                  polls as the application would; returns the pending notification
 m.join(leader=True)       JoinGroup and SyncGroup are answered
 """
 

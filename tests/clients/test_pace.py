@@ -1,7 +1,8 @@
 """No config makes a client spin: requests are counted per second of virtual time.
 
-Each number that may be 0 or 1 is set to that, once alone and once with all others, in the places
-where a client repeats itself: nothing to read, a topic that is gone, a broker that is gone.
+Each numeric config that allows 0 or 1 is set to that value, first alone and then with all the
+others. The client then runs where it has to loop: with nothing to read, a missing topic or a
+missing broker.
 """
 
 from __future__ import annotations

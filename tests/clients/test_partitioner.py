@@ -1,4 +1,4 @@
-"""Keys go where every other client puts them; keyless records stick to a partition."""
+"""Keys map to the same partitions as in other clients; keyless records stick to a partition."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The producer's machine: why batches close, in which order they leave, what is sent again."""
+"""The producer state machine: batch closing, send order and retries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a producer says about itself: Kafka's names, and what they mean."""
+"""Producer metrics have Kafka's names and meanings."""
 
 from __future__ import annotations
 

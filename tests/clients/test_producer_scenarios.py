@@ -1,4 +1,4 @@
-"""Why each batch closes, told as stories: tests/scenarios/producer/*.txt."""
+"""Scenarios that show why each batch closes: tests/scenarios/producer/*.txt."""
 
 from __future__ import annotations
 

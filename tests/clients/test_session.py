@@ -1,4 +1,4 @@
-"""KIP-227 from the client's side: both ends remember the same, and notice when they do not."""
+"""Client-side fetch sessions (KIP-227): both ends keep the same state and detect mismatches."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A batch that is too large for the broker leaves again in halves."""
+"""A batch that is too large for the broker is split in half and resent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A client whose broker dies says so within seconds, goes on by itself, and loses nothing."""
+"""A client whose broker dies warns within seconds, recovers automatically, and loses nothing."""
 
 from __future__ import annotations
 

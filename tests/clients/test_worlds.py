@@ -1,4 +1,4 @@
-"""The public clients, the same lines in every world: simulated, simulated through bytes, real."""
+"""The same client code runs in every world: simulated, simulated with encoding, and real."""
 
 from __future__ import annotations
 

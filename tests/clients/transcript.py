@@ -1,4 +1,4 @@
-"""Stories in text files: commands, and under each what came of it.
+"""Transcript files: commands, each followed by its expected output.
 
     # One line or more about what the story shows.
 
@@ -10,9 +10,9 @@
     ----
       5 ms  t-0 closes: linger, 3 records, 385 bytes
 
-A test runs the commands and compares the whole file, so a failure is a readable difference
-between two stories. `MINIKAFKA_REWRITE=1 pytest tests/clients` writes what was heard into the
-files instead; then read the difference that git shows.
+A test runs the commands and compares the whole file, so a failure is a readable diff.
+`MINIKAFKA_REWRITE=1 pytest tests/clients` writes the actual output to the files instead; review it
+with `git diff`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A broker misses some changes of the metadata, and then learns all of them at once."""
+"""A broker misses several metadata changes and then receives them all at once."""
 
 import pytest
 

@@ -1,6 +1,6 @@
-"""Nothing is lost in a cluster whatever happens to it, and each invariant catches a bug.
+"""A cluster loses no data under random faults, and each invariant catches a bug.
 
-`MINIKAFKA_SEEDS=5000` plays more stories than those that always run; so does `minikafka chaos`.
+To run more seeds than the default, set `MINIKAFKA_SEEDS=5000` or use `minikafka chaos`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`minikafka chaos`, as somebody calls it."""
+"""The `minikafka chaos` command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What must survive a change of the leader, besides the records in an intact log."""
+"""State that must survive a leader change, besides the records in an intact log."""
 
 import pytest
 

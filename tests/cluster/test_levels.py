@@ -1,4 +1,4 @@
-"""A cluster at a lower level of `metadata.version`, as nodes of older releases need it."""
+"""A cluster at a lower `metadata.version`, as required by nodes of older releases."""
 
 from __future__ import annotations
 

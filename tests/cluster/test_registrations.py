@@ -1,4 +1,4 @@
-"""Brokers and controllers make themselves known to the active controller, and stay known."""
+"""Brokers and controllers register with the active controller and stay registered."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Brokers and controllers as nodes of their own, and the listeners at which they are reached."""
+"""Dedicated broker and controller nodes, and their listeners."""
 
 from __future__ import annotations
 

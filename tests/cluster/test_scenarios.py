@@ -1,4 +1,4 @@
-"""What clients and brokers see when nodes fail: the stories in tests/scenarios/cluster.txt."""
+"""Node failures as clients and brokers see them: runs tests/scenarios/cluster.txt."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""A leader that stops working, or is cut off, tells nobody. Clients find the next one all the same.
+"""Clients find the new leader even if the old one silently hangs or is cut off.
 
-It takes them as long as the cluster needs to elect another leader, which is 9 s
-(broker.session.timeout.ms), and a moment more. Here the leader is the active controller, too, so
+This takes as long as the cluster needs to elect another leader, which is 9 s
+(broker.session.timeout.ms), plus a moment. Here the leader is the active controller, too, so
 another controller must be elected first: 11 to 13 s. Java's producer waits for
 request.timeout.ms, 30 s.
 """

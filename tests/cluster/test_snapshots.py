@@ -1,4 +1,4 @@
-"""Snapshots of the metadata log: the log does not grow for ever, and nodes start from them."""
+"""Metadata log snapshots keep the log bounded, and nodes start from them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Brokers of a cluster that stop: others lead their partitions first."""
+"""Controlled shutdown: leadership moves to other brokers before a broker stops."""
 
 from __future__ import annotations
 

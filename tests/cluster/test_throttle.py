@@ -1,4 +1,4 @@
-"""Replication throttles (KIP-73): a partition moves no faster than it may, and nobody waits."""
+"""Replication throttles (KIP-73) limit the rate of a reassignment without delaying clients."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Controllers whose list is in the metadata log, and what keeps a node from joining (KIP-853)."""
+"""Voter sets stored in the metadata log, and reasons why a node cannot join (KIP-853)."""
 
 from __future__ import annotations
 

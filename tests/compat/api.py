@@ -1,13 +1,13 @@
-"""What a program can name, as text: a line for each command, config, class and method.
+"""The public API as text: one line per command, config, class and method.
 
     $ minikafka offsets TOPICS --bootstrap-server --json -b
     producer config linger.ms
     minikafka.Producer.flush(timeout_ms=...)
 
-    python tests/compat/api.py > tests/compat/api-VERSION.txt      write down what is installed
+    python tests/compat/api.py > tests/compat/api-VERSION.txt      record the installed API
 
-`broken` says which lines of a release no longer hold. New names are fine, and so is a new argument
-if a call can do without it.
+`broken` reports the lines of a release that no longer hold. New names and new optional arguments
+are allowed.
 """
 
 from __future__ import annotations

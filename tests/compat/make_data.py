@@ -1,9 +1,9 @@
-"""Two small data directories as this release leaves them: one closed cleanly, one after a kill.
+"""Two small data directories written by this release: one closed cleanly, one after a kill.
 
     git worktree add /tmp/release COMMIT
     PYTHONPATH=/tmp/release python tests/compat/make_data.py tests/compat/data-VERSION.tar.xz
 
-test_data.py lets today's broker open them, and looks for what `fill` has put there.
+test_data.py opens them with the current broker and checks the data that `fill` wrote.
 """
 
 from __future__ import annotations

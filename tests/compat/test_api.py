@@ -1,4 +1,4 @@
-"""What a program could name in a release, it can name today."""
+"""The public API of each earlier release is still available."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Today's broker opens what a release has stored, and finds all of it."""
+"""The current broker reads all the data stored by earlier releases."""
 
 from __future__ import annotations
 

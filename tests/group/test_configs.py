@@ -1,5 +1,6 @@
-"""The configs of groups: set, described and listed. Apache Kafka judges the details in
-tests/broker/test_admin_against_apache_kafka.py."""
+"""Setting, describing and listing group configs. The details are compared with Apache Kafka in
+tests/broker/test_admin_against_apache_kafka.py.
+"""
 
 from __future__ import annotations
 

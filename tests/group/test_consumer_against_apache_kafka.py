@@ -1,5 +1,6 @@
-"""The consumer protocol beside Apache Kafka: the same requests get the same responses, and our
-consumer works with Kafka's coordinator."""
+"""The consumer protocol compared with Apache Kafka's: the same requests get the same responses,
+and our consumer works with Kafka's coordinator.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
 """Transcripts of the consumer protocol (KIP-848): tests/scenarios/group_consumer.txt has its
-phases, and tests/scenarios/group_migration.txt the upgrade of a classic group and the way back."""
+phases, and tests/scenarios/group_migration.txt the upgrade of a classic group and its downgrade.
+"""
 
 from __future__ import annotations
 

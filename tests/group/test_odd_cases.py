@@ -1,4 +1,4 @@
-"""Requests that few clients send, and damage that few disks have: a coordinator has to go on."""
+"""The coordinator survives unusual requests and rare disk corruption."""
 
 from __future__ import annotations
 

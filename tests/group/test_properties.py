@@ -1,16 +1,16 @@
 """Property tests of a classic group, with random clients and a coordinator that fails.
 
-Clients join, stall, crash, come back and leave. They follow the protocol as consumers do, but
-their requests may arrive late. Meanwhile the coordinator starts again, loses its leadership with
-all that is not committed, or cannot write. After each step:
+Clients join, stall, crash, return and leave. They follow the protocol as consumers do, but their
+requests may arrive late. Meanwhile the coordinator restarts, loses leadership along with its
+uncommitted records, or fails to write. After each step:
 
-- SingleOwner: of the clients that the coordinator would listen to, no two own a partition;
+- SingleOwner: of the clients that the coordinator would accept, no two own the same partition;
 - a committed offset does not go back, and none that was acknowledged is lost;
-- the group went from state to state as TRANSITIONS has it.
+- every state change of the group is listed in TRANSITIONS.
 
-When the troubles end, the group settles: every client that is left has its part, and nothing
-waits any more. `MINIKAFKA_SEEDS=1000` plays a thousand stories instead of a few dozen; to play
-one again, name it: `pytest "tests/group/test_properties.py::test_a_group_settles[17]"`.
+After the faults end, the group settles: every remaining client has its assignment, and no request
+is pending. `MINIKAFKA_SEEDS=1000` runs a thousand seeds instead of a few dozen. To rerun one:
+`pytest "tests/group/test_properties.py::test_a_group_settles[17]"`.
 """
 
 from __future__ import annotations

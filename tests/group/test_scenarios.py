@@ -1,5 +1,6 @@
-"""Groups as stories: tests/scenarios/group.txt for the phases of the classic protocol, and
-tests/scenarios/group_offsets.txt for committed offsets."""
+"""Group scenarios: tests/scenarios/group.txt for the phases of the classic protocol, and
+tests/scenarios/group_offsets.txt for committed offsets.
+"""
 
 from __future__ import annotations
 

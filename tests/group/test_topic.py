@@ -1,4 +1,4 @@
-"""The topic `__consumer_offsets`: who creates it, and what an earlier release has left."""
+"""The `__consumer_offsets` topic: its creation, and data left by earlier releases."""
 
 from __future__ import annotations
 

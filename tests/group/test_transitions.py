@@ -1,4 +1,4 @@
-"""The table of a group's states is what the code, the text and the figure say."""
+"""The group state table matches the code, the documentation and the figure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The same ordinary calls in six clients. Each gives the lines of one transcript (test_calls.py).
+"""The same ordinary calls in six clients. Each produces the same transcript (test_calls.py).
 
 The clients in Python are functions here; `Calls.java`, `go/` and `node/` are programs that take the
 broker's address and a topic's name. Their packages are pinned there and installed into a cache.

@@ -1,8 +1,8 @@
-"""Five clients behind one small interface, none of them changed in any way.
+"""Five unmodified clients behind one small interface.
 
-Each says what it is able to send (`records`): kcat reads keys and values from lines and
-has one set of headers per run and no timestamps, kafka-python knows no header without a
-value, and so on. Whatever one has sent, all have to read the same.
+Each client declares what it can send (`records`). For example, kcat reads keys and values from
+lines, has one set of headers per run and cannot set timestamps, and kafka-python does not support
+headers without a value. All clients must read back exactly what any of them sent.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Servers for the tests of this folder: our broker and Apache Kafka, as real processes.
 
-A test that takes `server` runs against both. Apache Kafka is there as the judge of the
-test: what it does not do need not be asked of us.
+A test that takes `server` runs against both. Apache Kafka validates the test itself: our broker is
+not required to do anything that Kafka does not.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Members of a group, each a process of its own that prints what it reads.
+"""Group members that each run in a separate process and print the records they read.
 
     python members.py CLIENT ADDRESS TOPIC GROUP
     0 17        partition 0, offset 17
     0 18
 
-SIGTERM ends one in good order: it commits what it has read, and leaves the group. The clients in
+SIGTERM stops a member cleanly: it commits what it has read, and leaves the group. The clients in
 Go and JavaScript do the same (`go/`, `node/member.js`), and Java's is the console consumer.
 """
 

@@ -1,4 +1,4 @@
-"""The ordinary calls of today's clients, at our broker and at Apache Kafka: one transcript for all.
+"""Common calls in six clients give the same transcript on our broker and on Apache Kafka.
 
                   cluster  topics  produce  fetch  offsets  configs
 confluent_kafka      ✓        ✓       ✓       ✓       ✓        ✓      librdkafka

@@ -1,5 +1,6 @@
-"""Unmodified clients against our broker and against Apache Kafka: what one has sent, with
-each codec, every one of them reads back the same, in the same order."""
+"""Unmodified clients against our broker and Apache Kafka: with every codec, each client reads
+back the records that any other sent, unchanged and in order.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Three brokers as processes. One after the other fails while confluent-kafka's clients go on.
+"""Three broker processes fail in turn while confluent-kafka clients keep running.
 
-What they check is in minikafka/bench/traffic.py, and `minikafka bench failover --rounds 100` plays
-more of it.
+The checks are in minikafka/bench/traffic.py. For a longer run, use `minikafka bench failover
+--rounds 100`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Both brokers compact the same records. Then each serves the files of the other."""
+"""Our broker and Apache Kafka compact the same records, then serve each other's files."""
 
 from __future__ import annotations
 

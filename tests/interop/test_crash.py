@@ -1,15 +1,15 @@
-"""A broker is killed by SIGKILL while records stream in, again and again.
+"""A broker is repeatedly killed with SIGKILL while records stream in.
 
-What a kill leaves behind depends on what had reached the disk:
+The data that survives depends on how much had reached the disk:
 
     acknowledged |■■■■■■■■■■■■|
     sent         |■■■■■■■■■■■■■■■■■|
     after a kill |■■■■■■■■■■■■■■|           all that was acknowledged, and then a prefix
-    power lost   |■■■■■■■|?0000             a prefix that ends where the bytes end to be whole
+    power lost   |■■■■■■■|?0000             a prefix that ends where the damage begins
 
-SIGKILL spares what the operating system holds in its cache. The second test takes that
-away too: it cuts the file at a random place and puts zeros there, as a file system may
-after a power failure, wherever the topic did not ask for a flush per record.
+SIGKILL leaves the page cache intact. The second test simulates losing that too: it truncates the
+file at a random position and pads it with zeros, as a file system may after a power failure unless
+the topic flushes every record.
 """
 
 from __future__ import annotations

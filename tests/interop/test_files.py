@@ -1,4 +1,4 @@
-"""The files on disk are Kafka's: its tool reads ours, and our reader reads its."""
+"""The on-disk format matches Kafka's: Kafka's tool reads our files, and we read Kafka's."""
 
 from __future__ import annotations
 

@@ -1,12 +1,12 @@
-"""Requests that are not quite right, at our broker and at Apache Kafka: what is read all the same,
-and what ends the connection.
+"""Malformed requests sent to our broker and to Apache Kafka: some are accepted, and others close
+the connection.
 
-Kafka's parser checks that a field can be read, not that it makes sense to send it like that. Real
+Kafka's parser checks that a field can be read, not that its value or encoding makes sense. Real
 clients rely on it: librdkafka 2.15 and 2.16 ask for all topics in a frame that is too long.
 
 Our broker is stricter in three cases, none of which any client is known to send: a tagged field
 that it knows and whose size is wrong, a negative count of tagged fields, and a tag above 2^31.
-`tests/wire/test_lying_frames.py` has them.
+`tests/wire/test_lying_frames.py` covers them.
 """
 
 from __future__ import annotations

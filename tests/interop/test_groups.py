@@ -1,14 +1,14 @@
-"""Groups of unmodified clients, at our broker and at Apache Kafka: one transcript for all.
+"""Groups of unmodified clients give the same transcript on our broker and on Apache Kafka.
 
-    topic, 4 partitions   0 ─────────┬───────┬──────┬──────┬─────►  time; records come all the while
+    topic, 4 partitions   0 ─────────┬───────┬──────┬──────┬─────►  time; records keep arriving
                           1 ── A ────┤   A   │      │  A   │
                           2 ─────────┼───────┤  A   ├──────┤
                           3 ─────────┤   B   │      │  C   │
                                    B joins B leaves   C joins and stalls; the broker is killed;
                                                       C is killed
 
-All clients go through it side by side, each with a group of its own. Who reads a partition is
-taken from what the members print, so that Java's console consumer can be one of them.
+All clients run in parallel, each in its own group. Partition ownership is inferred from the
+members' output, so Java's console consumer can take part.
 """
 
 from __future__ import annotations

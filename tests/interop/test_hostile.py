@@ -1,4 +1,4 @@
-"""Slow, silent and greedy clients of a broker process: it stays small, and answers others."""
+"""A broker with slow, silent or greedy clients uses little memory and keeps serving others."""
 
 from __future__ import annotations
 

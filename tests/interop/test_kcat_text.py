@@ -1,4 +1,4 @@
-"""A large text goes in by `kcat -P`, a line a record, and comes back byte-identical."""
+"""A large text produced with `kcat -P`, one record per line, is read back byte for byte."""
 
 from __future__ import annotations
 

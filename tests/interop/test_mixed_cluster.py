@@ -1,11 +1,11 @@
-"""One cluster of minikafka's and Apache Kafka's nodes, with one of them as the controllers.
+"""A mixed cluster of minikafka and Apache Kafka nodes, with either kind as controllers.
 
       controllers        broker 1                 broker 2                 broker 3
       Apache Kafka       Apache Kafka's, active   ours                     ours
       minikafka          ours, a controller       ours, a controller       Apache Kafka's
 
-The controllers start first. The others come when there is a snapshot of the metadata, so they have
-to fetch that.
+The controllers start first. The other nodes start once a metadata snapshot exists, so they have to
+fetch it.
 """
 
 from __future__ import annotations

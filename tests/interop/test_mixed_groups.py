@@ -1,7 +1,7 @@
-"""Members of different clients in one group on our broker.
+"""Consumers from different client libraries share one group on our broker.
 
-They have to agree about the bytes that members tell each other, and each may be the leader, who
-divides the partitions for all.
+They must agree on the encoding of the data that members exchange, and any of them may be the leader
+that assigns the partitions.
 """
 
 from __future__ import annotations

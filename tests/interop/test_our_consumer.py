@@ -1,4 +1,4 @@
-"""Our own consumer in front of both brokers: what it does has to make sense to Apache Kafka too."""
+"""Our consumer works with both our broker and Apache Kafka."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Our own consumer as a member of groups: Apache Kafka's coordinator is the judge, ours the pupil.
+"""Our consumer as a group member, with Apache Kafka's coordinator as the reference for ours.
 
 The Java consumer is Kafka's console consumer, a process that prints the partition of each record.
 """

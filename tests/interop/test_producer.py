@@ -1,4 +1,6 @@
-"""Our producer in front of both brokers: Apache Kafka judges what it sends, and how it retries."""
+"""Our producer works with both our broker and Apache Kafka, which validates its requests and
+retries.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Apache Kafka's own command-line tools, unmodified, as somebody at a shell uses them."""
+"""Apache Kafka's unmodified command-line tools, run as a user would run them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the checks of chapter 06 say to answers that are nearly right."""
+"""Feedback from the checks of chapter 06 on nearly correct answers."""
 
 from __future__ import annotations
 

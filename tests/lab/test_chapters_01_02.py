@@ -1,4 +1,4 @@
-"""What the checks of chapters 01 and 02 say to answers that are nearly right."""
+"""Feedback from the checks of chapters 01 and 02 on nearly correct answers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The reader's copies of the chapters: what is changed stays, whatever comes."""
+"""Changes to the reader's copies of the chapters are always preserved."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a check says to answers that are nearly right."""
+"""Feedback from exercise checks on nearly correct answers."""
 
 from __future__ import annotations
 

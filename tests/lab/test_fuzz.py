@@ -1,4 +1,4 @@
-"""The fuzzer: the same cases for the same seed, and it finds what is there to be found."""
+"""The fuzzer is deterministic for a given seed and finds the bugs that are present."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A question before a run: what is kept, what is compared, and that nobody has to answer."""
+"""Predictions made before a run are saved, compared with the result, and optional."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The file that knows what a reader has done: where it is, and that it never stops a cell."""
+"""The reader's progress file: its location, and that it never makes a cell fail."""
 
 from __future__ import annotations
 

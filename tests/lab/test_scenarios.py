@@ -1,4 +1,6 @@
-"""Every scenario, in both forms of the simulator; the same trace again; the same log on sockets."""
+"""Every scenario runs in both simulator modes, repeats its trace, and gives the same log on
+sockets.
+"""
 
 from __future__ import annotations
 

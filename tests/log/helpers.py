@@ -1,4 +1,4 @@
-"""What the tests of the log share: a place for a log to live in, and batches to put there."""
+"""Shared helpers for log tests: a log directory and sample batches."""
 
 from __future__ import annotations
 

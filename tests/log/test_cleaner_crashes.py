@@ -1,4 +1,4 @@
-"""Random logs are cleaned, and the power fails before each change of a file's name.
+"""Random logs are cleaned, and the power fails before each file rename.
 
 After each crash, and after a second one during the recovery, the log gives the same table as the
 records that were written. Every record has its old offset. Then the cleaner finishes its work.

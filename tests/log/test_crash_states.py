@@ -1,12 +1,11 @@
-"""What a crash may leave: every state of the unflushed files, tried one after the other.
+"""Recovery from every state in which a crash can leave the unflushed files.
 
-A log is written, part of it is flushed, more is written; then the machine dies. Of each file
-whatever was appended since its last flush may survive up to any byte, one file independently of
-the other. Whatever it was:
+The test writes a log, flushes part of it, writes more, and crashes the machine. Each file
+independently keeps any prefix of the bytes appended since its last flush. In every case:
 
-    what was flushed is there, the rest is a beginning of what was written: never a hole
-    opening what recovery has left changes nothing: it is idempotent
-    the log grows on from its end
+    flushed data survives, followed by a prefix of the remaining writes, with no holes
+    reopening a recovered log changes nothing: recovery is idempotent
+    new appends continue from the end of the log
 """
 
 from __future__ import annotations

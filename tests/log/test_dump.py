@@ -1,4 +1,4 @@
-"""dump-log: the lines for whole files, and that no damage stops it.
+"""dump-log: its output for intact files, and its tolerance of corrupt ones.
 
 The lines expected here are those that Apache Kafka 4.3.1's kafka-dump-log prints for
 these bytes (--deep-iteration --print-data-log), except the ones that begin with `!` or `~`.

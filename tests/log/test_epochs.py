@@ -1,4 +1,4 @@
-"""Leader epochs: the table in the module's text, and what contradicts it."""
+"""Leader epochs: the table in the module docstring, and conflicting entries."""
 
 from __future__ import annotations
 

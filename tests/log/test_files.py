@@ -1,4 +1,4 @@
-"""The real disk behind the seam; and that memory behaves the same."""
+"""The file interface on a real disk, and the matching in-memory implementation."""
 
 from __future__ import annotations
 

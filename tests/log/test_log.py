@@ -1,4 +1,4 @@
-"""The log of a partition: appending, rolling, reading, finding by time, cutting, keeping."""
+"""The partition log: appending, rolling, reading, timestamp lookup, truncation and retention."""
 
 from __future__ import annotations
 

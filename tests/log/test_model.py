@@ -1,7 +1,7 @@
-"""A log against a list: random appends, rolls, cuts, restarts and crashes.
+"""A log compared with a list under random appends, rolls, truncations, restarts and crashes.
 
 The oracle is the list of records that the log should hold, with how many of them are
-flushed. After each step the log must say the same; after a crash it must hold all that
+flushed. After each step the log must match it; after a crash it must hold all that
 was flushed and a prefix of the rest.
 """
 

@@ -1,4 +1,4 @@
-"""De-duplication: one row for each thing that can arrive, and the snapshot's bytes."""
+"""De-duplication: one row for each kind of incoming batch, and the snapshot format."""
 
 from __future__ import annotations
 

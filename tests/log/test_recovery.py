@@ -1,4 +1,4 @@
-"""Opening a log: what a crash tears, what a bad disk loses, and what opening costs."""
+"""Log recovery: torn writes, data lost by a faulty disk, and the cost of opening a log."""
 
 from __future__ import annotations
 

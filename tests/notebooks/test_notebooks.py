@@ -1,7 +1,7 @@
-"""What every notebook promises beyond its outputs, which `pytest --nbval` compares.
+"""Checks on every notebook beyond its outputs, which `pytest --nbval` compares.
 
-tests/test_project.py holds stored notebooks against their scripts; here are the rules that
-keep nbval meaningful, the exercises, and that a second build gives the same file.
+tests/test_project.py compares stored notebooks with their scripts. This module covers the rules
+that keep nbval meaningful, the exercises, and reproducible builds.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""A random story of a quorum: power cuts, broken links, full of appends. Then peace, and progress.
+"""A random quorum run: appends during power cuts and link failures, then recovery and progress.
 
-python -m tests.quorum.chaos 0 5000        play the seeds from 0 to 4999, and name those that fail
+python -m tests.quorum.chaos 0 5000        run seeds 0 to 4999 and list those that fail
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
-"""A quorum in a box: nodes, a network that loses, doubles and delays, and disks that forget.
+"""A simulated quorum: nodes, a network that drops, duplicates and delays, and disks that lose data.
 
-Everything follows from the seed. After each event the invariants of Kafka's own simulation test of
+The seed determines the run. After each event the invariants of Kafka's own simulation test of
 the quorum (`RaftEventSimulationTest`) are checked:
 
       SingleLeader                   no epoch has two leaders
-      MonotonicEpoch                 no node goes back to an earlier epoch, also not by a restart
+      MonotonicEpoch                 no node goes back to an earlier epoch, even after a restart
       MonotonicHighWatermark         no node takes a commit back, and no new leader has a lower one
       MajorityReachedHighWatermark   what is committed is on the disks of a majority of the voters
-      ConsistentCommittedData        all nodes are told the same records in the same order
+      ConsistentCommittedData        all nodes receive the same records in the same order
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The invariants of the quorum hold whatever happens, and each of them catches a fault.
+"""The invariants of the quorum hold under random faults, and each of them catches a fault.
 
-`MINIKAFKA_SEEDS=5000` plays more stories than the few that always run; so does `chaos.py`.
+To run more seeds than the default, set `MINIKAFKA_SEEDS=5000` or use `chaos.py`.
 """
 
 from __future__ import annotations

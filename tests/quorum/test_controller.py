@@ -1,4 +1,4 @@
-"""The controller's plans, request by request. What follows from events is in test_scenarios.py."""
+"""The controller's plan for each request. test_scenarios.py covers its reaction to events."""
 
 from __future__ import annotations
 

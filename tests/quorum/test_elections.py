@@ -1,7 +1,7 @@
-"""Elections and what follows from a change of a partition, compared with Apache Kafka's own.
+"""Leader elections and the effects of partition changes, compared with Apache Kafka.
 
-partition_changes.txt has cases in columns, and behind the colon the record that
-`PartitionChangeBuilder` of Apache Kafka 4.3.1 has made of each (see PartitionChanges.java).
+partition_changes.txt has cases in columns, and after the colon the record that
+`PartitionChangeBuilder` of Apache Kafka 4.3.1 produced for each (see PartitionChanges.java).
 """
 
 from __future__ import annotations

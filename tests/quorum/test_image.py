@@ -1,4 +1,4 @@
-"""The metadata image: each type of record, and what it leaves behind."""
+"""The effect of each record type on the metadata image."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The metadata log of a broker that stands alone: a quorum of one, in Kafka's encoding."""
+"""The metadata log of a stand-alone broker: a quorum of one, in Kafka's encoding."""
 
 from __future__ import annotations
 

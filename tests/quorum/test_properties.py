@@ -1,6 +1,6 @@
-"""Whatever happens to the brokers, the partitions stay sound: random failures, moves and requests.
+"""Partition state stays valid under random broker failures, reassignments and requests.
 
-Brokers stop, die, come back and are unregistered; leaders write, and change their ISR; somebody
+Brokers stop, die, come back and are unregistered; leaders write, and change their ISR; an admin
 elects leaders and reassigns partitions; the controller fails over. Meanwhile:
 
 - LeaderInIsr: a partition has a leader in its ISR, or none, and then no eligible replica is alive;
@@ -10,7 +10,7 @@ elects leaders and reassigns partitions; the controller fails over. Meanwhile:
   each broker that dies loses all it has (KIP-966; not so without eligible leader replicas);
 - another node that reads the log, and one that reads a snapshot, have the same image.
 
-`MINIKAFKA_SEEDS=1000` plays a thousand stories instead of a few dozen.
+`MINIKAFKA_SEEDS=1000` runs a thousand seeds instead of a few dozen.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The quorum as stories: tests/scenarios/quorum.txt."""
+"""Runs the quorum scenarios in tests/scenarios/quorum.txt."""
 
 from __future__ import annotations
 

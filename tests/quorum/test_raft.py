@@ -1,6 +1,7 @@
-"""What single members of the quorum do: their files, their refusals, and a voter without others.
+"""Individual quorum members: their files, the requests they reject, and a lone voter.
 
-Elections and faults are in `test_chaos.py` and `test_quorum_scenarios.py`."""
+Elections and faults are in `test_chaos.py` and `test_quorum_scenarios.py`.
+"""
 
 from __future__ import annotations
 

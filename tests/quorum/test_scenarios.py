@@ -1,4 +1,4 @@
-"""What the controller writes for each event: tests/scenarios/controller.txt."""
+"""The records that the controller writes for each event: tests/scenarios/controller.txt."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Records that are alike are decoded by columns: never anything else than record by record."""
+"""Decoding uniform records by column always gives the same result as decoding them one by one."""
 
 from __future__ import annotations
 

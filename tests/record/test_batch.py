@@ -1,6 +1,6 @@
-"""RecordBatch v2: one table of bytes for both directions, round trips, and each way to be wrong.
+"""RecordBatch v2: one byte table for encoding and decoding, round trips, and malformed batches.
 
-The checksums and bodies in the table are what kafka-python and aiokafka make of the same records.
+The table's checksums and bodies come from encoding the same records with kafka-python and aiokafka.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Codecs: what they write, how they refuse, and that the limit is one."""
+"""Compression codecs: their output, their errors, and enforcement of the size limit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The batches of kafka-python and aiokafka against ours: two independent codecs as judges.
+"""Our batches compared with two independent implementations, kafka-python and aiokafka.
 
 Each builder's batch is read by each reader, for every codec; uncompressed, the
 builders must agree to the byte.

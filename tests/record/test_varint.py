@@ -1,4 +1,4 @@
-"""Zigzag varints: one table for both directions, and what must be refused."""
+"""Zigzag varints: one table for encoding and decoding, and invalid input."""
 
 from __future__ import annotations
 

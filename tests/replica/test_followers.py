@@ -1,4 +1,4 @@
-"""What followers do besides: read by consumers, out of range, many partitions, after a restart."""
+"""Other follower cases: consumer reads, out-of-range offsets, many partitions, and restarts."""
 
 from __future__ import annotations
 

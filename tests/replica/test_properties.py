@@ -1,13 +1,13 @@
-"""What must hold whatever happens to three brokers, each for many seeds.
+"""Invariants of three brokers under random faults, checked for many seeds.
 
-      AcknowledgedSurvive   what a producer with acks=all was told is never lost, and never changes
-      ConsistentReads       nor is what a consumer has read, from whatever replica
-      LogsAgree             replicas hold the same up to their high watermarks
-      StrongIsr             who is in the ISR has all that is committed
+      AcknowledgedSurvive   a record acknowledged with acks=all is never lost or changed
+      ConsistentReads       nor is a record that a consumer has read from any replica
+      LogsAgree             replicas are identical up to their high watermarks
+      StrongIsr             every ISR member has all committed records
       TrueEpochs            a log's leader epochs are those of its batches
 
-It holds while fewer than min.insync.replicas machines lose power at a time: until a machine has
-caught up again, it counts.
+These hold as long as fewer than min.insync.replicas machines lose power at a time. A machine counts
+towards that limit until it has caught up.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How replicas come to agree: the stories in tests/scenarios/replication.txt."""
+"""Replica convergence: runs tests/scenarios/replication.txt."""
 
 from __future__ import annotations
 

@@ -1,14 +1,14 @@
-"""Brokers on memory disks, a network that loses things, and a controller that is always there.
+"""Brokers with in-memory disks, a lossy network, and a controller that never fails.
 
       world.run(ms=500)                     everything happens in order of time, from one seed
       world.produce("a")                    with acks=all; see `world.acknowledged`
-      world.kill(1)  world.cut_power(1)     the process dies; the machine does, and its disk forgets
+      world.kill(1)  world.cut_power(1)     kill the process; or the machine, losing unflushed data
       world.start(1)                        it reads its log, registers, and joins
       world.separate(1, 2)  world.heal()    CONTROLLER is a node like others
 
 The brokers are real ones, with all their APIs. Only the network and the controller are made for the
 test. The controller elects from the ISR, or from those that left it last (KIP-966). It is told
-whether a machine has lost power; a real one has to take every crash for that.
+whether a machine has lost power; a real one has to assume so after every crash.
 """
 
 from __future__ import annotations

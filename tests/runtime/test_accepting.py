@@ -1,4 +1,4 @@
-"""Where a server listens: which addresses, how many listeners, and what it says when it cannot."""
+"""Server sockets: bind addresses, multiple listeners, and bind errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who may connect to a running broker, and that nobody can be locked out of one for good."""
+"""Connection admission: who may connect, and that no client can be locked out permanently."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a broker would say to some bytes: it says it, and nothing has happened."""
+"""Previewing a broker's response to raw bytes has no side effects."""
 
 from __future__ import annotations
 

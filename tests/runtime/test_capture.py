@@ -1,4 +1,4 @@
-"""What a client and a broker say to each other, overheard; nothing of it is changed."""
+"""Traffic between a client and a broker is captured without being changed."""
 
 from __future__ import annotations
 

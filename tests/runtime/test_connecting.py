@@ -1,4 +1,4 @@
-"""Connecting by name: every address is tried, silent ones hold up nobody."""
+"""Connecting by host name tries every address, and unresponsive ones do not block the rest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The forgetful disk: what survives a crash is what was flushed."""
+"""The simulated disk: only flushed data survives a crash."""
 
 from __future__ import annotations
 

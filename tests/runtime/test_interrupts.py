@@ -1,4 +1,4 @@
-"""Ctrl-C while the program's thread changes a client's machine."""
+"""Ctrl-C while the program's thread changes a client's state machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The sockets' driver with a toy server: frames in any pieces, order, pressure, failures, stops."""
+"""The socket driver with a toy server: split frames, ordering, backpressure, failures, shutdown."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A run told by hand, with everything in it that a log strip can show, and a browser page."""
+"""Fixtures: a scripted trace with everything that a log strip can show, and a browser page."""
 
 from __future__ import annotations
 

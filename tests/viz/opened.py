@@ -1,4 +1,4 @@
-"""A widget's page in Chromium: what goes wrong there, what it asks the network for, how it runs."""
+"""Opens a widget's page in Chromium to track its errors, network requests and playback."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pictures as PNG: small, and to the eye what Chromium drew."""
+"""PNG pictures are small and look the same as Chromium's rendering."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The course's widgets in a browser without a kernel: they answer each other and remember."""
+"""Without a kernel, the course's widgets still update each other and keep their state."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What every widget promises: nobody is kept out, nothing comes from outside, it runs smoothly.
+"""Every widget is accessible, loads no external resources, and runs smoothly.
 
-A widget is entered in WIDGETS once, with a trace of its kind, and all of this holds for it.
+To run all these tests on a widget, add it to WIDGETS with a suitable trace.
 """
 
 from __future__ import annotations

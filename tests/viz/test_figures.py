@@ -1,4 +1,4 @@
-"""The committed figures are what the code draws."""
+"""The committed figures match the code's output."""
 
 from __future__ import annotations
 

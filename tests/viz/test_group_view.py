@@ -1,4 +1,4 @@
-"""The group view: its numbers, what a reader can change, and its page."""
+"""The group view: its numbers, its controls, and its page."""
 
 from __future__ import annotations
 

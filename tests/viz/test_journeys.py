@@ -1,4 +1,4 @@
-"""A trace told as a space-time story: messages, waits, marks, lanes and their order, and bytes."""
+"""The space-time view of a trace: messages, waits, marks, lanes and their order, and bytes."""
 
 from __future__ import annotations
 

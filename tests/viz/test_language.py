@@ -1,4 +1,4 @@
-"""The visual language's page says what the code draws: tokens, signs, characters."""
+"""The visual language page matches what the code draws: tokens, symbols and characters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The chart of four libraries: what it keeps of the results, and that no sign covers another."""
+"""The chart of four libraries: the results it keeps, and that its markers do not overlap."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`minikafka bench widgets` measures what it says; how fast it is, is not a test's matter."""
+"""`minikafka bench widgets` measures what it claims to. Speed is not tested."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The timing microscope: its story is the trace's, sliders run it again, its picture is whole."""
+"""The timing microscope matches the trace, reruns when a slider moves, and renders completely."""
 
 from __future__ import annotations
 

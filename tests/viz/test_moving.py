@@ -1,4 +1,4 @@
-"""A picture that moves: each of its frames is one that was drawn, and it plays in an <img>."""
+"""An animated picture reproduces each source frame and plays in an <img>."""
 
 from __future__ import annotations
 

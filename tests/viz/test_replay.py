@@ -1,4 +1,4 @@
-"""Runs that are broken at an instant, and the texts that open them again."""
+"""Runs with a fault injected at a given instant, and the strings that reopen them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The segment browser: it reads what is there, finds what the broker finds, cuts what it cuts."""
+"""The segment browser reads the stored files and matches the broker's lookups and truncation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The chart of a benchmark: what it keeps of the results, and that nothing is cut or covered."""
+"""The benchmark chart: the results it keeps, and that nothing is clipped or hidden."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The story of a trace: each event that a reader would point at, in words and in columns."""
+"""The story of a trace: each notable event, as text and as columns."""
 
 from __future__ import annotations
 

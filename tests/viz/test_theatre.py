@@ -1,4 +1,4 @@
-"""The theatre: what it tells of a run, and how its reader breaks one."""
+"""The theatre: its display of a run, and fault injection by the reader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the table of colours promises, measured: contrast, and distance for every kind of eye."""
+"""The palette's measured contrast, and colour distances for each type of colour vision."""
 
 from __future__ import annotations
 

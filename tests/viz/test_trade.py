@@ -1,4 +1,4 @@
-"""The chart of the trade: what it keeps of the results, and that it draws what is stored."""
+"""The trade-off chart: the results it keeps, and that it plots the stored values."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The chart of tuned settings: what it keeps of the results, and what stands where."""
+"""The chart of tuned settings: the results it keeps, and its layout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two settings over many seeds: what is counted, and how sure that is."""
+"""Two settings compared over many seeds: the counts and their statistical confidence."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two theatres under one playhead: what differs, what does not, and how both are broken at once."""
+"""Two theatres with one playhead: their differences, and injecting a fault into both at once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How wide a text is, estimated as the pictures themselves do (widgets/drawing.js)."""
+"""Estimates text width the same way as the pictures do (widgets/drawing.js)."""
 
 from __future__ import annotations
 

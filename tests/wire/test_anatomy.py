@@ -1,4 +1,4 @@
-"""Frames taken to pieces: every byte once, and the values that the codec reads too."""
+"""A dissected frame covers every byte once and has the same values that the codec decodes."""
 
 from __future__ import annotations
 

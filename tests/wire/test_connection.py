@@ -1,4 +1,4 @@
-"""Connections, fed whole, byte by byte, and with the beginning of the next frame behind.
+"""Connections fed whole frames, single bytes, and frames followed by the start of the next.
 
 One table of conversations in bytes, used in both directions: what a client writes is
 what the server reads, and the other way round.

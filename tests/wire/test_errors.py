@@ -1,4 +1,4 @@
-"""Codes, names and "may be retried" against kio's table, and the exceptions."""
+"""Error codes, names and retriable flags compared with kio's table, and the exception classes."""
 
 import pickle
 

@@ -1,10 +1,10 @@
-"""Frames that lie: one clear error, and no memory for what never came.
+"""Malformed frames raise one clear error and allocate no memory for data that never arrived.
 
 the size         negative, above the limit
 a length         negative, null where it must not be, past the end
 a count          more elements than bytes are left
 the end          too early, in the middle of a tagged field
-anything else    Hypothesis flips bytes of honest frames
+anything else    Hypothesis flips bytes of valid frames
 """
 
 import tracemalloc

@@ -1,6 +1,6 @@
 """The records of the metadata log, byte for byte as Apache Kafka writes them.
 
-The bytes are what Kafka 4.3.1's `MetadataRecordSerde` made of the same values.
+The bytes are what Kafka 4.3.1's `MetadataRecordSerde` produced for the same values.
 """
 
 import pytest

@@ -1,7 +1,7 @@
-"""The schema language: each construct in bytes, and what a declared class can do.
+"""The schema language: the encoding of each construct, and the features of declared classes.
 
-The bytes follow Kafka's protocol guide. Messages of this issue use only a part of the
-language; the sample below uses the rest, so that later messages meet no surprise.
+The bytes follow Kafka's protocol guide. The declared messages use only part of the language. The
+sample below covers the rest, so future messages can rely on it.
 """
 
 import inspect
