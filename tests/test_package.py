@@ -67,7 +67,7 @@ def test_the_course_comes_along_and_runs_without_the_checkout(
 
 
 def test_pytest_finds_the_plug_in(installed: Path, tmp_path: Path) -> None:
-    """By its name, in what the wheel says about itself."""
+    """The plug-in is found by name in the wheel's metadata."""
     (tmp_path / "test_it.py").write_text(
         "def test_it(minikafka):\n"
         "    import minikafka.testing as used\n"
@@ -89,7 +89,7 @@ LEFT_OUT = {"rfc3987-syntax"}
 
 
 def distributions(extra: str) -> set[str]:
-    """What `pip install 'minikafka[extra]'` installs, by its names on the index."""
+    """The index names of the packages that `pip install 'minikafka[extra]'` installs."""
     found: set[tuple[str, str]] = set()
     new = {("minikafka", ""), ("minikafka", extra)}
     while new:
@@ -115,7 +115,7 @@ def test_the_lab_extra_has_what_the_notebooks_import() -> None:
 
 
 def test_the_lock_file_has_what_pyproject_asks_for() -> None:
-    """After a change of pyproject.toml: `make lock`."""
+    """Run `make lock` after changing pyproject.toml."""
     lock = (ROOT / "requirements.lock").read_text(encoding="utf-8")
     assert "://" not in lock, "it names an address, and others have their own"
     locked = dict(re.findall(r"^([\w.-]+)==(\S+)", lock, re.MULTILINE))

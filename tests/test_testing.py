@@ -61,7 +61,7 @@ def address(minikafka, worker_id):
 
 
 def test_examples_and_sample_project_run_in_parallel(project: Project) -> None:
-    """Those of docs/testing.md; each worker has a broker of its own."""
+    """Runs the examples in docs/testing.md. Each worker has its own broker."""
     examples = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
     for number, example in enumerate(examples):
         (project.folder / f"test_{number}.py").write_text(example, encoding="utf-8")

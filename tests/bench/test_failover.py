@@ -14,7 +14,7 @@ from minikafka.cli.main import main
 
 
 class Read(NamedTuple):
-    """A record of t-0, as a consumer hands it out."""
+    """A record of t-0, as a consumer returns it."""
 
     at: int
     named: bytes

@@ -24,7 +24,7 @@ MACHINES = Machines(
 
 @cache
 def probes() -> calibrate.Costs:
-    """What would be measured on MACHINES."""
+    """The measurements that MACHINES would produce."""
     played = {name: calibrate.play(MACHINES, probe) for name, probe in calibrate.PROBES.items()}
     return {"sleep": MACHINES.late_us} | played
 
@@ -52,8 +52,9 @@ def test_two_programs_are_played_by_the_simulator_the_same_each_time() -> None:
 
 
 def test_a_program_that_computes_keeps_its_own_answers_waiting() -> None:
-    """With linger.ms = 0 batches fill all the same: the thread that hears the answers has to wait
-    for the interpreter. Without that, every record would be a request."""
+    """Batches fill even with linger.ms = 0, because the thread that reads responses has to wait
+    for the interpreter. Otherwise every record would get its own request.
+    """
     hurry = {"batch_size": 4_096, "linger_ms": 0}, Load(8_000)
     threads = perform(Simulated(MACHINES), *hurry)
     apart = perform(Simulated(replace(MACHINES, switch_us=0)), *hurry)
@@ -107,7 +108,7 @@ def test_the_report_has_a_row_for_each_batch_size(monkeypatch: pytest.MonkeyPatc
 @pytest.mark.parametrize("per_s", [None, 2_000])
 def test_a_record_that_is_lost_is_no_speed(per_s: float | None) -> None:
     class Doomed(Simulated):
-        """Its broker dies when it was sent a few."""
+        """Its broker dies after the first few sends."""
 
         def on_sent(self) -> None:
             super().on_sent()

@@ -44,7 +44,7 @@ PATIENCE_S = 60.0
 
 
 class Peer:
-    """A connection to one of the brokers, and the ids that it gave to topics."""
+    """A connection to one of the brokers, and the ids that it assigned to topics."""
 
     def __init__(self, address: str, client_id: str = "judge") -> None:
         self.address = address
@@ -68,7 +68,7 @@ class Peer:
         return response.body
 
     def again_as(self, client_id: str) -> Peer:
-        """Another connection, of a client of this name."""
+        """Open another connection with this client name."""
         return Peer(self.address, client_id)
 
     def id_for(self, topic: str, version: int, since: int = 13) -> bytes:
@@ -79,7 +79,7 @@ Make = Callable[[Peer], Any]
 
 
 class Judge:
-    """Both brokers. `agree` sends what `make` builds to each and compares the answers."""
+    """Both brokers. `agree` sends what `make` builds to each and compares the responses."""
 
     def __init__(self, kafka: Peer, ours: Peer) -> None:
         self.peers = {"kafka": kafka, "ours": ours}
@@ -94,7 +94,9 @@ class Judge:
 
 
 def comparable(value: Any) -> Any:
-    """An answer as plain values: lists of names in their order, ids as whether there is one."""
+    """Normalize a response to plain values: sort named lists, and reduce ids to present or
+    absent.
+    """
     if isinstance(value, memoryview):
         return f"{len(value)} bytes of records"
     if isinstance(value, bytes):
@@ -112,7 +114,7 @@ def comparable(value: Any) -> Any:
 
 
 def wait_until(done: Callable[[], bool]) -> None:
-    """For what Kafka's broker knows a little later than its controller."""
+    """Wait for Kafka's broker, which learns of changes slightly later than its controller."""
     deadline = time.monotonic() + PATIENCE_S
     while not done():
         assert time.monotonic() < deadline
@@ -120,8 +122,9 @@ def wait_until(done: Callable[[], bool]) -> None:
 
 
 def soon(judge: Judge, body: Any, version: int) -> None:
-    """`both` for a question whose answer changes: Kafka's broker follows its controller with a
-    little delay, and how long that is nobody says."""
+    """Like `both`, for a request whose response is still changing: Kafka's broker lags behind
+    its controller by a short, unspecified time.
+    """
     deadline = time.monotonic() + PATIENCE_S
     while True:
         try:
@@ -156,9 +159,9 @@ def make_topic(judge: Judge, name: str, partitions: int = 1, **configs: object) 
 def led(judge: Judge, name: str, indexes: Iterable[int]) -> None:
     """Wait until both brokers lead these partitions, which are empty.
 
-    Kafka's broker tells of a partition (Metadata) a moment before it leads it, and answers a
-    produce in between with NOT_LEADER_OR_FOLLOWER; so it is the leader who is asked. One by
-    one, because Kafka tells of many in any order.
+    Kafka's broker lists a partition in Metadata just before it leads it, and in between rejects
+    produce requests with NOT_LEADER_OR_FOLLOWER, so this queries the leader. It queries one
+    partition at a time, because Kafka returns multiple partitions in any order.
     """
     for index in indexes:
         end = [ListOffsetsPartition(index, timestamp=LATEST)]

@@ -41,7 +41,9 @@ START = 1_700_000_000_000 * MS
 
 
 class Client:
-    """One connection. Answers lie in `answers`, in order; `closed` is why it ended, if it did."""
+    """One connection. `answers` holds its responses in order; `closed` is why it ended, if it
+    did.
+    """
 
     def __init__(self, name: str) -> None:
         self.channel = Channel(name, "broker-1:9092")
@@ -62,7 +64,7 @@ class Conversation:
         self.start(**configs)
 
     def start(self, **configs: object) -> None:
-        """Start a broker over the same directory; a running one just vanishes: a crash."""
+        """Start a broker on the same directory. Any running broker is dropped, as in a crash."""
         self.broker = broker = Broker(BrokerConfig.of(configs))
         self.files = broker.files = RealFiles(str(self.root))
         broker.random = Random(7)
@@ -76,7 +78,7 @@ class Conversation:
         self.files.write_out()
 
     def ask(self, body: Any, version: int, client: Client | None = None, **header: Any) -> Any:
-        """Send a request and return its answer, which must come at once."""
+        """Send a request and return its response, which must be immediate."""
         client = client or self.me
         self.send(body, version, client, **header)
         assert client.closed is None, f"connection closed: {client.closed}"
@@ -86,7 +88,7 @@ class Conversation:
     def send(
         self, body: Any, version: int, client: Client | None = None, client_id: str = "test"
     ) -> None:
-        """Send a request; the answer, if and when there is one, goes to `client.answers`."""
+        """Send a request. Its response, if any, is appended to `client.answers`."""
         client = client or self.me
         client.count += 1
         request = Request(client.channel, body, version, client.count, client_id)
@@ -97,7 +99,7 @@ class Conversation:
         self.turn([Closed(client.channel, "gone")])
 
     def pass_time(self, ms: float) -> None:
-        """Let time pass, with a poll whenever the broker wants one."""
+        """Advance the clock, polling whenever the broker is due."""
         until = self.now + int(ms * MS)
         while self.wake <= until:
             self.now = max(self.now, self.wake)
@@ -105,7 +107,7 @@ class Conversation:
         self.now = until
 
     def turn(self, arrived: list[Message], *clients: Client, raw: bool = False) -> None:
-        """One turn of the broker. Answers pass through their bytes, unless `raw`."""
+        """Run one broker turn. Responses are encoded and decoded unless `raw` is set."""
         self.known = {**getattr(self, "known", {}), **{each.channel: each for each in clients}}
         self.trace.now = self.now
         self.wake = self.loop.turn(self.now, [(message, -1) for message in arrived])
@@ -143,7 +145,7 @@ class Conversation:
         return bytes(result.topic_id)
 
     def commit(self, records: list[Any]) -> None:
-        """Put records into the metadata log that no request would."""
+        """Write metadata records that no request would produce."""
         outcome: list[object] = []
         self.broker.decisions.propose(records, self.now, lambda now, error: outcome.append(error))
         assert outcome == [None]
@@ -155,12 +157,12 @@ class Conversation:
         return bytes(self.ask(asked, 12).topics[0].topic_id)
 
     def produce(self, *values: bytes, topic: str = "t", partition: int = 0, **batch: Any) -> Any:
-        """Produce one batch in version 9; returns the partition's answer."""
+        """Produce one batch in version 9; returns the partition's response."""
         request = produce_request(batch_of(*values, now=self.now, **batch), topic, partition)
         return self.ask(request, 9).responses[0].partition_responses[0]
 
     def fetch(self, *wanted: tuple[int, int], version: int = 12, **fields: Any) -> Any:
-        """Fetch (partition, offset) pairs of topic t; returns the whole answer."""
+        """Fetch (partition, offset) pairs of topic t; returns the whole response."""
         client = fields.pop("client", None)
         request = fetch_request(*wanted, topic_id=self._id_for(version), **fields)
         return self.ask(request, version, client)

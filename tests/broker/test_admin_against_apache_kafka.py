@@ -446,7 +446,7 @@ def test_which_resources_have_configs(judge: Judge, topic: str) -> None:
 def quota(
     entity: dict[str, str | None], validate: bool = False, **quotas: float | None
 ) -> AlterClientQuotasRequest:
-    """Set (None: remove) quotas of one entity; its types have _ for -."""
+    """Set (None: remove) quotas of one entity; write _ for - in its type names."""
     whom = [QuotaEntity(kind.replace("_", "-"), name) for kind, name in entity.items()]
     ops = [OpData(key, value or 0.0, value is None) for key, value in quotas.items()]
     return AlterClientQuotasRequest([EntryData(whom, ops)], validate)
@@ -522,7 +522,7 @@ def test_quotas_are_set_found_and_removed(judge: Judge) -> None:
 
 
 def agree_on_quotas(judge: Judge, asked: DescribeClientQuotasRequest) -> None:
-    """The order of entities is nobody's promise."""
+    """The order of entities is not guaranteed."""
 
     def found(peer: Any) -> list[Any]:
         answer = peer.ask(asked, 1)
@@ -579,7 +579,7 @@ def level(name: str, *changes: tuple[str, int, str | None], validate: bool = Fal
 
 
 def test_levels_of_loggers(judge: Judge) -> None:
-    """`root` is the one that both have."""
+    """`root` is the logger that both brokers have."""
     wanted = [DescribeConfigsResource(LOGGER, "1", ["root"])]
     shown = DescribeConfigsRequest(wanted, include_synonyms=True)
     both(judge, level("1", ("root", 0, "ERROR")), range(2))

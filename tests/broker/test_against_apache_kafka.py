@@ -47,9 +47,9 @@ def test_every_api_that_kafka_advertises_is_declared_in_the_same_versions(judge:
 
 
 def test_telemetry_that_nobody_has_subscribed_to(judge: Judge) -> None:
-    """Not advertised, and answered all the same. Subscription ids are each broker's own.
+    """The API is handled although it is not advertised. Subscription ids differ between brokers.
 
-    Kafka refuses whoever asks twice in five minutes, until it has seen that connection end.
+    Kafka rejects a second request within five minutes, until it sees that connection close.
     """
 
     def ask_anew(peer: Peer, request: Message) -> Any:
@@ -261,7 +261,7 @@ def test_fetch(judge: Judge, name: str) -> None:
 
 
 def test_fetch_sessions(judge: Judge) -> None:
-    """Full, unchanged, moved, a bad epoch (which ends the story of a session), forgotten."""
+    """Full, unchanged, moved, a bad epoch (which ends the session), forgotten."""
 
     def say(epoch: int, *wanted: tuple[int, int], **fields: Any) -> None:
         def make(peer: Peer) -> FetchRequest:

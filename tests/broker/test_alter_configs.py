@@ -34,7 +34,7 @@ TOPIC, BROKER = 2, 4
 
 
 def alter(broker: Conversation, kind: int, name: str, **configs: object) -> Any:
-    """Set configs (None: delete); returns the answer for the resource."""
+    """Set configs (None: delete); returns the result for the resource."""
     changes = [
         AlterableConfig(
             config.replace("_", "."),

@@ -40,7 +40,9 @@ MS_2023 = 1_700_000_000_000
 
 
 def records(*after_ms: int, value: bytes = b"x", **options: Any) -> bytes:
-    """A batch with a record of each of these times, in ms after a moment in 2023; None: no time."""
+    """A batch with one record per timestamp, in ms from a fixed time in 2023 (None: no
+    timestamp).
+    """
     batch = BatchBuilder(**options)
     for ms in after_ms:
         batch.append(MS_2023 + ms, None, value, ())
@@ -92,7 +94,7 @@ def described(peer: Peer, name: str, creates: bool = False) -> Any:
 
 
 def while_waiting(peer: Peer, request: FetchRequest, version: int, act: Callable[[], None]) -> Any:
-    """The answer to a fetch, when something happens after it has begun to wait."""
+    """The response to a fetch when an event occurs while it is waiting."""
     with ThreadPoolExecutor(1) as threads:
         answer = threads.submit(peer.again_as("reader").ask, request, version)
         time.sleep(0.5)

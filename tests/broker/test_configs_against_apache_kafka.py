@@ -97,7 +97,7 @@ class Key(NamedTuple):
 
 
 class Told(NamedTuple):
-    """What Verdicts.java says."""
+    """The output of Verdicts.java."""
 
     verdicts: dict[tuple[str, ...], str]
     keys: list[Key]
@@ -193,7 +193,7 @@ def test_the_list_of_kafkas_configs_is_kafkas(told: Told) -> None:
 
 
 def test_a_broker_shows_all_that_apache_kafka_shows(judge: Judge) -> None:
-    """But for what the two were started with, and what here is read-only."""
+    """The exceptions are the startup configs and those that are read-only here."""
     resource = DescribeConfigsResource(BROKER, "1", None)
     request = DescribeConfigsRequest([resource], include_synonyms=True)
     kafka, ours = (

@@ -14,7 +14,7 @@ from .transcripts import play
 
 
 class Story:
-    """One broker, and clients that are known by a letter."""
+    """One broker, and clients identified by a letter."""
 
     def __init__(self, broker: Conversation) -> None:
         self.broker = broker
@@ -37,7 +37,7 @@ class Story:
         self.told.append(f"{(self.broker.now - self.began) // MS:>4} ms  {text}")
 
     def listen(self) -> None:
-        """Write down what has happened since the last command."""
+        """Record the events since the last command."""
         for event in self.broker.trace.events[self.seen :]:
             if event.kind in ("parked", "completed"):
                 what = dict(event.what)
@@ -109,7 +109,7 @@ class Story:
         self.broker.pass_time(int(ms))
 
     def elect(self, partition: str, epoch: int) -> None:
-        """Another epoch begins, with the same leader, as there is one broker."""
+        """Start a new epoch. The leader stays the same because there is only one broker."""
         topic, index = partition.rsplit("-", 1)
         found = self.broker.broker.replicas.partition(topic, int(index))
         found.leader_epoch = epoch
@@ -117,7 +117,7 @@ class Story:
         self.broker.turn([])
 
     def truncate(self, partition: str, offset: str) -> None:
-        """Cut a log, as a follower does whose leader has less."""
+        """Truncate a log, as a follower does when its leader's log is shorter."""
         topic, index = partition.rsplit("-", 1)
         found = self.broker.broker.replicas.partition(topic, int(index))
         found.log.truncate_to(int(offset), self.broker.now)

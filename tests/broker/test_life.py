@@ -73,7 +73,7 @@ def test_a_restart_finds_topics_configs_and_records(broker: Conversation, clean:
 
 
 def test_a_node_that_apache_kafka_has_stopped_is_in_service_again(broker: Conversation) -> None:
-    """It is fenced then, and leads nothing."""
+    """The node is then fenced and leads no partitions."""
     topic_id = broker.create()
     broker.produce(b"a")
     stopped = RegisterBrokerRecord(1, log_dirs=[broker.broker.identity.directory_uuid])
@@ -316,7 +316,7 @@ def test_a_topic_is_there_with_all_partitions_or_not_at_all(seed: int) -> None:
 
 
 class Acknowledged:
-    """A record that was answered for at START, in a broker that then goes on until `age_ms`."""
+    """A record acknowledged at START by a broker that then runs until `age_ms`."""
 
     def __init__(self, age_ms: int, scheduler: dict[str, int], topic: dict[str, int]) -> None:
         self.files = MemoryFiles()
@@ -334,7 +334,7 @@ class Acknowledged:
 
     @property
     def count(self) -> int:
-        """How many records a broker finds that starts now."""
+        """The number of records that a broker would recover if it started now."""
         return powered(self.files).statistics().partitions[0].log_end_offset
 
 
@@ -371,7 +371,7 @@ def test_flush_ms_alone_does_nothing() -> None:
 def test_flush_messages_1_flushes_before_it_answers(
     broker: Conversation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """On a real disk: all bytes are in the file when it is flushed, and nobody has an answer."""
+    """On a real disk, the flush comes after all bytes are written and before any response."""
     broker.create(flush_messages=1)
     log = broker.root / "t-0" / f"{0:020}.log"
     flushed: list[int] = []

@@ -121,7 +121,7 @@ def test_a_partition_named_twice_is_refused_once(talk: Conversation) -> None:
 
 
 def test_a_batch_that_nobody_can_read_does_not_stop_the_log(talk: Conversation) -> None:
-    """Nothing is looked at inside of a record when it is produced; see record/batch.py."""
+    """Record contents are not inspected on produce; see record/batch.py."""
     garbage = bytearray(batch_of(b"x", b"y", now=4_000_000))
     garbage[HEADER_BYTES + 4] = 60  # the length of a key that is not there
     garbage[17:21] = crc32c(garbage[21:]).to_bytes(4, "big")

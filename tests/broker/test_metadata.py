@@ -183,7 +183,7 @@ def test_the_configs_of_internal_topics_are_the_brokers(start: Callable[..., Con
 
 
 def test_an_internal_topic_that_exists_stays_as_it_is(broker: Conversation) -> None:
-    """As older versions created it, or a client with CreateTopics."""
+    """It may have been created by an older version, or by a client with CreateTopics."""
     topic_id = broker.create("__transaction_state", partitions=2)
     broker.stop()
     broker.start()

@@ -30,7 +30,7 @@ Start = Callable[..., Conversation]
 
 @pytest.fixture
 def start(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Start:
-    """Start brokers, one after the other, on one disk in memory: there are hundreds here."""
+    """Start brokers in sequence on one in-memory disk, because these tests need hundreds."""
     disk = MemoryFiles()
     monkeypatch.setattr(talk, "RealFiles", lambda root: disk)
     return lambda **configs: Conversation(tmp_path, **configs)

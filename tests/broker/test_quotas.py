@@ -30,7 +30,7 @@ TEN_SECONDS_MS = 10_000
 
 
 def limit(broker: Conversation, key: str, value: float | None, **entity: str | None) -> None:
-    """Set (None: remove) one quota; the entity's types have _ for -."""
+    """Set (None: remove) one quota; write _ for - in the entity's type names."""
     whom = [EntityData(kind.replace("_", "-"), name) for kind, name in entity.items()]
     entry = EntryData(whom, [OpData(key, value or 0.0, value is None)])
     (result,) = broker.ask(AlterClientQuotasRequest([entry]), 1).entries

@@ -16,7 +16,7 @@ from .talk import Client, Conversation, fetch_request, values_of
 
 
 def told(answer: object) -> dict[int, list[bytes | None]]:
-    """partition → values, for every partition that the answer mentions."""
+    """partition → values, for every partition in the response."""
     return {
         partition.partition_index: values_of(partition)
         for topic in answer.responses  # type: ignore[attr-defined]
@@ -270,7 +270,7 @@ def test_the_epoch_wraps_to_one() -> None:
 
 
 def test_a_topic_that_a_session_has_found_is_missed_by_its_name(talk: Conversation) -> None:
-    """Only who asks anew, by the id alone, is told that the id is unknown."""
+    """Only a new request that uses just the id gets the unknown-id error."""
     topic_id = talk.topic_id()
     session = opened(talk, (0, 0), version=13)
 

@@ -43,7 +43,7 @@ def batch(codec: Compression, *times: int, key: bytes | None = b"k") -> bytes:
 
 
 def rewritten(data: bytes, **fields: int) -> bytes:
-    """`data` with other fields in its header, and a CRC that fits."""
+    """`data` with modified header fields and a matching CRC."""
     changed = bytearray(data)
     for name, value in fields.items():
         at, shape = PLACES[name]
@@ -63,7 +63,7 @@ def stored(peer: Peer, topic: str) -> bytes:
 
 
 def agree(judge: Judge, topic: str, records: bytes) -> int:
-    """Both answer the same and store the same; returns the error code."""
+    """Check that both brokers respond and store identically; returns the error code."""
     kafka, ours = (told(peer, topic, records) for peer in judge.peers.values())
     assert comparable(ours) == comparable(kafka), f"ours:  {ours}\nKafka: {kafka}"
     kafka_stored, ours_stored = (stored(peer, topic) for peer in judge.peers.values())
@@ -104,7 +104,7 @@ def test_control_batches(judge: Judge, plain: str, codec: Compression) -> None:
 @pytest.mark.parametrize("codec", CODECS[1:])
 @pytest.mark.parametrize("own_codec", ["producer", "gzip"])
 def test_what_does_not_decompress(judge: Judge, codec: Compression, own_codec: str) -> None:
-    """Kafka has no better word for it than an unknown error; see validate.py."""
+    """Kafka reports this only as an unknown error; see validate.py."""
     name = f"broken-{codec.name}-{own_codec}"
     topic = make_topic(judge, name, compression_type=own_codec)
     good = batch(codec)

@@ -87,7 +87,7 @@ def test_an_answer_has_what_came_to_all_partitions_in_one_turn(broker: Conversat
 
 
 class Appends:
-    """A request that appends to a partition when its time is over, as a rebalance will."""
+    """A request that appends to a partition when it times out, as a rebalance will."""
 
     def __init__(self, broker: Conversation, deadline: int) -> None:
         self.broker = broker.broker
@@ -116,7 +116,7 @@ def test_what_a_timeout_appends_wakes_the_fetch_that_waits_for_it(broker: Conver
 
 
 def test_an_answer_that_did_not_wait_keeps_its_own_cause(broker: Conversation) -> None:
-    """Also behind one that did, in the same outbox."""
+    """This holds even if it follows a delayed response in the same outbox."""
     broker.create()
     channel, other = Channel("a", "broker"), Channel("b", "broker")
     first, second = (broker.trace.add("broker-1", "delivered", {}) for _ in range(2))

@@ -21,9 +21,9 @@ RULE = "----"
 
 
 def play(name: str, run: Callable[[list[str]], list[str]]) -> None:
-    """Play tests/scenarios/`name`.txt. `run` takes a block's commands and tells what came of them.
+    """Run tests/scenarios/`name`.txt. `run` takes a block's commands and returns their output.
 
-    A line that begins with # is a remark.
+    A line that begins with # is a comment.
     """
     path = SCENARIOS / f"{name}.txt"
     written = path.read_text(encoding="utf-8")

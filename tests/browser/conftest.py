@@ -16,7 +16,9 @@ ROOT = Path(__file__).parent.parent.parent
 
 @pytest.fixture(scope="session", autouse=True)
 def needs_a_browser() -> None:
-    """Asked first: JupyterLab and the site take a while to come up, and would do so for nobody."""
+    """Checked first, to avoid the slow startup of JupyterLab and the site if there is no
+    browser.
+    """
     pytest.importorskip("playwright", reason="needs playwright")
     if executable() is None:
         pytest.skip("needs Chromium (apt-get install chromium)")
@@ -31,13 +33,13 @@ def browser() -> Iterator[object]:
 
 @pytest.fixture(scope="session")
 def progress_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Where the notebooks of `lab` keep what was done."""
+    """The file in which the notebooks of `lab` save progress."""
     return tmp_path_factory.mktemp("progress") / "progress.json"
 
 
 @pytest.fixture(scope="session")
 def lab(tmp_path_factory: pytest.TempPathFactory, progress_file: Path) -> Iterator[str]:
-    """A JupyterLab on a copy of the notebooks; its address has a place for a notebook's path."""
+    """JupyterLab on a copy of the notebooks. Its URL has a placeholder for a notebook's path."""
     home = tmp_path_factory.mktemp("lab")
     shutil.copytree(ROOT / "notebooks", home / "notebooks")
     own = {

@@ -24,7 +24,7 @@ CHAPTER = "00_the_whole_game.ipynb"
 
 
 class Session:
-    """An open notebook and everything that its page complained about or asked the network for."""
+    """An open notebook, with its page's errors and network requests."""
 
     def __init__(self, page: Any) -> None:
         self.page = page
@@ -72,7 +72,7 @@ def opened_and_run(browser: Any, lab: str, chapter: str) -> Session:
 def test_make_lab_opens_the_contents_page_and_nothing_in_front_of_it(
     browser: Any, tmp_path: Path
 ) -> None:
-    """By the address that it prints, and with the settings of somebody who never used it."""
+    """Uses the printed URL and the settings of a first-time user."""
     private = {
         name: str(tmp_path / name)
         for name in ("JUPYTERLAB_SETTINGS_DIR", "JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR", "HOME")
@@ -142,7 +142,7 @@ SHOW = """async widget => {
 
 
 def moment(strip: Any) -> int:
-    """The moment that is drawn, once what was asked for has been drawn."""
+    """The displayed moment, after pending drawing has finished."""
     strip.evaluate(DRAWN)
     return int(strip.get_attribute("data-moment"))
 
@@ -233,7 +233,9 @@ def test_nothing_was_asked_from_outside_and_nothing_went_wrong(session: Session)
 def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     browser: Any, lab: str, progress_file: Path
 ) -> None:
-    """On the contents page: chosen, compared at once, in the file, and there after a restart."""
+    """A choice on the contents page is compared immediately, saved, and restored after a
+    restart.
+    """
     session = opened_and_run(browser, lab, "index.ipynb")
     page = session.page
     page.evaluate(SHOW, "predict(")

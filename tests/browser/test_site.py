@@ -33,7 +33,7 @@ TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnima
 
 @pytest.fixture(scope="session")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Where `make site` has written."""
+    """The output folder of `make site`."""
     folder = tmp_path_factory.mktemp("site")
     command = [sys.executable, "tools/website.py", "--folder", str(folder)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
@@ -49,7 +49,7 @@ class Quiet(SimpleHTTPRequestHandler):
 
 @pytest.fixture(scope="session")
 def server(folder: Path) -> Iterator[str]:
-    """The folder, served by the plainest of file servers."""
+    """The folder, served by a minimal file server."""
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=folder)) as running:
         threading.Thread(target=running.serve_forever, daemon=True).start()
         yield f"http://127.0.0.1:{running.server_address[1]}"
@@ -57,7 +57,7 @@ def server(folder: Path) -> Iterator[str]:
 
 
 class Visit:
-    """A page in a browser of its own; `wrong` is what it complained about or asked others for."""
+    """A page in its own browser. `wrong` collects its errors and external requests."""
 
     def __init__(self, browser: Any, home: str, name: str, **options: Any) -> None:
         self.context = browser.new_context(viewport={"width": 1280, "height": 900}, **options)
@@ -84,9 +84,9 @@ class Visit:
 
 @pytest.mark.parametrize("name", [*PAGES, "index.ko.html"])
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
-    """It keeps nobody out, leads only to what is there, shows and plays everything, fits a phone.
+    """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
 
-    What the axe engine finds in a widget, it finds in tests/viz/test_every_widget.py.
+    tests/viz/test_every_widget.py runs the axe engine on the widgets.
     """
     visit = Visit(browser, server, name, color_scheme="dark")
     page = visit.page
@@ -144,7 +144,7 @@ def assert_accessible(page: Any) -> None:
 
 
 def assert_linked(folder: Path, name: str, targets: list[str]) -> None:
-    """What a page links to is there; the contents page leads to every chapter."""
+    """Check that all link targets exist and that the contents page links to every chapter."""
     for target in targets:
         path, _, fragment = target.partition("#")
         if not path.startswith(("http", "data:")):
@@ -183,7 +183,7 @@ def test_answers_fold_and_exercises_say_what_they_need(browser: Any, server: str
 
 @pytest.mark.parametrize("way", ["predict", "ask"])
 def test_an_answer_unfolds_the_outputs_that_tell_it(browser: Any, server: str, way: str) -> None:
-    """The question in chapter 02 about a search, and no other."""
+    """Only for the question about a search in chapter 02."""
     visit = Visit(browser, server, "02_segments_and_indexes.html")
     search = visit.page.locator(".mk-segments", has_text="Where is offset 1234?")
     others = visit.page.locator("details.folded:not([data-outcome='02.b'])")

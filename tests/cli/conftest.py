@@ -12,7 +12,7 @@ from minikafka.runtime.serve import local_broker
 
 
 class Done(NamedTuple):
-    """What a command left behind."""
+    """The result of a command."""
 
     code: int
     output: str
@@ -38,7 +38,7 @@ def call(capsys: pytest.CaptureFixture[str]) -> Call:
 
 @pytest.fixture(scope="module")
 def address() -> Iterator[str]:
-    """Of a broker that the tests of a module share; each uses topics of its own."""
+    """The address of a broker shared by a module's tests. Each test uses its own topics."""
     with local_broker(num_partitions=2) as broker:
         assert broker.address is not None
         yield broker.address

@@ -29,7 +29,7 @@ log.dirs=/nowhere/a,/nowhere/b
 
 
 class Started:
-    """A broker with these options: its first line, and at its end what it has logged."""
+    """A broker started with these options, its first line of output, and its log after it exits."""
 
     def __init__(self, *options: str) -> None:
         self.process = subprocess.Popen(

@@ -54,7 +54,7 @@ class Broker:
         return self.process.wait(TIMEOUT_S)
 
     def __call__(self, *arguments: str, stdin: str = "") -> str:
-        """Run another command against this broker, which has to succeed; gives its output."""
+        """Run a command against this broker, check that it succeeds, and return its output."""
         command = (*arguments, "-b", self.address)
         if stdin:
             done = run(*command, stdin=stdin)

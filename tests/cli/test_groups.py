@@ -51,7 +51,7 @@ def admin(server: Server) -> Iterator[mk.Admin]:
 
 @contextmanager
 def member(server: Server, group: str, **configs: object) -> Iterator[Consumer]:
-    """A member that has got its partitions. It stays one without being polled for a while."""
+    """A member with assigned partitions. It stays in the group for a while without polling."""
     names = {name.replace("_", "."): value for name, value in configs.items()}
     fixed = {"bootstrap.servers": server.address, "enable.auto.commit": False}
     consumer = Consumer({**fixed, "group.id": group, **names})

@@ -74,7 +74,7 @@ def test_a_cluster_starts_tells_of_a_death_and_ends(tmp_path: Path, call: Call) 
 
 
 def is_running(pid: int) -> bool:
-    """Whether there is such a process, and not only its exit code that nobody has asked for."""
+    """Whether the process exists and is not a zombie."""
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0]
     except FileNotFoundError:
@@ -127,7 +127,7 @@ CONFIGS_OF_T = ["configs", "describe", "topic", "t"]
 
 
 def steer(call: Call, server: str) -> None:
-    """Look at a cluster with the topic t, and change who keeps it."""
+    """Inspect a cluster with topic t, and reassign the topic."""
 
     def rows(*arguments: str) -> list[dict[str, Any]]:
         done = call(*arguments, "-b", server, "--json")
@@ -242,7 +242,7 @@ advertised.listeners=PLAINTEXT://localhost:{broker},CONTROLLER://localhost:{cont
 
 
 def write(directory: Path, name: str, text: str, port: int) -> str:
-    """A file as it comes with Apache Kafka 4, but with ports and a directory of the test's own."""
+    """Write a file as shipped with Apache Kafka 4, but with the test's ports and directory."""
     places = {"broker": port, "controller": port + 1, "directory": directory / f"{name}-data"}
     file = directory / f"{name}.properties"
     file.write_text(text.format(**places))
@@ -271,7 +271,7 @@ def test_the_files_of_a_controller_and_a_broker_start_a_cluster(tmp_path: Path) 
 
 
 def storage(*arguments: str) -> subprocess.CompletedProcess[str]:
-    """`minikafka storage`, as a process that lets go of the directory."""
+    """Run `minikafka storage` in a subprocess, so that it releases the directory."""
     command = [sys.executable, "-m", "minikafka", "storage", *arguments]
     return subprocess.run(command, capture_output=True, text=True, timeout=SECONDS)
 
@@ -303,7 +303,7 @@ def test_a_formatted_directory_makes_one_node_a_cluster_that_others_can_join(
 
 @pytest.mark.timeout(SECONDS * 3)
 def test_a_stand_alone_broker_becomes_the_first_node_of_a_cluster(tmp_path: Path) -> None:
-    """With what a release has stored. Its topic then moves to another broker."""
+    """Uses data stored by an earlier release. Its topic then moves to another broker."""
     port = BASE + 16
     (release,) = Path(__file__).parent.parent.glob("compat/data-0.1.0.tar.xz")
     with tarfile.open(release) as packed:

@@ -232,7 +232,7 @@ def test_a_topic_that_the_broker_does_not_create(call: Call, tmp_path: Path) -> 
 
 
 def test_a_large_file_takes_no_memory(tmp_path: Path) -> None:
-    """Lines are read one at a time, and a file without any newline not as a whole."""
+    """Lines are read one at a time, and even a file with no newline is not loaded whole."""
     import tracemalloc
 
     from minikafka.cli.lines import binary_lines, text_lines

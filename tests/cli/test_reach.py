@@ -17,7 +17,7 @@ from .conftest import Call
 
 @contextmanager
 def listener(serve: Callable[[socket.socket], None]) -> Iterator[str]:
-    """Something that is no broker: accepts one connection and does `serve` with it."""
+    """A server that is not a broker: it accepts one connection and passes it to `serve`."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def accept() -> None:

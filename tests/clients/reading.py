@@ -67,7 +67,7 @@ def fetched(
     session_id: int = 0,
     **fields: Any,
 ) -> FetchResponse:
-    """An answer for topic t with something for some partitions; `fields` are for each of them."""
+    """A response with data for some partitions of topic t. `fields` apply to each partition."""
     found = {**dict.fromkeys(errors or {}, b""), **(records or {})}
     topic_id = Cluster().topic_id("t") if request.version >= 13 else bytes(16)
     return FetchResponse(
@@ -112,7 +112,7 @@ def listed(request: Request, offset: int = 0, error: int = 0) -> ListOffsetsResp
 
 
 def ready(*tps: TopicPartition, cluster: Cluster | None = None, **configs: object) -> ConsumerBench:
-    """A bench whose partitions stand at 0."""
+    """A bench whose partitions are at position 0."""
     b = ConsumerBench(cluster=cluster, **configs)
     b.node.assign(tps)
     for tp in tps:

@@ -38,7 +38,7 @@ T = TypeVar("T")
 
 @dataclass
 class Cluster:
-    """What the brokers would say about themselves. Change it, and the next answer differs."""
+    """The cluster metadata that the brokers report. Changes apply to the next response."""
 
     topics: dict[str, int] = field(default_factory=dict)
     """Partitions by topic."""
@@ -114,7 +114,7 @@ class Bench:
 
     # --- time ------------------------------------------------------------------------
     def turn(self) -> None:
-        """Poll, and collect what leaves."""
+        """Poll, and collect the outgoing requests."""
         self.trace.now = self.now
         self.wake = self.node.poll(self.now)
         for message in self.node.outbox:
@@ -128,7 +128,7 @@ class Bench:
         self.node.outbox.clear()
 
     def wait(self, ms: float) -> None:
-        """Let time pass, with a turn whenever the node asked for one, and one at the end."""
+        """Advance the clock, running each turn that the node scheduled and one at the end."""
         until = self.now + int(ms * MS)
         while self.wake <= until:
             assert self.wake > self.now, "the node asks for the present again and again"
@@ -160,24 +160,26 @@ class Bench:
         self.turn()
 
     def cut(self, request: Request, reason: str = "connection reset") -> None:
-        """The connection of a request ends."""
+        """Close a request's connection."""
         self._forget(request.channel)
         self.node.receive(self.now, Closed(request.channel, reason))
         self.turn()
 
     def _forget(self, channel: Channel) -> None:
-        """Nobody will answer what was sent on a connection that has ended."""
+        """Drop the requests of a closed connection, which will never get responses."""
         self.sent = [request for request in self.sent if request.channel is not channel]
         self.open = [request for request in self.open if request.channel is not channel]
 
     def connect(self) -> None:
-        """Answer everything that has to come before the client can do its work."""
+        """Respond to the setup requests that the client needs before it can work."""
         self.turn()
         while self.serve_one():
             pass
 
     def serve_one(self) -> bool:
-        """Answer one ApiVersions, Metadata or InitProducerId whose turn it is, if there is one."""
+        """Respond to one ApiVersions, Metadata or InitProducerId request, if one is next in
+        line.
+        """
         for request in self.sent:
             body = self._answer_to(request.body)
             if body is not None and self._is_next(request):
@@ -187,7 +189,7 @@ class Bench:
         return False
 
     def _is_next(self, request: Request) -> bool:
-        """A broker answers the requests of a connection in their order."""
+        """A broker responds to the requests on a connection in order."""
         return next(one for one in self.open if one.channel is request.channel) is request
 
     def _answer_to(self, body: Any) -> Any:

@@ -61,7 +61,7 @@ LIMITS = st.sampled_from([150, 400, 700, 10_000])  # max.message.bytes
 
 
 class Leader:
-    """One partition at its leader: the values in the log, and who wrote which numbers last."""
+    """One partition at its leader: the values in the log, and each producer's last sequences."""
 
     def __init__(self) -> None:
         self.log: list[bytes | None] = []
@@ -191,7 +191,7 @@ class Run:
             call()
 
     def check(self) -> None:
-        """At any moment."""
+        """Check the invariants that must hold at all times."""
         accumulator = self.bench.node.accumulator
         assert 0 <= accumulator.reserved_bytes <= accumulator.memory_bytes
         assert accumulator.reserved_bytes == sum(batch.reserved_bytes for batch in accumulator)
@@ -202,7 +202,7 @@ class Run:
             assert queue.refused == sum(not batch.on_wire for batch in queue.pending)
 
     def finish(self) -> None:
-        """The brokers are well again, and nothing is too late any more."""
+        """Finish the run with healthy brokers and no further timeouts."""
         accumulator = self.bench.node.accumulator
         accumulator.delivery_timeout_us = NEVER
         self.waited = [number for number in range(len(self.records)) if number not in self.told]
@@ -218,7 +218,9 @@ class Run:
         assert sorted(self.told) == list(range(len(self.records)))
 
     def outcome(self) -> tuple[list[tuple[int, bytes, int]], set[bytes]]:
-        """Partition, value and offset of what was acknowledged; the values of what failed."""
+        """The partition, value and offset of acknowledged records, and the values of failed
+        ones.
+        """
         acknowledged, failed = [], set()
         for batch, index, value in self.records:
             end, place = batch.find(index)

@@ -36,7 +36,7 @@ SECOND_US = 1_000 * MS
 
 
 class AdminBench(Bench):
-    """An admin's machine, the brokers' answers told by hand."""
+    """An admin state machine with scripted broker responses."""
 
     node: AdminNode
 
@@ -59,7 +59,7 @@ class AdminBench(Bench):
 
 
 def refusing(*codes: ErrorCode) -> Callable[[Any], Any]:
-    """Reads an answer as these errors, one after the other, and then as it is."""
+    """Treats responses as these errors, one at a time, and then reads them normally."""
     left = list(codes)
 
     def read(answer: Any) -> Any:
@@ -243,7 +243,7 @@ def test_a_broker_that_is_starting_is_waited_for() -> None:
 
 # --- groups ----------------------------------------------------------------------------------
 def named(broker: int, error: ErrorCode = ErrorCode.NONE) -> FindCoordinatorResponse:
-    """Broker so-and-so coordinates."""
+    """Name the given broker as the coordinator."""
     host = f"broker-{broker}"
     return FindCoordinatorResponse(0, int(error), None, node_id=broker, host=host, port=9092)
 

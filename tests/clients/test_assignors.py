@@ -38,7 +38,7 @@ STICKY, COOPERATIVE = ASSIGNORS["sticky"], ASSIGNORS["cooperative-sticky"]
 
 
 def told(assignment: Assignment) -> dict[str, str]:
-    """As the module's text shows it: {"a": "t0 t2"}."""
+    """The assignment in the module docstring's format: {"a": "t0 t2"}."""
     return {
         member: " ".join(f"{topic}{index}" for topic, index in partitions)
         for member, partitions in assignment.items()
@@ -50,7 +50,7 @@ def tps(text: str) -> list[TopicPartition]:
 
 
 def again(members: Sequence[Member], assignment: Assignment, generation: int) -> list[Member]:
-    """The members at the next rebalance, with what they have now."""
+    """The members at the next rebalance, with their current assignments."""
     return [
         member._replace(owned=assignment[member.member_id], generation=generation)
         for member in members
@@ -170,7 +170,7 @@ def some_group(random: Random, *, equal: bool) -> tuple[dict[str, int], list[Mem
 
 
 def check(counts: Mapping[str, int], members: Sequence[Member], assignment: Assignment) -> None:
-    """None missed and none twice, and nobody has what it does not want."""
+    """Check that every partition is assigned exactly once, and only to a subscriber."""
     wanted = {topic for member in members for topic in member.topics}
     every = Counter(tp for partitions in assignment.values() for tp in partitions)
     assert every == {TopicPartition(t, n): 1 for t in wanted for n in range(counts[t])}
@@ -206,7 +206,7 @@ def test_who_reads_the_same_gets_the_same_number(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(40))
 def test_sticky_is_as_even_as_can_be(seed: int) -> None:
-    """Against all assignments that there are, for groups that are small enough to try them all."""
+    """Compares with every possible assignment, for groups small enough to enumerate."""
     random = Random(seed)
     counts = {topic: random.randrange(4) for topic in "tuv"}
     members = [
@@ -224,7 +224,7 @@ def test_sticky_is_as_even_as_can_be(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(60))
 def test_nothing_moves_without_need(seed: int) -> None:
-    """Members come and go; what each keeps is all that an even share lets it keep."""
+    """As members join and leave, each keeps as many partitions as an even share allows."""
     random = Random(seed)
     counts, members = some_group(random, equal=True)
     assignment = assign_sticky(counts, members)

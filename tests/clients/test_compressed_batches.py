@@ -26,7 +26,7 @@ def closed(b: ProducerBench) -> list[int]:
 
 
 def fits(ratio: float, batch_size: int) -> int:
-    """Kafka's sum: each record but the last counts as compressed, with 5 % to spare."""
+    """Kafka's estimate: each record but the last counts as compressed, with 5 % to spare."""
     return int((batch_size - 61 - RECORD_BYTES) / (RECORD_BYTES * ratio * 1.05)) + 1
 
 

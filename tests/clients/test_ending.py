@@ -74,7 +74,7 @@ def test_it_arrives_from_a_thread_and_from_a_function_that_is_over(broker: Drive
 
 
 def ends(client_id: str) -> bool:
-    """Whether no thread of this client is left, soon."""
+    """Whether all of this client's threads exit soon."""
     deadline = time.monotonic() + 30
     while any(client_id in thread.name for thread in threading.enumerate()):
         if time.monotonic() > deadline:
@@ -149,7 +149,7 @@ def test_daemon_threads_that_use_a_client_end_quietly(broker: Driver) -> None:
 
 
 def start(program: str, address: str | None) -> subprocess.Popen[str]:
-    """Run it until it says "ready"."""
+    """Run the program until it prints "ready"."""
     pipe = subprocess.PIPE
     command = [sys.executable, "-c", HEAD + program, str(address)]
     child = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
@@ -227,7 +227,7 @@ with gone as other:
 
 
 def test_what_an_interrupted_or_hurried_close_gives_up_is_told(broker: Driver) -> None:
-    """The program has closed its producer, so its end has nothing more to say of it."""
+    """The program has already closed its producer, so nothing more is reported at exit."""
     program = f"""
 with mk.Producer(address) as first:
     first.send("t", b"so that the topic is there")
@@ -295,7 +295,7 @@ def test_what_a_worker_process_has_sent_arrives_too(broker: Driver) -> None:
 
 
 def test_ctrl_c_is_an_interrupt_wherever_it_comes_in_a_wait(broker: Driver) -> None:
-    """Here it comes between the moment when a lock is released and the one when that is known."""
+    """Here the interrupt arrives after a lock is released but before the release is recorded."""
     with Consumer(broker.address or "") as consumer:
         consumer.assign(T0)
         turned = consumer._host._turned  # type: ignore[attr-defined]

@@ -177,7 +177,7 @@ def epoch_end(
 
 
 def led_by_another(**configs: object) -> ConsumerBench:
-    """A consumer at offset 10, behind records of epoch 3, when broker 2 begins to lead, epoch 4."""
+    """A consumer at offset 10, after records of epoch 3, as broker 2 becomes leader in epoch 4."""
     cluster = Cluster({"t": 1}, brokers=(1, 2))
     cluster.epochs["t", 0] = 3
     b = ready(T0, cluster=cluster, **configs)
@@ -332,7 +332,9 @@ NEAR = {"client_rack": "a", "metadata_max_age_ms": 60_000}
 
 
 def sent_nearby() -> ConsumerBench:
-    """A consumer whose leader, broker 1, has named broker 2, and which reads there from 10."""
+    """A consumer that its leader, broker 1, redirected to broker 2, where it reads from offset
+    10.
+    """
     b = ready(T0, cluster=Cluster({"t": 1}, brokers=(1, 2)), **NEAR)
     b.seek(T0, 10)
     b.wait(1_000)

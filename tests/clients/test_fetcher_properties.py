@@ -72,7 +72,7 @@ class Log:
         self.batches.append((range(first, self.end), batch(first, count, epoch=self.epoch)))
 
     def next_offset(self, offset: int) -> int:
-        """Of the first record at or behind `offset`."""
+        """The offset of the first record at or after `offset`."""
         return next((max(each.start, offset) for each, _ in self.batches if each.stop > offset), -1)
 
     def read(self, offset: int, limit: int, at_least_one: bool) -> bytes:
@@ -139,7 +139,7 @@ class Story:
         return int(request.channel.server.removeprefix("broker-").split(":")[0])
 
     def listen(self) -> list[Request]:
-        """What waits for an answer, beside what every client asks."""
+        """The pending requests, other than those that every client sends."""
         while self.bench.serve_one():
             pass
         kinds = (FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest)
@@ -150,7 +150,7 @@ class Story:
         return self.asked
 
     def serve(self, broker: int) -> None:
-        """Answer whatever this broker can answer now; a fetch without records waits."""
+        """Send every response that this broker can send now; a fetch without records waits."""
         for request in [each for each in self.listen() if self.server(each) == broker]:
             if self.bench._is_next(request):
                 answer = self.answer(broker, request)

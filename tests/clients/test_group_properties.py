@@ -68,7 +68,7 @@ class Program:
                 del self.owners[tp]
 
     def is_out(self) -> bool:
-        """Whether the group has removed it. It hears of that with its next heartbeat."""
+        """Whether the group has removed it. It finds out from its next heartbeat."""
         group = self.consumer._node.group
         assert group is not None and self.sim.trace is not None
         events = self.sim.trace.of("member_joined", "member_left")

@@ -65,7 +65,7 @@ class Group:
         self.producer.flush()
 
     def poll(self, until: Callable[[], bool]) -> None:
-        """Let all members poll in turn, until something is so."""
+        """Poll all members in turn until a condition holds."""
         deadline = self.now_s() + PATIENCE_S
         while not until():
             assert self.now_s() < deadline, f"still not so, with {self.assignments()}"
@@ -113,7 +113,7 @@ def simulated(**configs: Any) -> Group:
 
 
 class Calls:
-    """Listeners that write down what they are called with."""
+    """Listeners that record their arguments."""
 
     def __init__(self) -> None:
         self.seen: list[tuple[str, list[int]]] = []
@@ -249,7 +249,7 @@ def test_a_subscribed_topic_may_be_created_later(group: Group) -> None:
 
 @pytest.mark.parametrize("seed", range(12))
 def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
-    """Whatever the group does meanwhile: to the microsecond, in virtual time."""
+    """Exact to the microsecond in virtual time, regardless of group activity."""
     random = Random(seed)
     group = simulated(seed=seed)
     sim = group.world
@@ -270,7 +270,7 @@ def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
 
 
 def test_poll_waits_its_time_when_the_wall_clock_jumps(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As it does when a virtual machine goes on after a pause, or a time server corrects it."""
+    """This happens when a virtual machine resumes or a time server corrects the clock."""
     now_ns = time.time_ns
     with local_broker(**PROMPT) as broker:
         group = Group(broker.address or "", None)
@@ -356,7 +356,7 @@ def test_on_revoke_can_commit_and_on_assign_can_seek(group: Group) -> None:
 
 
 def test_seeking_in_an_empty_list_of_partitions_does_nothing(group: Group) -> None:
-    """`on_assign` gets one when a cooperative member keeps what it has."""
+    """`on_assign` gets an empty list when a cooperative member's assignment is unchanged."""
     consumer = group.member()
     group.send(4)
     group.poll(until=lambda: len(group.read) == 4)
@@ -467,7 +467,7 @@ def test_a_forgotten_consumer_leaves_its_group() -> None:
 def test_a_notebook_cell_that_was_interrupted_can_run_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The traceback keeps the consumer of the first run, so that one is not forgotten."""
+    """The traceback references the first run's consumer, so it is not garbage-collected."""
     monkeypatch.setattr("sys.ps1", "In : ", raising=False)
     with local_broker(**PROMPT) as broker:
         group = Group(broker.address or "", None)
@@ -588,7 +588,7 @@ def test_the_trace_shows_who_reads_what() -> None:
 
 
 def test_offsets_of_one_group_can_be_given_to_another(group: Group) -> None:
-    """What a consumer commits and what an admin lists are the same kind of value."""
+    """The offsets that a consumer commits and those that an admin lists have the same type."""
     consumer = group.consumer()
     consumer.commit({("t", 0): mk.OffsetAndMetadata(3, "note")})
     listed = group.admin.list_consumer_group_offsets("g")

@@ -56,7 +56,7 @@ ME, OTHER = "member-1", "member-2"
 
 
 class Bench(scripted.Bench):
-    """With a coordinator that is found at once, and a group of which nothing was committed."""
+    """A bench whose coordinator is found immediately and whose group has no committed offsets."""
 
     node: FetcherNode
 
@@ -108,7 +108,7 @@ class Bench(scripted.Bench):
         self.connect()
 
     def poll(self) -> ListenerCall | None:
-        """The program calls poll, and the listener that this returns."""
+        """Call poll as the program would, then call the listener that it returns."""
         call = self.group.on_poll(self.now)
         if call is not None:
             self.group.listener_done(call)
@@ -128,7 +128,7 @@ class Bench(scripted.Bench):
         members: tuple[JoinGroupResponseMember, ...] = (),
         protocol: str = "range",
     ) -> Request:
-        """Answer a JoinGroup and the SyncGroup behind it, which is returned."""
+        """Respond to a JoinGroup and the following SyncGroup, and return the SyncGroup."""
         self.answer(
             self.take_one(JoinGroupRequest), joined(generation, members, protocol_name=protocol)
         )
@@ -139,7 +139,7 @@ class Bench(scripted.Bench):
         return request
 
     def beat(self, error: int = 0) -> None:
-        """Let a heartbeat come, and answer it."""
+        """Wait for a heartbeat and respond to it."""
         self.wait(3_000)
         self.connect()  # nobody answers its fetch, so it asks for metadata
         self.answer(self.take_one(HeartbeatRequest), HeartbeatResponse(error_code=error))
@@ -148,7 +148,7 @@ class Bench(scripted.Bench):
 def joined(
     generation: int = 1, members: tuple[JoinGroupResponseMember, ...] = (), **fields: Any
 ) -> JoinGroupResponse:
-    """The answer to `ME`, who leads the group if there are `members`."""
+    """The response to `ME`, who leads the group if there are `members`."""
     answer = {
         "protocol_type": "consumer",
         "protocol_name": "range",
@@ -472,7 +472,7 @@ def test_a_removed_member_gets_an_error_and_joins_again(error: ErrorCode, member
 
 
 def commit(b: Bench, positions: dict[TopicPartition, OffsetAndMetadata]) -> None:
-    """What can be said at once; None is no error."""
+    """Start a commit, and raise its error if it fails immediately."""
     errors: list[KafkaError | None] = []
     b.group.commits.commit(positions, b.now + 60_000 * MS, errors.append)
     b.connect()

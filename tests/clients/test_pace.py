@@ -32,7 +32,7 @@ NUMBERS = (ConfigType.INT, ConfigType.LONG)
 
 
 def least(config: type[ClientConfig]) -> list[dict[str, int]]:
-    """Each number of a client's configs at 0 and at 1, where it may be that."""
+    """Each numeric client config set to 0 and to 1, where allowed."""
     found = []
     for key in config.TABLE:
         for value in (0, 1) if key.type in NUMBERS else ():
@@ -45,7 +45,7 @@ def least(config: type[ClientConfig]) -> list[dict[str, int]]:
 
 
 def all_at_once(config: type[ClientConfig], value: int) -> dict[str, int]:
-    """All of them together, but for those without which a client can do nothing at all."""
+    """All of these values together, except those that would stop a client from working at all."""
     needed = ("timeout", "max_block", "buffer_memory", "max_request_size", "retries", "num_samples")
     return {
         name: given
@@ -68,7 +68,7 @@ def the_broker_goes(sim: Simulator) -> None:
 
 
 def watch(sim: Simulator, client: str, happens: Callable[[Simulator], None]) -> None:
-    """Count what a client sends while it repeats itself. Fails long before a run would hang."""
+    """Count a client's requests while it loops. Fails long before a run would hang."""
     assert sim.trace is not None
     sent = Counter[str]()
 

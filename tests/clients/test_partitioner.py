@@ -93,7 +93,7 @@ def test_a_batch_that_waits_makes_its_partition_less_likely_one_in_flight_does_n
 
 
 def two_brokers(**configs: object) -> ProducerBench:
-    """Partition 1 is led by a broker that does not answer; a request is on its way to it."""
+    """Partition 1 is led by an unresponsive broker, with one request in flight."""
     b = ProducerBench(
         Cluster({"t": 2}, leaders={("t", 1): 2}, brokers=(1, 2)),
         linger_ms=0,
@@ -111,7 +111,7 @@ def two_brokers(**configs: object) -> ProducerBench:
 
 
 def drawn(b: ProducerBench, count: int = 60) -> Counter[int]:
-    """Where keyless records of batch.size each go."""
+    """The partitions chosen for keyless records of batch.size bytes each."""
     return Counter(b.append(b"x" * 1_000, partition=None).key[1] for _ in range(count))
 
 

@@ -28,7 +28,7 @@ class Asking(Node):
 def asked(
     sim: Simulator, addresses: dict[int, str], node_id: int, timeout_ms: int = 5_000
 ) -> tuple[Any, float]:
-    """What comes of one request, and after how many ms."""
+    """The outcome of one request and its latency in ms."""
     node = Asking(addresses)
     host, outcomes, before = sim.host(node), [], sim.now
 

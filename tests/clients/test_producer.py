@@ -79,7 +79,7 @@ def sequences(requests: list[Request]) -> list[int]:
 def produced(
     request: Request, error: int = 0, offset: int = 40, append_time_ms: int = -1
 ) -> ProduceResponse:
-    """The same answer for every partition of a request."""
+    """The same response for every partition of a request."""
     return ProduceResponse(
         responses=[
             TopicProduceResponse(
@@ -525,7 +525,7 @@ def test_not_leader_asks_for_metadata_and_goes_to_the_new_leader() -> None:
 
 
 def moved(request: Request, leader: int, epoch: int, host: str | None = None) -> ProduceResponse:
-    """NOT_LEADER_OR_FOLLOWER with the new leader, and where it is."""
+    """NOT_LEADER_OR_FOLLOWER with the new leader and its address."""
     answer = produced(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     (partition,) = answer.responses[0].partition_responses
     partition.current_leader = LeaderIdAndEpoch(leader_id=leader, leader_epoch=epoch)
@@ -673,7 +673,7 @@ def test_a_topic_without_records_is_forgotten() -> None:
 
 
 def left(b: ProducerBench, request: Request) -> None:
-    """The world says that a request without an answer has left."""
+    """Notify the node that a request that expects no response has been sent."""
     number = request.correlation_id
     b.node.receive(b.now, Response(request.channel, None, request.version, number))
     b.turn()

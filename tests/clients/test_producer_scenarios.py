@@ -22,7 +22,7 @@ REASONS = {"full", "linger", "request", "memory", "flush", "close", "split"}
 
 
 class Story:
-    """Understands the commands of a story, and says what the producer did."""
+    """Runs a scenario's commands and reports what the producer did."""
 
     def __init__(self) -> None:
         self.bench: ProducerBench
@@ -57,7 +57,7 @@ class Story:
         self.bench.node.accumulator.close_all("close")
 
     def answer(self, error: str = "NONE", offset: str = "0") -> None:
-        """Answer the oldest request."""
+        """Respond to the oldest request."""
         request = self.open.pop(0)
         self.bench.answer(request, produced(request, ErrorCode[error], int(offset)))
 

@@ -139,7 +139,7 @@ def test_the_simulator_is_quiet(caplog: pytest.LogCaptureFixture) -> None:
 
 
 def test_an_error_names_the_address_that_has_not_answered() -> None:
-    """It accepts connections and says nothing, as a broker does that reads a large log."""
+    """The server accepts connections but never responds, like a broker loading a large log."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         wanted = f"{address}: no response yet"

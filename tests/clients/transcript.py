@@ -30,7 +30,7 @@ Run = Callable[[str, dict[str, str]], list[str]]
 
 
 def check(path: Path, run: Run) -> None:
-    """Run a story; it must read as it stands in its file."""
+    """Run a scenario and check that its output matches its file."""
     told = path.read_text(encoding="utf-8")
     heard = "\n\n".join(_hear(part, run) for part in told.strip().split("\n\n")) + "\n"
     if REWRITE:

@@ -68,7 +68,7 @@ def test_a_story_is_shrunk_to_what_it_needs() -> None:
 
 # --- deliberate bugs ---
 class LeadsUnasked(Partition):
-    """A replica that leads, whoever the controller has chosen."""
+    """A replica that acts as leader regardless of the controller's choice."""
 
     __slots__ = ()
 
@@ -77,7 +77,7 @@ class LeadsUnasked(Partition):
 
 
 class ForgetsEpochs(Partition):
-    """A follower that begins to count anew."""
+    """A follower that restarts its epoch count."""
 
     __slots__ = ()
 
@@ -86,7 +86,7 @@ class ForgetsEpochs(Partition):
 
 
 class BelievesOnlyItself(Partition):
-    """A new leader that takes nothing for committed until it has heard from its followers."""
+    """A new leader that treats nothing as committed until it has heard from its followers."""
 
     __slots__ = ()
 
@@ -105,7 +105,7 @@ class ComparesNoEpochs(Partition):
 
 
 class WaitsForNobody(Leadership):
-    """What the leader has is committed."""
+    """A leader that treats its whole log as committed."""
 
     __slots__ = ()
 
@@ -114,7 +114,7 @@ class WaitsForNobody(Leadership):
 
 
 class KnowsNoProducers(Producers):
-    """A log that takes a batch again when it is sent again."""
+    """A log that appends a retried batch a second time."""
 
     def check(self, header: BatchHeader, from_client: bool) -> None:
         return None
@@ -129,12 +129,12 @@ class KeepsTheFirst(Offsets):
 
 
 def first_voter(self: Followers, voters: VoterSet, flushed_end_offset: int) -> int:
-    """A leader of the quorum that takes what it has itself for committed."""
+    """A quorum leader that treats its whole log as committed."""
     return flushed_end_offset
 
 
 def answer_at_once(self: Waiting) -> ErrorCode:
-    """A leader that acknowledges what only it has."""
+    """A leader that acknowledges unreplicated records."""
     return ErrorCode.NONE
 
 
@@ -144,7 +144,7 @@ def take_turns(key: bytes, partition_count: int, turns: Iterator[int] = count())
 
 
 def keep_leader(old: PartitionImage, new: PartitionImage, rules: Any) -> tuple[int, bool]:
-    """A controller that lets a leader go on which has left the ISR."""
+    """A controller that keeps a leader that has left the ISR."""
     return (old.leader if old.leader >= 0 else new.replicas[0]), False
 
 

@@ -19,7 +19,7 @@ def test_one_seed_prints_its_faults(tmp_path: Path) -> None:
 
 
 def test_a_failure_is_shrunk(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """Played with a judge that dislikes kills."""
+    """Runs with a checker that treats kills as failures."""
 
     def outcome(self: Chaos) -> str | None:
         return "it was killed" if any(each.what == "kill" for each in self.faults) else None

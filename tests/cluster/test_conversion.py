@@ -27,7 +27,7 @@ class PowerLoss(Exception):
 
 
 class DyingDisk(MemoryFiles):
-    """Loses power when `left` more things were to be done to its files."""
+    """Loses power after `left` more file operations."""
 
     left = -1
 
@@ -71,7 +71,7 @@ class DyingFile(MemoryFile):
 
 
 def stored(how: str) -> DyingDisk:
-    """What a release has left behind."""
+    """The data stored by an earlier release."""
     disk = DyingDisk()
     with tarfile.open(RELEASE) as packed:
         for member in packed:
@@ -87,7 +87,7 @@ def stored(how: str) -> DyingDisk:
 
 
 def ends(disk: MemoryFiles) -> dict[str, int]:
-    """What a stand-alone broker finds there: the log end offset of each partition."""
+    """The log end offset of each partition, as a stand-alone broker sees it."""
     broker = Broker(BrokerConfig.of())
     broker.files, broker.random = disk.copy(), Random(1)
     broker.start(NOW)

@@ -13,7 +13,7 @@ OLD = FeatureLevelRecord("metadata.version", 21)
 
 
 def partition_versions(node: Any) -> set[int]:
-    """In which versions the metadata log has partitions."""
+    """The versions of the partition records in the metadata log."""
     log = node.quorum.log
     records, _ = log.read_committed(0, log.end_offset)
     values = [record.value for record in records]

@@ -27,7 +27,7 @@ def test_brokers_say_which_quorums_they_know() -> None:
 
 
 def test_controllers_register_where_others_do() -> None:
-    """As those of Apache Kafka, which know no others."""
+    """Apache Kafka's controllers register, and recognize only other controllers that do."""
     sim = mk.Simulator(seed=3)
     nodes: list[Any] = [host.node for host in sim.cluster(brokers=2, controllers=2)]
     sim.run(1_000)

@@ -21,7 +21,7 @@ from minikafka.wire.messages.metadata import MetadataRequest
 
 
 class Asker(Node):
-    """Sends single requests, and keeps what comes back."""
+    """Sends single requests and stores the responses."""
 
     def __init__(self) -> None:
         super().__init__("asker")
@@ -32,7 +32,7 @@ class Asker(Node):
 
 
 def ask(sim: mk.Simulator, address: str, body: Any) -> Any:
-    """The answer to a request, or Closed."""
+    """The response to a request, or Closed."""
     asker = Asker()
     host = sim.host(asker)
     with host.entered():
@@ -200,7 +200,7 @@ def test_dedicated_controllers_survive_what_brokers_survive(seed: int) -> None:
 
 @pytest.mark.parametrize("port", [9092, 9094])
 def test_who_asks_the_wrong_broker_hears_where_the_leader_is(port: int) -> None:
-    """Through the same listener (KIP-951), so a producer can go there at once."""
+    """The address is for the same listener (KIP-951), so a producer can use it immediately."""
     sim = mk.Simulator(seed=5)
     hosts = sim.cluster(brokers=3, controllers=1, **LISTENERS)
     sim.admin().create_topics([mk.NewTopic("t", partitions=1)])

@@ -66,7 +66,7 @@ class Story:
 
     # --- the commands ---
     def brokers(self, count: str, *controllers: str) -> None:
-        """`brokers 3`, or `brokers 3 controllers 3` for nodes of their own."""
+        """`brokers 3`, or `brokers 3 controllers 3` for dedicated controllers."""
         self.sim = mk.Simulator(seed=1)
         self.reader: mk.Consumer | None = None
         self.began = 0
@@ -109,7 +109,7 @@ class Story:
             host.restart()
 
     def controllers(self) -> list[Any]:
-        """Those that are nodes of their own."""
+        """The dedicated controller nodes."""
         return [host for host in self.hosts if host.name.startswith("controller")]
 
     def cut_off(self, who: str) -> None:
@@ -123,7 +123,7 @@ class Story:
         self.sim.heal()
 
     def create_and_kill(self, name: str) -> None:
-        """Ask for a topic. The controller dies when it has written that, and nobody else has."""
+        """Create a topic, and kill the controller before the record it wrote is replicated."""
         controller = self.host("controller")
         for other in self.hosts:
             if other is not controller:
@@ -142,7 +142,7 @@ class Story:
         self.tell("admin", f"topic {name} is created")
 
     def read(self, count: str) -> None:
-        """Let a group read so many records, and commit."""
+        """Let a group read this many records, and commit."""
         if self.reader is None:
             self.reader = self.sim.consumer(
                 group_id="g", auto_offset_reset="earliest", enable_auto_commit=False

@@ -19,7 +19,7 @@ SECONDS = 1_000_000
 
 
 class Quiet:
-    """A cluster, a producer and a consumer that are at work; then its leader of t-0 goes silent."""
+    """A cluster with an active producer and consumer, in which the leader of t-0 goes silent."""
 
     def __init__(self, seed: int = 3) -> None:
         self.sim = mk.Simulator(seed)
@@ -82,7 +82,7 @@ def test_a_member_of_a_group_commits_with_the_next_coordinator() -> None:
 
 
 def test_a_consumer_joins_its_group_with_the_next_coordinator() -> None:
-    """The answer to a JoinGroup may take as long as max.poll.interval.ms, which is 5 minutes."""
+    """A JoinGroup response may take as long as max.poll.interval.ms, which is 5 minutes."""
     quiet = Quiet()
     consumer = quiet.sim.consumer(group_id="g", auto_offset_reset="earliest")
     consumer.subscribe("t")
@@ -102,7 +102,7 @@ def test_an_administrator_is_answered_by_another_broker() -> None:
 
 @pytest.mark.parametrize("acks", [1, "all"])
 def test_a_broker_that_is_slow_but_there_is_waited_for(acks: object) -> None:
-    """A pause that is shorter than its session: nothing is sent twice, and nobody else leads."""
+    """A pause shorter than the broker's session causes no resends and no leader change."""
     quiet = Quiet()
     producer = quiet.sim.producer(acks=acks, enable_idempotence=False)
     producer.send("t", b"first").result()

@@ -67,7 +67,7 @@ def test_a_broker_that_dies_while_it_stops_may_be_back_at_once() -> None:
 
 @pytest.mark.parametrize("seed", range(5))
 def test_a_killed_controller_is_replaced_at_once(seed: int) -> None:
-    """Both others notice at the same time. If each voted for itself, a second would pass."""
+    """The other two notice simultaneously. A split vote would cost a second."""
     sim, hosts = cluster(seed)
     (controller,) = (host for host in hosts if host.node.is_controller)
     others = [host for host in hosts if host is not controller]

@@ -74,7 +74,7 @@ def test_a_move_takes_as_long_as_it_must(move: Move, side: str, replicas: str) -
 
 @pytest.mark.parametrize("side", [LEADER, FOLLOWER])
 def test_other_replicas_are_not_throttled(move: Move, side: str) -> None:
-    """Neither the other side's list counts, nor another partition's, nor another broker's."""
+    """Entries for the other side, another partition or another broker do not apply."""
     brokers = move.others if side == LEADER else move.partition.replicas
     named = [f"0:{broker}" for broker in brokers] + ["1:1", "1:2", "1:3"]
     move.throttle(side, ",".join(named), RATE)
@@ -84,7 +84,7 @@ def test_other_replicas_are_not_throttled(move: Move, side: str) -> None:
 
 @pytest.mark.parametrize("side", [LEADER, FOLLOWER])
 def test_producers_do_not_wait_for_what_is_throttled(move: Move, side: str) -> None:
-    """What is in sync goes on at full speed, though far more is copied than may be."""
+    """In-sync replicas run at full speed, even though their traffic far exceeds the throttle."""
     move.throttle(side, "*", 1_000)
     move.begin()
     for _ in range(5):

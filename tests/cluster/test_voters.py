@@ -49,7 +49,7 @@ def formatted(node_id: int, voters: VoterSet = FIRST, cluster_id: str = CLUSTER)
 
 
 def start(sim: mk.Simulator, node_id: int, files: Files, written: dict[str, str]) -> SimulatedHost:
-    """A node that goes by these settings."""
+    """Start a node with these settings."""
     membership = membership_of(written, node_id)
     assert membership is not None
     role = written["process.roles"]

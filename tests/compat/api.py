@@ -47,7 +47,7 @@ CONFIGS = {
 
 
 def api() -> list[str]:
-    """What is installed, line by line."""
+    """The installed API, line by line."""
     names = [line for module in MODULES for line in in_module(module)]
     configs = [f"{kind} config {key.name}" for kind in CONFIGS for key in CONFIGS[kind].TABLE]
     return sorted({*in_command("$ minikafka", commands), *configs, *names})
@@ -92,7 +92,7 @@ def of_ours(value: Any, module: str) -> bool:
 
 
 def arguments(value: Any) -> str:
-    """`(topic, *, key=...)`, or nothing where nothing of ours is called."""
+    """`(topic, *, key=...)`, or nothing if the callable is not ours."""
     if isinstance(value, EnumType):
         return ""
     try:
@@ -110,7 +110,7 @@ def arguments(value: Any) -> str:
 
 
 def broken(promises: list[str], today: list[str]) -> list[str]:
-    """Which lines no longer hold, each with the reason."""
+    """The lines that no longer hold, each with the reason."""
     now = {name_of(line): line for line in today}
     reasons = {line: difference(line, now.get(name_of(line))) for line in promises}
     return [f"{line}: {reason}" for line, reason in reasons.items() if reason]
@@ -134,7 +134,7 @@ def difference(old: str, new: str | None) -> str:
 
 
 def calls(line: str) -> Iterator[tuple[list[str], list[str]]]:
-    """What a call may give by place, and what by name: as little as it can, or everything."""
+    """The positional and keyword arguments of the minimal and the complete call."""
     every = [each for each in signature_of(line).parameters.values() if "VAR" not in each.kind.name]
     for given in ([each for each in every if each.default is each.empty], every):
         by_place = [each.name for each in given if each.kind is not each.KEYWORD_ONLY]
@@ -145,7 +145,7 @@ def calls(line: str) -> Iterator[tuple[list[str], list[str]]]:
 
 
 def refusal(line: str, by_place: list[str], by_name: list[str]) -> str:
-    """Why a call is not possible. Each argument is given its own name, and should keep it."""
+    """The reason a call fails. Each argument is passed its own name and should bind to it."""
     try:
         bound = signature_of(line).bind(*by_place, **{name: name for name in by_name})
     except TypeError as error:

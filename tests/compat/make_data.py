@@ -25,12 +25,12 @@ CONFIGS = {"retention.ms": "-1", "segment.ms": "20"}
 
 
 def values() -> list[bytes]:
-    """Of the records in partition 0 of "orders", in their order."""
+    """The values of the records in partition 0 of "orders", in order."""
     return [b"order %d of a long day at the counter" % number for number in range(COUNT)]
 
 
 def fill(address: str) -> None:
-    """Records in every codec and in several segments, a config, a quota, and a later beginning."""
+    """Write records in every codec across segments, a config and a quota; advance the log start."""
     with mk.Admin(address) as admin:
         admin.create_topics([mk.NewTopic("orders", 2, configs=CONFIGS)])
         for number, value in enumerate(values()):

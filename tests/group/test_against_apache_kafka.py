@@ -82,7 +82,7 @@ def is_stable(ask: Ask, group: str) -> bool:
 
 
 def migrate(ask: Ask, group: str) -> None:
-    """Cause all kinds of records of the consumer protocol: upgrade, downgrade, upgrade, restart."""
+    """Generate every consumer protocol record type: upgrade, downgrade, upgrade, restart."""
     join(ask, group)
     for member, epoch in (("a", 0), ("a", -1), ("b", 0), ("b", -2), ("c", 0)):
         request = ConsumerGroupHeartbeatRequest(

@@ -230,7 +230,7 @@ def test_a_group_with_very_many_offsets_can_be_deleted() -> None:
 
 
 def test_metadata_is_as_long_as_java_says(broker: Conversation) -> None:
-    """It counts UTF-16 units, of which some characters have two."""
+    """Java counts UTF-16 code units, and some characters take two."""
     codes = []
     for metadata in ("é" * 4096, "é" * 4097, "😀" * 2048, "😀" * 2049):
         partition = OffsetCommitRequestPartition(0, 7, committed_metadata=metadata)

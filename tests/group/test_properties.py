@@ -60,7 +60,7 @@ class Client:
             self.next()
 
     def send(self, ask: Callable[..., None], heard: Callable[[Any], None], *words: Any) -> None:
-        """Put a request on its way. `heard` gets a good answer."""
+        """Send a request. `heard` is called with a successful response."""
         answers = []
         connection = self.story.connection
 
@@ -166,7 +166,9 @@ class Client:
         )
 
     def commit_and_join(self) -> None:
-        """The last commit before the partitions go to somebody else; whatever comes of it."""
+        """Commit one last time before giving up the partitions, then join regardless of the
+        result.
+        """
         self.commit()
         self.rejoin()
 
@@ -239,7 +241,7 @@ class Story:
             client.sent.clear()
 
     def follow_state(self) -> None:
-        """After a change of leadership the group is where the log has it."""
+        """After a leader change, the group has the state stored in the log."""
         self.world.pass_time(1)
         group = self.world.shard.groups.get(GROUP)
         self.state = group.state if group else State.EMPTY
@@ -248,7 +250,7 @@ class Story:
         return self.random.choice(self.clients)
 
     def go_on(self) -> None:
-        """Clients send, most of that arrives, and time passes."""
+        """Let clients send requests, deliver most of them, and advance the clock."""
         is_calm = self.is_calm
         for client in self.random.sample(self.clients, len(self.clients)):
             client.step()

@@ -149,11 +149,11 @@ class Story:
         self.world.leave(self.ids[name], lambda result: self.print_response(name, result))
 
     def do_remove(self, instance: str) -> None:
-        """Remove a static member as an operator does, who does not know its member id."""
+        """Remove a static member without its member id, as an operator would."""
         self.world.leave("", lambda result: self.print_response("operator", result), instance)
 
     def do_set_generation(self, name: str, generation: str) -> None:
-        """Let a client believe in this generation, as if it had missed the later ones."""
+        """Set a client's generation, as if it had missed the later ones."""
         self.generations[name] = int(generation)
 
     # --- groups and offsets ---

@@ -54,7 +54,7 @@ SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "40")))
 
 
 def consumer_times(heartbeat_ms: int, session_ms: int, assignment_ms: int = 0) -> dict[str, Any]:
-    """Broker configs that give consumer groups shorter times than Kafka's."""
+    """Broker configs that give consumer groups shorter timeouts than Kafka's."""
     return {
         "group_consumer_heartbeat_interval_ms": str(heartbeat_ms),
         "group_consumer_min_heartbeat_interval_ms": "1",
@@ -105,7 +105,7 @@ class World:
         self.start()
 
     def start(self) -> None:
-        """Start a coordinator, which has to load its log. The one before is gone: a crash."""
+        """Start a coordinator, which loads its log. The previous one is dropped, as in a crash."""
         self.timers = Timers()
         self.groups = GroupCoordinator(
             self.config, self.timers, self.random, self.emit, lambda partition: None, self.image

@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 def until(wanted: T, ask: Callable[[], T]) -> T:
-    """Ask again as long as the answer is another one: a change may take a moment to arrive."""
+    """Retry until the result is the expected one, because changes take time to propagate."""
     deadline = time.monotonic() + 120
     while (answer := ask()) != wanted and time.monotonic() < deadline:
         time.sleep(0.02)
@@ -265,7 +265,7 @@ def needs(*tools: str) -> None:
 
 
 def lines_of(command: list[str], **environment: str) -> list[str]:
-    """What a program prints. One that fails has said on standard error why."""
+    """A program's output. If it fails, the reason is on standard error."""
     done = subprocess.run(
         command,
         env={**os.environ, **environment},
@@ -279,7 +279,7 @@ def lines_of(command: list[str], **environment: str) -> list[str]:
 
 @cache
 def built_in_go() -> Path:
-    """The program in `go/`, built in the cache, where Go finds unchanged packages again."""
+    """Build the program in `go/` in the cache, so that Go can reuse unchanged packages."""
     CACHE.mkdir(parents=True, exist_ok=True)
     program = CACHE / "interop-go"
     # Not optimized, and without C: it is run for a second, and building it takes long enough.
@@ -290,7 +290,7 @@ def built_in_go() -> Path:
 
 @cache
 def installed_for_node() -> Path:
-    """The packages of `node/`, in a directory of the cache that is named by the lock file."""
+    """The packages of `node/`, in a cache directory named after the lock file."""
     lock = (HERE / "node/package-lock.json").read_bytes()
     place = CACHE / f"interop-node-{hashlib.sha256(lock).hexdigest()[:12]}"
     if not (place / "node_modules/.package-lock.json").exists():  # which npm writes last
@@ -302,7 +302,7 @@ def installed_for_node() -> Path:
 
 
 def installed(tool: str, arguments: list[str], place: Path, **environment: str) -> None:
-    """Run a tool that gets packages. Skips the test when they cannot be had."""
+    """Run a package installer. Skips the test if the packages are unavailable."""
     done = subprocess.run(
         [tool, *arguments],
         cwd=place,

@@ -48,7 +48,7 @@ LINES = tuple(
 
 
 class Client:
-    """What every client can do here, against the broker at `address`."""
+    """The common interface of all clients, connected to the broker at `address`."""
 
     name: str
     records = RECORDS
@@ -79,7 +79,7 @@ class Client:
 
 
 class Kcat(Client):
-    """kcat, a command around librdkafka. It makes topics by asking for their metadata."""
+    """kcat, a CLI built on librdkafka. It creates topics by requesting their metadata."""
 
     name = "kcat"
     records = LINES
@@ -89,7 +89,7 @@ class Kcat(Client):
         return shutil.which("kcat") is not None
 
     def run(self, *arguments: str, stdin: bytes = b"") -> bytes:
-        """Run kcat against the broker; gives what it wrote."""
+        """Run kcat against the broker and return its output."""
         if not self.is_here():
             pytest.skip("kcat is not installed (Debian and Ubuntu: apt-get install kcat)")
         command = ["kcat", "-q", "-b", self.address, *arguments]

@@ -26,7 +26,7 @@ QUICK_RETURN = {
 
 @pytest.fixture(scope="session", params=[Minikafka, ApacheKafka], ids=["minikafka", "apache"])
 def server_class(request: pytest.FixtureRequest) -> type[Server]:
-    """Which server this run of the test is for."""
+    """The server class for this run of the test."""
     kind: type[Server] = request.param
     return kind
 
@@ -41,7 +41,7 @@ def server(server_class: type[Server], shared: Callable[[type[Server]], Server])
 def own_server(
     server_class: type[Server], tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Server]:
-    """A broker of the file's own, to be killed and looked at. A test leaves it running."""
+    """A per-module broker that tests may kill and inspect. Each test must leave it running."""
     server = server_class(tmp_path_factory.mktemp("own"), **QUICK_RETURN.get(server_class, {}))
     try:
         server.start()
@@ -53,14 +53,16 @@ def own_server(
 
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[dict[int, Server]]:
-    """Three brokers of ours, all of them controllers, too."""
+    """Three minikafka brokers that are also controllers."""
     with Cluster(tmp_path, offsets_topic_num_partitions="5") as cluster:
         yield cluster.nodes
 
 
 @pytest.fixture(scope="session")
 def kafka_tool() -> Iterator[Callable[..., str]]:
-    """Runs a tool of Apache Kafka by its class; gives what it printed. All run in one process."""
+    """Runs an Apache Kafka tool by class name and returns its output. All tools share one
+    process.
+    """
     needs("java", "javac")
     try:
         command = java(

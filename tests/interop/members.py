@@ -21,7 +21,7 @@ HEARTBEAT_MS = 300
 
 
 class Ended(Exception):
-    """This process was asked to end."""
+    """This process was told to stop."""
 
 
 def end(*signal_and_frame: object) -> None:

@@ -94,7 +94,7 @@ def test_upgrade_join_leave_stall_failover_and_crash(
         group.join()
 
     def phase(do: Callable[[Group], None], shares: str, kind: str = "consumer") -> None:
-        """Wait until the members of each group read so many partitions, and it has this type."""
+        """Wait until the members of each group read this many partitions, and it has this type."""
         for group in stage.groups.values():
             do(group)
         since = {client: len(group.prints) for client, group in stage.groups.items()}

@@ -30,7 +30,7 @@ KILLS = {"minikafka": 10, "Apache Kafka": 1}
 
 
 def value(number: int) -> bytes:
-    """Content that proves itself: a number, a filling of varied length, a checksum."""
+    """A self-verifying value: a number, variable-length padding and a checksum."""
     body = b"%09d " % number + b"x" * (number * 7919 % 900)
     return body + b" %08x" % zlib.crc32(body)
 
@@ -42,7 +42,7 @@ def number_in(content: bytes) -> int:
 
 
 def create_topic(server: Server, topic: str) -> None:
-    """Its records are not flushed: the system has them."""
+    """Create a topic whose records stay in the page cache, unflushed."""
     from confluent_kafka.admin import AdminClient, NewTopic
 
     admin = AdminClient({"bootstrap.servers": server.address})
@@ -55,7 +55,7 @@ def stream_until_killed(
 ) -> tuple[list[int], int]:
     """Send numbered values from `first` on; kill the server at `kill_after` acknowledgements.
 
-    Gives the numbers that were acknowledged and the first number that was not sent.
+    Returns the numbers that were acknowledged and the first number that was not sent.
     """
     from confluent_kafka import Producer
 
@@ -83,7 +83,7 @@ def stream_until_killed(
 
 
 def when_led(question: Callable[[], tuple[int, int]]) -> tuple[int, int]:
-    """Ask again while the partition has no leader: a restarted broker first has to become it."""
+    """Retry while the partition has no leader, as happens just after a broker restart."""
     from confluent_kafka import KafkaError, KafkaException
 
     deadline = time.monotonic() + TIMEOUT_S
@@ -146,7 +146,7 @@ def whole_batches_end(log: bytes) -> int:
 
 
 def lose_power(partition: Path, random: Random) -> int:
-    """Cut the last segment at a random place, zeros behind it; gives the end of what is whole."""
+    """Cut the last segment at random and pad it with zeros; returns the end of the intact data."""
     segment = max(partition.glob("*.log"))
     log = segment.read_bytes()
     cut = random.randint(len(log) // 2, len(log))

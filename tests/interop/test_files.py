@@ -36,7 +36,7 @@ COMPLAINTS = (
 
 
 def complaints(printed: str) -> list[str]:
-    """The lines in which the tool says that something does not fit.
+    """The lines in which the tool reports a mismatch.
 
     4.3.1 also finds a gap before the first record of every file that does not begin at
     offset 0 ("-1 is followed by 1650"), in its own files as well.
@@ -130,7 +130,7 @@ def test_our_log_opens_the_directory(partition: Path, tmp_path: Path) -> None:
 def test_the_segment_browser_finds_in_it_what_our_log_finds(
     own_server: Server, partition: Path, tmp_path: Path
 ) -> None:
-    """Stopped, and while it runs: then Kafka's index files have zeros behind their entries."""
+    """With Kafka both stopped and running. While it runs, its index files are padded with zeros."""
     pytest.importorskip("quickjs", reason="needs the lab extra")
     from minikafka.viz import directory
     from minikafka.viz.engine import run

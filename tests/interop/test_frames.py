@@ -27,7 +27,7 @@ SURPLUS = b"\0\1\xff"
 
 
 def answer_to(server: Server, frame: bytes) -> bytes:
-    """The answer to a frame, both without their sizes; nothing when the connection was closed."""
+    """The response to a frame, both without size prefixes, or nothing if the connection closed."""
     with socket.create_connection(("127.0.0.1", server.port), timeout=120) as connection:
         connection.sendall(len(frame).to_bytes(4, "big") + frame)
         try:

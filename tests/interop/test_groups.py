@@ -105,7 +105,7 @@ AT = {Minikafka: tuple(CLIENTS), ApacheKafka: ("confluent_kafka", "minikafka")}
 
 
 class Member:
-    """A process that reads; what it prints goes to `prints`, with itself."""
+    """A consumer process. Its output goes to `prints`, tagged with the member."""
 
     def __init__(self, command: list[str], prints: list[tuple[Member, int, int]]) -> None:
         self.prints = prints
@@ -134,7 +134,7 @@ class Member:
 
 
 class Group:
-    """The group of one client, and what was seen of it."""
+    """The group of one client, and its observed behaviour."""
 
     def __init__(self, command: Callable[[str, str, str], list[str]], address: str, topic: str):
         self.command = command(address, topic, f"{topic}-readers")
@@ -193,7 +193,7 @@ class Stage:
         self.producer.poll(0)
 
     def phase(self, name: str, expected: str, do: Callable[[Group], None]) -> None:
-        """Let something happen to every group, and wait until each has settled."""
+        """Apply an action to every group, and wait until each has settled."""
         for group in self.groups.values():
             do(group)
         self.wait(name, expected)

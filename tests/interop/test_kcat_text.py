@@ -18,7 +18,7 @@ WORDS = ["order", "table", "coffee", "paid", "open", "cancelled", "größer", "�
 
 @cache
 def text(size_bytes: int) -> bytes:
-    """At least so many bytes of lines as a server's log has them, the same each time."""
+    """At least this many bytes of deterministic lines that resemble a server log."""
     random = Random(42)
     endings = [" ".join(random.choices(WORDS, k=random.randint(3, 25))) for _ in range(997)]
     lines: list[bytes] = []

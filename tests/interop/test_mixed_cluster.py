@@ -72,7 +72,7 @@ def until(is_so: Callable[[], object]) -> None:
 
 
 def has_snapshot(cluster: Cluster, node: int) -> bool:
-    """Whether a node has a snapshot of the metadata, beside that of the first voters."""
+    """Whether a node has a metadata snapshot other than the one with the initial voters."""
     found = (cluster.nodes[node].data / METADATA).glob("*.checkpoint")
     return any(int(each.name[:20]) for each in found)
 
@@ -149,7 +149,7 @@ def test_records_are_the_same_on_all_brokers(cluster: Cluster) -> None:
 
 
 class Tool:
-    """Apache Kafka's administrative tools, at one broker."""
+    """Apache Kafka's administrative tools, run against one broker."""
 
     def __init__(self, run: Callable[..., str], address: str, place: Path) -> None:
         self.run, self.at, self.place = run, ("--bootstrap-server", address), place
@@ -207,7 +207,7 @@ def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) ->
     member.start()
 
     def goes_on() -> None:
-        """Records are written, read and committed in all partitions, from now on."""
+        """Check that new records are written, read and committed in all partitions."""
         writer.again.restart()
         committed.restart()
         until(lambda: writer.again.is_over and committed.is_over)
@@ -236,14 +236,14 @@ def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) ->
 
 
 def test_both_kinds_lead_one_quorum(tmp_path: Path, kafka_tool: Callable[..., str]) -> None:
-    """Whoever is the active controller, the others follow, and then go on with its log."""
+    """Whichever kind is the active controller, the others follow it and later continue its log."""
     has_led: set[Kind] = set()
     kinds: list[Kind] = [ApacheNode, MinikafkaNode, MinikafkaNode]
     with Cluster(tmp_path, kinds) as cluster, Admin(cluster.address) as admin:
         at = ("--bootstrap-controller", ",".join(cluster.controllers.values()))
 
         def controllers() -> int:
-            """How many of them know of each other, as a tool is told."""
+            """The number of controllers that know each other, as reported to a tool."""
             told = kafka_tool(f"{TOOLS}.ClusterTool", "list-endpoints", *at)
             return told.count("controller")
 

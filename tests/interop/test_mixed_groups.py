@@ -178,7 +178,7 @@ def wait_until(is_so: Callable[[], bool], what: Callable[[], Any]) -> None:
 
 
 def share(members: list[Member]) -> dict[str, set[int]]:
-    """Wait until each partition has one reader, and all have the same number, or one more."""
+    """Wait until each partition has one reader, and the shares differ by at most one."""
 
     def partitions() -> dict[str, set[int]]:
         return {member.name: member.partitions for member in members}

@@ -208,7 +208,7 @@ def test_the_numbers_add_up(server: Server, topic: str, consume: Callable[..., C
 
 
 def transact(server: Server, topic: str) -> None:
-    """Records 0-2 committed, 4-6 aborted, 8 committed, 10-11 left open; marks at 3, 7 and 9."""
+    """Records 0-2 committed, 4-6 aborted, 8 committed, 10-11 left open; markers at 3, 7 and 9."""
     producer = Librdkafka({"bootstrap.servers": server.address, "transactional.id": topic})
     producer.init_transactions(120)
     for values, end in (

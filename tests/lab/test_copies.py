@@ -42,7 +42,7 @@ def private_signatures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Two chapters as they come with the package."""
+    """Two chapters as shipped with the package."""
     folder = tmp_path / "originals"
     folder.mkdir()
     write(folder / "a.ipynb", "1")
@@ -61,7 +61,7 @@ def test_missing_chapters_are_copied_and_changed_ones_stay(course: Path, tmp_pat
 
 
 def test_a_newer_version_replaces_only_what_was_not_changed(course: Path, tmp_path: Path) -> None:
-    """A chapter that was only run is not changed."""
+    """Running a chapter does not count as changing it."""
     mine = tmp_path / "mine"
     copy_chapters(mine)
     write(mine / "a.ipynb", "my own")
@@ -159,7 +159,7 @@ def test_the_folder_of_the_originals_is_left_alone(course: Path) -> None:
 # --- the command ---------------------------------------------------------------------
 @pytest.fixture
 def opened(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
-    """What JupyterLab would have been started with."""
+    """The arguments with which JupyterLab would have been started."""
     calls: list[Any] = []
     monkeypatch.setattr(cli, "find_missing", list)
     monkeypatch.setattr(cli, "_open", lambda *arguments: calls.append(arguments))

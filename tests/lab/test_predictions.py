@@ -29,7 +29,7 @@ def test_what_was_predicted_is_said_beside_what_happened() -> None:
 
 
 def test_the_answer_is_hidden_from_who_has_not_predicted() -> None:
-    """In each form that a viewer may show. Only the metadata have it, which none shows."""
+    """This holds in every output format. The answer is only in the metadata, which viewers hide."""
     predict("01.a", "Where?", CHOICES)
     data, metadata = reveal("01.a", "forty-two")._repr_mimebundle_()
     assert "Run this cell to see the answer" in data["image/svg+xml"]

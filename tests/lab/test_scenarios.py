@@ -67,7 +67,7 @@ def test_producers_that_race_finish_in_the_same_order_in_objects_and_in_bytes(se
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("name", ["crash", "lossy"])
 def test_the_stories_of_failure_hold_for_other_seeds(name: str, seed: int) -> None:
-    """The scenarios assert by themselves that nothing acknowledged is lost, nor there twice."""
+    """The scenarios themselves assert that no acknowledged record is lost or duplicated."""
     sim = scenarios.run(name, seed)
     assert sim.trace is not None and (sim.trace.of("crashed") or sim.trace.of("dropped"))
 
@@ -114,7 +114,7 @@ class RealStage:
 
 @contextmanager
 def left_on_disk(name: str) -> Iterator[Files]:
-    """Play a scenario on sockets and give the files that the broker left."""
+    """Run a scenario on sockets and return the broker's files."""
     with local_broker() as broker:
         scenarios.ANYWHERE[name](RealStage(broker.address or ""))
         yield broker.node.files

@@ -86,7 +86,7 @@ def test_an_exercise_says_that_it_needs_the_notebook(tmp_path: Path) -> None:
 
 
 def test_an_output_that_tells_an_answer_is_folded(tmp_path: Path) -> None:
-    """Together with the name of the prediction whose answer unfolds it."""
+    """The output carries the name of the prediction whose answer unfolds it."""
     outcome, telling = ran(source='reveal("01.a", 3)'), ran(shown(text__plain="three"))
     telling.metadata["jupyter"] = {"outputs_hidden": True}
     text = page(tmp_path, outcome, telling, ran(shown(text__plain="four")))

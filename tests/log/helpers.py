@@ -45,7 +45,7 @@ def batch(
 
 
 class Place:
-    """Files and what a log in them has said. `reopen` as after a clean stop, `crash` as not."""
+    """A log's files and events. `reopen` simulates a clean restart, and `crash` an unclean one."""
 
     def __init__(self, config: LogConfig = SMALL, files: Files | None = None) -> None:
         self.files: Files = files if files is not None else MemoryFiles()
@@ -73,7 +73,7 @@ class Place:
         return self.log
 
     def reopen(self) -> Log:
-        """Close the log and open it again as one that was closed."""
+        """Close the log and reopen it as after a clean shutdown."""
         self.log.close(NOW)
         return self.open(clean=True, log_start_offset=self.log.log_start_offset)
 

@@ -28,7 +28,7 @@ RECORDS = 45
 
 
 class Crashed:
-    """The files at the moment of the crash, and what had been promised."""
+    """The files at the moment of the crash, and the data guaranteed to survive."""
 
     def __init__(self, flushed: int) -> None:
         self.files = MemoryFiles()
@@ -46,7 +46,7 @@ class Crashed:
         }
 
     def survivors(self, kept: dict[str, int]) -> MemoryFiles:
-        """The files after the crash: of each, so many unflushed bytes are left."""
+        """The files after the crash, each keeping the given number of unflushed bytes."""
         files = copy.deepcopy(self.files)
         for path, content in files._files.items():
             content.forget(kept.get(path, 0))
@@ -54,7 +54,7 @@ class Crashed:
 
 
 def left_in(files: MemoryFiles) -> dict[str, bytes]:
-    """Every file with its content, but for those on their way out."""
+    """Every file with its content, except those pending deletion."""
     return {
         path: bytes(content.data)
         for path, content in files._files.items()

@@ -126,7 +126,7 @@ def test_a_deleted_partition_is_renamed_and_removed_later() -> None:
 
 
 def test_partitions_of_one_topic_are_deleted_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each checkpoint has all partitions, so one for each would be quadratic."""
+    """Each checkpoint lists all partitions, so writing one per partition would be quadratic."""
     broker = Broker()
     for partition in range(5):
         broker.create("t", partition)
@@ -429,7 +429,7 @@ def test_meta_properties_are_read_as_java_writes_them() -> None:
 
 
 def lines_of(*damages: tuple[bytes, str]) -> list[tuple[bytes, str]]:
-    """What every checkpoint of lines refuses, and these."""
+    """The inputs that every line-based checkpoint rejects, plus these."""
     return [
         (b"", "expected version 0, found none"),
         (b"\xff\xfe", "can't decode"),

@@ -155,7 +155,7 @@ def test_records_that_do_not_decode_are_reported() -> None:
 
 @pytest.mark.parametrize("end", range(1, len(EXAMPLE)))
 def test_cut_anywhere(end: int) -> None:
-    """What is whole is shown, and the rest is one problem at the right place."""
+    """Intact data is shown, and the rest is reported as one problem at the correct position."""
     found = lines(LOG, EXAMPLE[:end])
     if end in POSITIONS:
         assert found == LINES[: len(found)]

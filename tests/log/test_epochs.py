@@ -90,7 +90,7 @@ def test_the_epoch_of_an_offset() -> None:
 
 
 def test_a_file_that_was_cut_is_not_believed() -> None:
-    """It is not flushed when it is written, so a part of it may be left after a loss of power."""
+    """The file is written without a flush, so a power loss may leave only part of it."""
     files = MemoryFiles()
     files.make_directory("t-0")
     epochs, _ = LeaderEpochs.load(files, "t-0")

@@ -118,7 +118,7 @@ def log_append_time_claimed(codec: Compression = Compression.NONE) -> bytes:
 
 
 def rewritten(data: bytes, section: bytes | None = None, **fields: int) -> bytes:
-    """`data` with other fields in its header or another records section, and a CRC that fits."""
+    """`data` with modified header fields or records, and a matching CRC."""
     changed = bytearray(data[:HEADER_BYTES] + (data[HEADER_BYTES:] if section is None else section))
     for name, value in {"batch_length": len(changed) - 12, **fields}.items():
         at, shape = {
@@ -371,7 +371,7 @@ def test_jitter_rolls_earlier_by_an_amount_that_belongs_to_the_segment() -> None
 
 @pytest.mark.parametrize(("index_bytes", "entries"), [(40, 2), (48, 3), (10_000, None)])
 def test_a_segment_rolls_when_an_index_is_full(index_bytes: int, entries: int | None) -> None:
-    """40 bytes are five offset entries but three time entries, of which one is kept back."""
+    """40 bytes hold five offset entries but only three time entries, one of which is reserved."""
     place = Place(SMALL.replace(segment_index_bytes=index_bytes, segment_bytes=100_000))
     place.fill(40)
     if entries is None:
@@ -714,7 +714,7 @@ def test_a_roll_does_not_wait_for_the_disk(tmp_path: Path, monkeypatch: pytest.M
 def test_truncation_forgets_flushes_that_are_under_way(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Or the recovery point could move past records that came after the cut."""
+    """Otherwise the recovery point could move past records appended after the truncation."""
     gate = threading.Event()
     place = Place(files=RealFiles(str(tmp_path)))
     with monkeypatch.context() as patch:
@@ -762,7 +762,7 @@ def test_the_topic_id_is_written_before_the_first_record() -> None:
 
 @pytest.mark.parametrize("flushes", ["flush", "begin_flush"])
 def test_flushed_records_keep_their_topic_id_and_epochs(flushes: str) -> None:
-    """Both files are written without a flush, which comes with that of the first records."""
+    """Neither file is flushed until the first records are."""
     place = Place()
     place.log.set_topic_id("ab" * 10 + "aA")
     place.append(epoch=3)
@@ -798,7 +798,7 @@ def test_epochs_end_where_the_next_one_wrote() -> None:
 
 
 def test_the_same_log_on_a_real_disk(tmp_path: Path) -> None:
-    """Fetches are slices of files there, and all of them hold what memory would give."""
+    """On disk, fetches return file slices with the same content as the in-memory log."""
     real, memory = Place(files=RealFiles(str(tmp_path))), Place()
     for place in (real, memory):
         place.fill(60)
@@ -810,7 +810,7 @@ def test_the_same_log_on_a_real_disk(tmp_path: Path) -> None:
 
 
 def test_a_small_batch_that_becomes_many_small_things_costs_little() -> None:
-    """A record with millions of headers, in a batch that gives reason to look at records."""
+    """A record with millions of headers, in a batch whose records have to be inspected."""
     headers = 5_000_000
     record = b"\0\0\0\1\1" + encoded(headers) + b"\0\1" * headers
     section = codecs.compress(Compression.ZSTD, encoded(len(record)) + record)

@@ -95,7 +95,7 @@ class LogMachine(RuleBasedStateMachine):
 
     @rule(seed=st.integers(0, 1 << 32), stale=st.booleans())
     def crash(self, seed: int, stale: bool) -> None:
-        """The recovery point that was written down may be an old one, never one ahead."""
+        """The saved recovery point may be stale, but is never ahead."""
         flushed = self.log.recovery_point
         self.files.crash(Random(seed))
         self.place.open(

@@ -573,7 +573,7 @@ def test_moving_a_log_aside_goes_on_where_a_crash_has_ended_it(count: int) -> No
 
 
 def test_records_that_were_deleted_and_then_lost_do_not_come_back() -> None:
-    """The legitimate case: the start was written down, and the disk never got what lies there."""
+    """The legitimate case: the start offset was saved, but its records never reached the disk."""
     files = MemoryFiles()
     logs = LogDirectory.open(files, lambda topic: SMALL, NOW, None)
     log = logs.create("t", 0, "AAAAAAAAAAAAAAAAAAAAAQ", SMALL, NOW)
@@ -676,7 +676,7 @@ def test_a_read_costs_the_same_in_a_large_log() -> None:
 
 
 def test_a_big_batch_is_checked_whole() -> None:
-    """Larger than what is read at a time."""
+    """The batch is larger than a single read."""
     place = Place(LogConfig(max_message_bytes=4 << 20))
     place.append([b"x" * (3 << 20)])
     place.append(1)

@@ -81,7 +81,7 @@ def test_a_chapter_is_called_what_the_list_calls_it(chapter: Chapter) -> None:
 
 @each_notebook
 def test_predictions_belong_to_their_chapter_and_each_is_revealed(path: Path) -> None:
-    """In this order: the question, then what came of it; and nothing is asked twice."""
+    """Each question comes before its outcome, and no question is repeated."""
     code = "\n".join(source(cell) for cell in cells(path) if cell["cell_type"] == "code")
     asked, revealed = (
         re.findall(rf'\b{verb}\(\s*"([^"]+)"', code) for verb in ("predict", "reveal")
@@ -93,7 +93,7 @@ def test_predictions_belong_to_their_chapter_and_each_is_revealed(path: Path) ->
 
 @each_notebook
 def test_what_came_of_a_prediction_is_one_of_its_choices(path: Path) -> None:
-    """As stored: an outcome that no choice says would make every reader wrong."""
+    """Checks stored outputs. An outcome that matches no choice would make every reader wrong."""
     outputs = [output for cell in cells(path) for output in cell.get("outputs", [])]
     texts = ["".join(output.get("data", {}).get("text/plain", "")) for output in outputs]
     questions = {text[11:].partition(":")[0]: text for text in texts if text.startswith("Predict")}
@@ -105,7 +105,7 @@ def test_what_came_of_a_prediction_is_one_of_its_choices(path: Path) -> None:
 
 @each_notebook
 def test_an_answer_is_hidden_until_it_is_asked_for(path: Path) -> None:
-    """The first output after a question is what came of it, hidden; then the answer is folded."""
+    """The first output after a question is its hidden outcome, followed by the folded answer."""
     all_cells = cells(path)
     asked = [
         (i, name) for i, cell in enumerate(all_cells) for name in PREDICT.findall(source(cell))
@@ -177,7 +177,7 @@ def test_a_notebook_has_the_cells_of_its_script(path: Path) -> None:
 
 
 def test_a_second_build_gives_the_same_file() -> None:
-    """One is enough: nbval compares the outputs of all."""
+    """One notebook is enough, because nbval compares the outputs of all of them."""
     pytest.importorskip("nbclient", reason="needs nbclient to build notebooks")
     command = [sys.executable, "tools/notebooks.py", "--check", "01"]
     build = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)

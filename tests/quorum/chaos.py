@@ -14,7 +14,7 @@ from tests.quorum.raft_world import Violation, World
 
 
 class Chaos:
-    """One story. `trouble_ms` of faults, and what a quorum must do afterwards."""
+    """One run: `trouble_ms` of faults, followed by checks that the quorum recovers."""
 
     def __init__(self, seed: int, raft_class: type[Raft] = Raft, trouble_ms: int = 20_000) -> None:
         self.random = random = Random(f"chaos {seed}")
@@ -115,7 +115,7 @@ class Chaos:
             leader.resign(self.world.now)
 
     def stand(self) -> None:
-        """The timeouts of some nodes end at the same moment."""
+        """Expire the timeouts of several nodes at the same moment."""
         for raft in self.world.rafts():
             if raft.role in (Role.FOLLOWER, Role.UNATTACHED) and self.random.random() < 0.7:
                 raft.miss_leader(self.world.now)

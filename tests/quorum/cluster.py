@@ -40,7 +40,7 @@ HEARTBEAT_MS = 2000
 
 
 class Broker:
-    """A broker as the controller hears of it."""
+    """A broker as the controller sees it."""
 
     def __init__(self, broker_id: int, rack: str | None, random: Random) -> None:
         self.broker_id = broker_id
@@ -53,7 +53,7 @@ class Broker:
 
 
 class World:
-    """`on_records` is told of each decision. Time passes in `wait`, heartbeats included."""
+    """`on_records` is called for each decision. Time passes in `wait`, heartbeats included."""
 
     def __init__(
         self,
@@ -80,7 +80,7 @@ class World:
         return Controller(image, 101, bytes(16), self.random, CLUSTER, self.config)
 
     def commit(self, records: Sequence[Any]) -> None:
-        """Append records: here they are at once committed, and read by the other node."""
+        """Append records. Here they are committed immediately and read by the other node."""
         for record in records:
             offset = self.follower.offset + 1
             self.controller.image.apply(record, offset)
@@ -90,13 +90,13 @@ class World:
             self.on_records(records)
 
     def fail_over(self) -> None:
-        """Another controller becomes the active one, with what is in the log."""
+        """Make another controller active, with the state from the log."""
         self.controller.resign()
         self.controller = self._controller(self.follower.copy())
         self.controller.lead(self.now, self.timers, lambda records, now: self.commit(records))
 
     def ask(self, method: Callable[..., Any], body: Any) -> Any:
-        """Send a request; returns the answer, or the KafkaError."""
+        """Send a request; returns the response, or the KafkaError."""
         try:
             records, answer = method(body, self.now)
         except KafkaError as error:
@@ -106,7 +106,7 @@ class World:
 
     # --- brokers ---
     def start(self, broker_id: int, rack: str | None = None) -> Any:
-        """Start a broker, again if it has been there; returns the answer to its registration."""
+        """Start or restart a broker; returns its registration response."""
         broker = self.brokers.get(broker_id) or Broker(broker_id, rack, self.random)
         self.brokers[broker_id] = broker
         answer = self.ask(

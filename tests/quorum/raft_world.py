@@ -47,7 +47,7 @@ START = 1_700_000_000_000 * MS
 
 
 class Violation(AssertionError):
-    """An invariant does not hold. The text begins with its name."""
+    """An invariant does not hold. The message begins with its name."""
 
 
 def voter(node_id: int, disk: int = 1) -> Voter:
@@ -56,7 +56,7 @@ def voter(node_id: int, disk: int = 1) -> Voter:
 
 
 class Member:
-    """A node of the quorum, and its listener: a state that is all records so far."""
+    """A quorum node and its listener, whose state is the list of all records so far."""
 
     def __init__(self, world: World, node_id: int, disk: int = 1) -> None:
         self.world = world
@@ -91,7 +91,7 @@ class Member:
         self.raft.start(world.now)
 
     def _slow_down(self, log: ReplicatedLog) -> None:
-        """Let a flush take some milliseconds. What was appended may be lost until it is over."""
+        """Make flushes take a few milliseconds. Appended data may be lost until one completes."""
 
         def begin_flush() -> None:
             files = [
@@ -112,7 +112,7 @@ class Member:
 
     @property
     def flushed_end_offset(self) -> int:
-        """The end of the log on the disk, also when the node is down."""
+        """The end of the log on the disk, even when the node is down."""
         return self.raft.log.flushed_end_offset if self.raft else self._flushed_end_offset
 
     def stop(self, torn: bool = False) -> None:
@@ -163,7 +163,7 @@ def names_of(records: Iterable[Record]) -> list[str]:
 
 
 class World:
-    """The members, the links between them, and the time. See the module's text."""
+    """The members, the links between them, and the time. See the module docstring."""
 
     def __init__(
         self,
@@ -245,7 +245,7 @@ class World:
         then: Callable[[int, Any], None],
         timeout_ms: int,
     ) -> None:
-        """Carry a request and its answer, or do not."""
+        """Deliver or drop a request and its response."""
         life, answers = source.life, [0]
 
         def answer(result: Any) -> None:
@@ -342,7 +342,7 @@ class World:
         leader.handle(request, self.now, lambda now, answer: reply(answer))
 
     def cut(self, sources: Iterable[int], targets: Iterable[int]) -> None:
-        """Lose all that one side sends to the other."""
+        """Drop everything that one side sends to the other."""
         targets = list(targets)
         self.cuts |= {(a, b) for a in sources for b in targets if a != b}
 
@@ -384,7 +384,7 @@ class World:
             )
 
     def check_state(self, member: Member, news: int) -> None:
-        """All committed records are one row, of which each node knows a beginning."""
+        """The committed records form one sequence, and each node has a prefix of it."""
         state = member.state
         known = len(self.committed)
         if len(state) > known:

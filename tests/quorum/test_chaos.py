@@ -45,7 +45,7 @@ def test_the_same_seed_gives_the_same_story() -> None:
 
 
 class VotesForAll(Raft):
-    """A voter that forgets whom it has promised its vote."""
+    """A voter that forgets which candidate it voted for."""
 
     def _on_vote(self, request: VoteRequest, now: int) -> Message:
         if self.role is Role.UNATTACHED:
@@ -54,14 +54,14 @@ class VotesForAll(Raft):
 
 
 class SavesNothing(Raft):
-    """A voter whose election is gone after a power cut."""
+    """A voter that loses its election state in a power cut."""
 
     def save(self) -> None:
         pass
 
 
 class BelievesAnyHighWatermark(Raft):
-    """A follower that takes over the number of a new leader, which does not know it yet."""
+    """A follower that adopts a new leader's high watermark before the leader has established it."""
 
     def commit(self, end_offset: int, now: int) -> None:
         super().commit(end_offset, now)
@@ -69,7 +69,7 @@ class BelievesAnyHighWatermark(Raft):
 
 
 class CountsBeforeItsFlush(Raft):
-    """A voter that says it has a record before that is on its disk."""
+    """A voter that acknowledges a record before flushing it."""
 
     @property
     def flushed_end_offset(self) -> int:

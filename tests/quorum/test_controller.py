@@ -272,7 +272,7 @@ def test_a_broker_stays_fenced_until_it_has_read_its_registration(world: World) 
 
 
 def test_a_session_of_no_length_ends_at_once() -> None:
-    """Kafka takes any number for `broker.session.timeout.ms`."""
+    """Kafka accepts any number for `broker.session.timeout.ms`."""
     world = World(broker_session_timeout_ms=0)
     world.start(1)
     world.wait(1000)
@@ -291,7 +291,7 @@ def test_the_time_in_which_the_controller_was_away_is_no_silence(world: World) -
 
 
 def test_a_broker_that_lags_holds_up_the_shutdown_of_others(world: World) -> None:
-    """Who still takes the stopping broker for the leader would send its clients there."""
+    """A broker that still sees the stopping broker as the leader would send its clients there."""
     slow, stopping = world.brokers[2], world.brokers[1]
     stopping.is_stopping = True
     assert not world.heartbeat(stopping).should_shut_down
@@ -342,7 +342,7 @@ def test_features_change_together_or_not_at_all(world: World) -> None:
 
 
 def test_min_insync_replicas_is_the_same_for_all_brokers(world: World) -> None:
-    """With eligible leader replicas; else the next controller would count otherwise."""
+    """Applies with eligible leader replicas, where the next controller must use the same value."""
 
     def plan(name: str, value: str | None) -> list[Any]:
         record = ConfigRecord(4, name, "min.insync.replicas", value)

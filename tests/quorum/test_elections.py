@@ -35,7 +35,7 @@ def text(value: int | list[int]) -> str:
 
 
 def answer(case: str) -> str:
-    """What a case comes to here, in the words of the file."""
+    """Our result for a case, in the file's notation."""
     fields = case.split()
     leader, *lists, recovery = fields[:8]
     replicas, isr, removing, adding, eligible, last = map(ids, lists)

@@ -51,7 +51,7 @@ def test_a_new_log_begins_with_the_level_needed_to_read_it(tmp_path: Path) -> No
 
 
 def test_an_old_log_is_replayed_and_goes_on(tmp_path: Path) -> None:
-    """Without a note of another election, as in the first releases: they can read it, too."""
+    """No further election is recorded, as in the first releases, so they can still read the log."""
     first = opened(tmp_path)
     assert decide(first, TopicRecord(name="t", topic_id=ID), PARTITION) is None
     again = opened(tmp_path)

@@ -104,7 +104,7 @@ class Story:
             self.before[at] = new
 
     def living_leader(self) -> tuple[TopicImage, int, PartitionImage] | None:
-        """A partition whose leader can do something. In a new epoch it must have all records."""
+        """A partition whose leader is operational. In a new epoch it must have all records."""
         topic, index, partition = self.random.choice(self.partitions())
         at, leader = (topic.name, index), partition.leader
         if leader == NO_LEADER or not self.world.brokers[leader].is_alive:
@@ -159,7 +159,7 @@ class Story:
                 assert answer.code == ErrorCode.DUPLICATE_BROKER_REGISTRATION
 
     def kill(self) -> None:
-        """The machine of a broker loses its power, and the disk all that was not flushed."""
+        """Cut the power of a broker's machine, losing all unflushed data."""
         broker = self.random.choice(list(self.world.brokers.values()))
         if broker.is_alive:
             broker.is_alive = False
@@ -173,7 +173,7 @@ class Story:
         broker.is_stopping = broker.is_alive
 
     def pause(self) -> None:
-        """A broker stalls until its session has ended, and then goes on."""
+        """A broker stalls until its session expires, and then resumes."""
         broker = self.random.choice(list(self.world.brokers.values()))
         if broker.is_alive:
             broker.is_alive = False

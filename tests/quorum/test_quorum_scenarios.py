@@ -115,7 +115,7 @@ class Story:
         self.print(f"admin ◄ {ErrorCode(answer.error_code).name}")
 
     def do_logs(self) -> None:
-        """Show what each node has."""
+        """Show each node's log."""
         for node_id, member in self.world.members.items():
             raft = member.raft
             if raft is None:

@@ -222,7 +222,7 @@ def test_a_vote_for_another_node_at_this_address_is_refused() -> None:
 
 
 def test_a_voter_with_a_new_disk_does_not_count_as_the_old_one() -> None:
-    """It has forgotten what it had promised, so the other voter cannot commit with it."""
+    """It has forgotten its promises, so the other voter cannot commit with it."""
     world = World(voters=2)
     world.start()
     world.run_until(lambda: world.leader() is not None)
@@ -242,7 +242,7 @@ def test_a_voter_with_a_new_disk_does_not_count_as_the_old_one() -> None:
 
 
 def test_an_observer_votes_when_it_has_not_heard_from_the_leader_for_a_while() -> None:
-    """It may be a voter without knowing: the record of that is only in the candidate's log."""
+    """It may be a voter without knowing it, if only the candidate's log records the change."""
     world = World(voters=1, observers=1)
     world.start()
     world.run(1000)

@@ -25,7 +25,7 @@ def batch_of(body: bytes, count: int, last_delta: int, attributes: int = 0) -> b
 
 
 def random_batch(random: Random) -> bytes:
-    """Mostly of one shape, with the lengths and deltas at which something gets a byte more."""
+    """Mostly uniform records, with lengths and deltas at which a varint grows by a byte."""
     count = random.choice([5, 33, 64, 70, 130, 300])
     offset = random.choice([0, 0, 0, 1, 60, 64, 8_100])
     key_bytes = random.choice([None, None, 0, 1, 5, 63, 64, 150, 200])

@@ -141,7 +141,7 @@ def test_encodes(example: Example) -> None:
 
 @examples
 def test_decodes(example: Example) -> None:
-    """Whole, byte by byte, with something before it and something after it."""
+    """Decodes the batch whole, byte by byte, and with leading and trailing data."""
     data = example.data
     for buffer, position in (
         (data, 0),
@@ -259,7 +259,7 @@ def test_hops_are_right_for_runs_of_equal_lengths_and_for_others(sizes: list[int
 
 
 def test_lengths_made_to_be_slow_are_not() -> None:
-    """Runs that are just long enough: looking for each in all of the rest would take minutes."""
+    """The runs are just long enough that scanning the remainder for each one would take minutes."""
     body = (b"\x0c......" * 40 + b"\x0e......." * 40) * 10_000
     count = 800_000
     data = rewrite(EXAMPLES[0].data, body, record_count=count, last_offset_delta=count - 1)
@@ -327,7 +327,7 @@ def test_a_claim_of_log_append_time_can_be_taken_back() -> None:
 
 
 def rewrite(data: bytes, body: bytes | None = None, **fields: int) -> bytes:
-    """`data` with other header fields or another body, and with lengths and a CRC that fit."""
+    """`data` with modified header fields or body, and matching lengths and CRC."""
     body = data[HEADER_BYTES:] if body is None else body
     fields = {
         **fields_of(read_header(data)),

@@ -110,7 +110,7 @@ def test_one_byte_over_the_limit_is_too_large(codec: Compression, size: int) -> 
 
 
 def bomb(codec: Compression) -> bytes:
-    """A small section that stands for 64 MB."""
+    """A small section that expands to 64 MB."""
     zeros = bytes(1 << 26)
     if codec is Compression.ZSTD:  # streaming: its header does not tell the size
         compressor = cramjam.zstd.Compressor()

@@ -16,7 +16,9 @@ from .world import CONTROLLER, World
 
 
 class CutsAtHighWatermark(Partition):
-    """Kafka before KIP-101: a follower does not ask, it forgets what it does not know committed."""
+    """Kafka before KIP-101: a follower truncates to its high watermark without asking the
+    leader.
+    """
 
     __slots__ = ()
 
@@ -35,7 +37,7 @@ class ComparesNoEpochs(Partition):
 
 
 class CommitsWithTooFew(Partition):
-    """Kafka before KIP-966: the high watermark goes on, however small the ISR."""
+    """Kafka before KIP-966: the high watermark advances, however small the ISR."""
 
     __slots__ = ()
 
@@ -45,7 +47,7 @@ class CommitsWithTooFew(Partition):
 
 
 class WaitsForNobody(Leadership):
-    """What the leader has is committed."""
+    """A leader that treats its whole log as committed."""
 
     __slots__ = ()
 
@@ -54,7 +56,7 @@ class WaitsForNobody(Leadership):
 
 
 class CopiesNoEpochs(LeaderEpochs):
-    """Only leaders note where an epoch began, not those that copy its records."""
+    """Only leaders record where an epoch began; followers do not."""
 
     __slots__ = ()
 
@@ -86,7 +88,7 @@ def test_an_invariant_catches(
 
 
 class ForgetsProposals(Leadership):
-    """Without KIP-497's maximal ISR: who may be in sync already is not waited for."""
+    """Without KIP-497's maximal ISR: the leader ignores replicas that may already be in the ISR."""
 
     __slots__ = ()
 
@@ -98,7 +100,7 @@ class ForgetsProposals(Leadership):
 
 
 def accept_without_being_heard() -> World:
-    """The controller takes 3 into the ISR. The leader does not hear it, and 3 cannot fetch."""
+    """The controller adds 3 to the ISR. The leader is not notified, and 3 cannot fetch."""
     world = World(min_isr=2)
     world.run(300)
     world.kill(3)

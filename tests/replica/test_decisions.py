@@ -30,7 +30,7 @@ class LateLog:
 
 
 class Decider:
-    """Notes what happens, in the order in which it happens."""
+    """Records events in order."""
 
     def __init__(self) -> None:
         self.log, self.timers = LateLog(), Timers()

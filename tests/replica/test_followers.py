@@ -30,7 +30,7 @@ def ready(**configs: Any) -> World:
 
 
 def asked(world: World, node_id: int, body: Any, version: int | None = None) -> Any:
-    """The answer of a broker, as soon as it comes."""
+    """A broker's response, as soon as it arrives."""
     answers: list[Any] = []
     world.ask(node_id, body, answers.append, version)
     world.run(150)
@@ -81,7 +81,7 @@ def latest(world: World, node_id: int) -> Any:
 
 
 def test_a_new_leader_says_when_it_does_not_know_the_end_yet() -> None:
-    """KIP-207: else a consumer that asks for the latest offset would go back."""
+    """KIP-207: otherwise a consumer that requests the latest offset could move backwards."""
     world = ready()
     world.produce("d")
     world.run(6)  # acknowledged; the followers have not heard that it is committed
@@ -97,7 +97,7 @@ def test_a_new_leader_says_when_it_does_not_know_the_end_yet() -> None:
 
 
 def test_a_follower_begins_where_the_leaders_log_does() -> None:
-    """It was away while its next records were deleted."""
+    """The follower was offline while the records it needed next were deleted."""
     world = ready()
     world.kill(3)
     world.run(400)

@@ -26,7 +26,7 @@ SEEDS = int(os.environ.get("MINIKAFKA_SEEDS", "60"))
 
 
 def check(world: World) -> None:
-    """The invariants of one moment."""
+    """Check the invariants on the current state."""
     committed = max(world.acknowledged, default=-1) + 1
     live = [each for each in world.machines.values() if each.broker is not None]
     logs = {each.node_id: log_of(each.partition) for each in live}
@@ -51,7 +51,7 @@ def check(world: World) -> None:
 
 
 def play(seed: int, steps: int = 60, loss: float = 0.02, broker: type[Broker] = Broker) -> World:
-    """A random story; it ends with all brokers well and one more record."""
+    """Run a random scenario that ends with all brokers healthy and one more record."""
     world = World(seed, loss=loss, broker=broker)
     random = world.random
     world.run(300)

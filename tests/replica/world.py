@@ -56,8 +56,7 @@ VERSIONS = {0: 9, 1: 18, 2: 11}  # of Produce, Fetch and ListOffsets between the
 
 
 class Machine:
-    """A broker with its disk, or without a broker while it is down. To the broker it is the cluster
-    and the network."""
+    """A disk and, unless it is down, its broker. It acts as the broker's cluster and network."""
 
     def __init__(self, world: World, node_id: int) -> None:
         self.world = world
@@ -76,7 +75,7 @@ class Machine:
         return self.broker.replicas.partition("t", 0)
 
     def turn(self, *arrived: Request) -> None:
-        """One turn of the broker; its answers leave."""
+        """Run one broker turn and send its responses."""
         world = self.world
         wake = self.loop.turn(world.now, [(each, -1) for each in arrived])
         for message, _ in self.loop.leaving:
@@ -93,7 +92,7 @@ class Machine:
     def send(
         self, now: int, node_id: int, body: Any, then: Callable[..., None], lane: str, timeout: int
     ) -> None:
-        """Peers: hand over a request, and what comes back in a turn of its own."""
+        """Implements Peers: send a request and deliver the outcome in a separate turn."""
         broker = self.broker
 
         def back(answer: Any) -> None:
@@ -105,7 +104,7 @@ class Machine:
 
 
 class World:
-    """See the module's text. `emit` hears what brokers and the controller say."""
+    """See the module docstring. `emit` receives the events of the brokers and the controller."""
 
     def __init__(
         self,
@@ -160,7 +159,7 @@ class World:
     def send(
         self, sender: int, receiver: int, body: Any, back: Callable[[Any], None], timeout_ms: int
     ) -> None:
-        """Deliver a request after a while, and its answer; or a KafkaError, once."""
+        """Deliver a request after a delay, then its response or a KafkaError, exactly once."""
         open_ = [back]
 
         def end(answer: Any) -> None:
@@ -213,7 +212,7 @@ class World:
 
     # --- clients ---
     def produce(self, value: str, node_id: int | None = None, acks: int = -1) -> None:
-        """Send a record to the leader, or to who once was."""
+        """Send a record to the leader, or to a former leader."""
 
         def answered(answer: Any) -> None:
             told = answer.responses[0].partition_responses[0]
@@ -226,7 +225,7 @@ class World:
         self.ask(node_id or self.leader, request, answered)
 
     def read(self, node_id: int) -> None:
-        """Read what a consumer may read; nobody may ever read anything else there."""
+        """Read the records visible to consumers. Later reads of these offsets must match."""
 
         def answered(answer: Any) -> None:
             for topic in answer.responses:
@@ -277,7 +276,7 @@ class World:
                 self.at(self.now + SESSION_MS * MS, lambda: self.fence(node_id, epoch))  # noqa: B023
 
     def heal(self) -> None:
-        """End all cuts. Who has missed metadata reads it now, as it would with its next Fetch."""
+        """Restore all links. Brokers catch up on missed metadata, as on their next Fetch."""
         self.apart.clear()
         self.spread()
         for node_id, machine in self.machines.items():
@@ -302,7 +301,7 @@ class World:
         self.elect()
 
     def fence(self, node_id: int, epoch: int) -> None:
-        """The session is over, unless the broker has been heard of since."""
+        """Expire the session, unless the broker has made contact since."""
         machine = self.machines[node_id]
         is_cut = frozenset((node_id, CONTROLLER)) in self.apart
         if machine.broker_epoch == epoch and (machine.broker is None or is_cut):
@@ -343,7 +342,9 @@ class World:
             self.publish()
 
     def change(self, isr: tuple[int, ...], gone: tuple[int, ...] = ()) -> None:
-        """Another ISR. Below min.insync.replicas those that leave are kept in mind (KIP-966)."""
+        """Change the ISR. Below min.insync.replicas, departing replicas are remembered
+        (KIP-966).
+        """
         left = dict.fromkeys((*self.isr, *self.elr))
         self.isr = isr
         self.elr = ()
@@ -396,7 +397,7 @@ class World:
         self.spread()
 
     def spread(self) -> None:
-        """Every broker learns of the metadata, sooner or later."""
+        """Deliver the metadata to every broker eventually."""
         for machine in self.machines.values():
             self.at(self.now + self.delay(), lambda machine=machine: self.tell(machine))
 

@@ -25,7 +25,7 @@ INSIDE_AND_OUTSIDE = {
 
 
 def told(address: str) -> list[tuple[str, int]]:
-    """Where Metadata and DescribeCluster say that the broker is, when they are asked there."""
+    """The broker address that Metadata and DescribeCluster return on this endpoint."""
     host, _, port = address.rpartition(":")
     channel = Channel("test", address)
     wire = ClientConnection(channel)
@@ -95,7 +95,7 @@ with mk.local_broker(listeners=sys.argv[1], **configs) as broker:
     ],
 )
 def test_without_a_host_every_address_is_served(listener: str, by_ipv6: str) -> None:
-    """In a network of its own, which has nothing but a loopback device."""
+    """Runs in an isolated network that has only a loopback device."""
     alone = ["unshare", "--net"]
     if shutil.which("unshare") is None or subprocess.run([*alone, "true"]).returncode != 0:
         pytest.skip("needs unshare and the right to make a network of its own")

@@ -45,7 +45,7 @@ def test_a_limit_that_would_lock_everybody_out_is_refused(configs: dict[str, str
 
 
 def test_a_limit_of_one_connection_can_be_taken_back_by_a_client_that_opens_two() -> None:
-    """As kafka-configs does. Apache Kafka does not answer it any more."""
+    """Mimics kafka-configs, to which Apache Kafka would no longer respond."""
     with local_broker() as broker:
         with Admin(broker.address) as admin:
             admin.alter_configs({BROKER: {"max.connections": "1"}})

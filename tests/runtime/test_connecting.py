@@ -21,7 +21,7 @@ Names = dict[str, Callable[[], list[str]]]
 
 
 class Client(Node):
-    """Asks for versions; keeps what came, by server."""
+    """Sends ApiVersions and stores the results by server."""
 
     def __init__(self) -> None:
         super().__init__("client")
@@ -46,14 +46,14 @@ def host() -> Iterator[Driver]:
 
 @pytest.fixture
 def port() -> Iterator[int]:
-    """That of a broker which listens at 127.0.0.1."""
+    """The port of a broker listening on 127.0.0.1."""
     with local_broker() as broker:
         yield int((broker.address or "").rpartition(":")[2])
 
 
 @pytest.fixture
 def names(monkeypatch: pytest.MonkeyPatch) -> Names:
-    """Names for this test, each with what gives its addresses."""
+    """Host names for this test, each with a function that returns its addresses."""
     known: Names = {}
     real = socket.getaddrinfo
 
@@ -67,7 +67,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> Names:
 
 @pytest.fixture
 def silent_port() -> Iterator[int]:
-    """A port of 127.0.0.2 at which connecting never ends: too many already wait there."""
+    """A port on 127.0.0.2 where connecting hangs because the backlog is full."""
     with ExitStack() as stack:
         door = stack.enter_context(socket.socket())
         door.bind(("127.0.0.2", 0))
@@ -164,7 +164,7 @@ def test_who_gives_a_connection_up_hears_no_more_of_it(
 def test_a_name_is_found_where_no_thread_can_start(
     host: Driver, port: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As while a program ends, and a producer still has records to send."""
+    """This happens at interpreter exit, when a producer still has records to send."""
 
     def refuse(thread: threading.Thread) -> None:
         raise RuntimeError("can't create new thread at interpreter shutdown")

@@ -8,7 +8,7 @@ from minikafka.trace import NO_CAUSE, Trace
 
 
 class Parking(Node):
-    """Answers at once, but parks a request whose body is "park" until "go" arrives anywhere."""
+    """Responds at once, but parks a request whose body is "park" until "go" arrives anywhere."""
 
     def __init__(self) -> None:
         super().__init__("server")
@@ -123,7 +123,7 @@ def test_a_failure_is_reported_and_the_others_are_served() -> None:
 
 
 class Muting(Node):
-    """Answers at once and stays deaf for ten µs."""
+    """Responds immediately, then mutes the channel for 10 µs."""
 
     def __init__(self) -> None:
         super().__init__("server")

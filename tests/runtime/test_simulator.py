@@ -19,7 +19,7 @@ PLAIN = Link(latency_us=1000, jitter_us=0, bytes_per_us=float("inf"))
 
 
 class Echo(Node):
-    """Answers each request with its body; remembers what it heard."""
+    """Echoes each request's body and records what it received."""
 
     def __init__(self, name: str = "echo") -> None:
         super().__init__(name)
@@ -47,7 +47,7 @@ class Caller(Echo):
 
 
 class Ticker(Node):
-    """Polled every `every_ms`; notes when."""
+    """Polled every `every_ms`; records the times."""
 
     def __init__(self, every_ms: int) -> None:
         super().__init__("ticker")
@@ -100,7 +100,7 @@ def test_order_on_a_channel_survives_jitter() -> None:
 
 
 def a_call_on_its_way() -> tuple[Simulator, Echo, Callable[[object], None], int]:
-    """Two calls have just left; what makes another one, and the number of the first one's event."""
+    """Send two calls. Returns a function that sends another, and the first call's event number."""
     sim = Simulator(hardware=FREE, network=PLAIN)
     server, caller = Echo(), Caller()
     sim.host(server, listen="echo:1")
@@ -500,7 +500,7 @@ def test_a_node_more_does_not_change_another_links_draws() -> None:
 
 
 def test_compressing_takes_a_producers_machine_its_time() -> None:
-    """Once for each batch, however often it is sent; what is not compressed takes none."""
+    """The cost applies once per batch, however often it is sent. Uncompressed batches are free."""
 
     def took_us(codec: str, rate: float) -> int:
         hardware = replace(FREE, compress_bytes_per_us={"lz4": rate})

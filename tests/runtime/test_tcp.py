@@ -49,7 +49,7 @@ from minikafka.wire.messages.produce import (
 
 
 class Server(Node):
-    """ApiVersions: answered at once ("fail" fails). Fetch: `big` bytes out of a file."""
+    """Responds to ApiVersions at once ("fail" fails), and to Fetch with `big` bytes from a file."""
 
     served = MappingProxyType({1: (4, 18), 18: (0, 4)})
     max_request_bytes = 10_000_000
@@ -98,7 +98,7 @@ def serve(tmp_path: Path) -> Iterator[Callable[[Server], Driver]]:
 
 
 class Raw:
-    """A blocking client of the test's own."""
+    """A blocking test client."""
 
     def __init__(self, driver: Driver) -> None:
         host, port = (driver.address or "").split(":")
@@ -394,7 +394,7 @@ def test_a_connection_is_not_silent_that_has_just_been_answered(
     serve: Callable[[Server], Driver],
 ) -> None:
     class Late(Server):
-        """Answers 250 ms after the request; closes what was silent for 200 ms."""
+        """Responds after 250 ms, and closes connections that are idle for 200 ms."""
 
         max_idle_ms = 200
         request: Request | None = None
@@ -471,7 +471,7 @@ def test_stop_is_clean_and_what_waits_is_told(serve: Callable[[Server], Driver])
 
 
 class Client(Node):
-    """Sends one ApiVersions on each new channel; remembers what came."""
+    """Sends one ApiVersions on each new channel and records the results."""
 
     def __init__(self) -> None:
         super().__init__("client")
@@ -511,7 +511,7 @@ def test_a_connection_that_cannot_be_had_is_reported(address: str) -> None:
 
 
 def frames_of(pieces: list[bytes], limit: int = 1 << 30) -> list[bytes]:
-    """What a FrameReader makes of a stream that arrives in these pieces, as the driver feeds it."""
+    """A FrameReader's output for a stream that arrives in these pieces, fed as the driver does."""
     reader = FrameReader(limit)
     found: list[bytes] = []
     for piece in pieces:

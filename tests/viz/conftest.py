@@ -51,7 +51,7 @@ class Teller:
     def produce(
         self, partition: int, *records: tuple[str, str], commit: bool = True, lost: bool = False
     ) -> None:
-        """A request on its way, and unless it is lost: append, commit, acknowledgement."""
+        """Send a request and, unless it is lost, append, commit and acknowledge it."""
         trace, request = self.trace, self.request(partition, list(records))
         trace.now += 20_000
         trace.cause = NO_CAUSE
@@ -133,7 +133,7 @@ class Growing:
         trace.add(self.node, kind, {**self.place, **what})
 
     def grow(self, trace: Trace, number: int) -> None:
-        """One more batch; `number` says how large, whether it is committed, and who reads it."""
+        """Add a batch. `number` determines its size, whether it is committed, and who reads it."""
         count = 1 + number * 7 % 6
         size_bytes = 61 + 34 * count
         if self.size_bytes + size_bytes > self.FILE_BYTES:
@@ -161,7 +161,7 @@ class Growing:
 
 
 def cluster(seed: int = 4) -> tuple[Simulator, Callable[..., None]]:
-    """Three brokers with `orders-0` on each, led by broker 3, and what sends records there."""
+    """Three brokers with `orders-0` on each, led by broker 3, and a way to send records to it."""
     sim = Simulator(seed=seed)
     sim.cluster(brokers=3, replica_lag_time_max_ms=2_000)
     sim.admin().create_topics([NewTopic("orders", 1, 3)])

@@ -68,7 +68,7 @@ class Opened:
         return self.moment
 
     def drawn(self) -> None:
-        """Wait until what was asked for is on the screen."""
+        """Wait until pending drawing has finished."""
         self.page.evaluate(TWO_FRAMES)
 
     def stop_clock(self) -> None:
@@ -90,7 +90,7 @@ class Opened:
         return " ".join(self.page.locator(".mk-picture text").all_text_contents())
 
     def barriers(self, rule: str = "") -> list[str]:
-        """What the axe engine finds that keeps somebody out: rule, place and what it says."""
+        """The accessibility violations that axe finds: rule, location and message."""
         from axe_playwright_python.sync_playwright import Axe
 
         options = {"resultTypes": ["violations"]}  # describing what is right takes longer

@@ -21,7 +21,7 @@ CHAPTERS = [
 
 
 class Reader:
-    """A browser with one memory for all its pages."""
+    """A browser whose pages share their storage."""
 
     def __init__(self, context: Any) -> None:
         self.context = context

@@ -128,13 +128,13 @@ def tab(browser: Any, widget: Any, tmp_path_factory: pytest.TempPathFactory) -> 
 
 @pytest.fixture
 def opened(tab: Opened) -> Opened:
-    """The widget's page, as if nobody had touched it."""
+    """The widget's page, in its initial state."""
     tab.again()
     return tab
 
 
 def test_nobody_is_kept_out(opened: Opened) -> None:
-    """Names, roles, contrast: what the axe engine can see. In the dark only contrast is another."""
+    """Checks names, roles and contrast with axe. Only contrast differs in the dark theme."""
     opened.unfold()
     assert opened.barriers() == []
     opened.page.emulate_media(color_scheme="dark")
@@ -168,7 +168,7 @@ def test_the_keyboard_reaches_every_control_and_shows_where_it_is(opened: Opened
 
 
 def test_nothing_is_cut_off(opened: Opened) -> None:
-    """Nor when the window becomes narrower while the widget is open, nor on a projector."""
+    """This also holds on a projector, and when the window narrows while the widget is open."""
     opened.unfold()
     for size in ("", "projector"):
         opened.page.evaluate("size => { document.documentElement.dataset.size = size; }", size)
@@ -186,7 +186,7 @@ KIND = """node => node.matches("button:not([role=radio])")
 
 
 def one_of_each_kind(controls: Any) -> Iterator[Any]:
-    """Those that can be used; what is done with one may hide the next."""
+    """The usable controls. Using one may hide the next."""
     kinds = set()
     for control in controls.element_handles():
         if control.is_visible() and control.is_enabled():
@@ -232,7 +232,7 @@ IN_A_NOTEBOOK = """() => {
 
 
 def test_a_notebook_hears_its_own_keys_and_no_others(opened: Opened) -> None:
-    """To run the cell or to leave it, from every control of a widget; the cell has the focus."""
+    """The keys that run or leave the focused cell work from every control of a widget."""
     opened.unfold()
     opened.page.evaluate(IN_A_NOTEBOOK)
     controls = "button:visible, input:visible, select:visible, [tabindex='0']:visible"
@@ -287,7 +287,7 @@ def looks(opened: Opened) -> list[list[str]]:
 
 
 def test_other_style_sheets_of_a_page_change_nothing(opened: Opened) -> None:
-    """Those of the site's page, and those of all widgets, which come in any order."""
+    """Covers the style sheets of the site and of all widgets, which may load in any order."""
     alone = looks(opened)
     every = "".join({type(made(name)): made(name)._css for name in WIDGETS}.values())
     opened.page.evaluate(ADDED, [SITE.read_text(encoding="utf-8"), every])

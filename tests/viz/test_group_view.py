@@ -108,7 +108,7 @@ def test_keys_and_clicks_change_the_group(browser: Any, tmp_path: Path) -> None:
     page, status = opened.page, opened.page.locator(".mk-controls p")
 
     def press(keys: str) -> None:
-        """Press keys, and carry the request and its response as a kernel would."""
+        """Press keys, and relay the request and its response as a kernel would."""
         for key in keys:
             opened.press(key)
         view.request = page.evaluate("minikafka.model.get('request')")

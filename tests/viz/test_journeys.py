@@ -343,7 +343,7 @@ def test_alike_messages_share_their_names() -> None:
 
 
 def test_a_failover() -> None:
-    """Who leads, who copies; what a cluster says all the time is not shown at first."""
+    """Shows leaders and followers. Routine cluster traffic is hidden at first."""
     sim, send = cluster()
     killed_at = sim.now
     host(sim, 3).kill()
@@ -372,7 +372,7 @@ def test_one_broker_has_no_pulse() -> None:
 
 
 def test_an_election() -> None:
-    """One broker asks whether it could win, then for votes; the others grant them."""
+    """One broker requests pre-votes and then votes, and the others grant them."""
     sim = Simulator(seed=7)
     sim.cluster(brokers=3)
     story = journeys(sim.trace or Trace())

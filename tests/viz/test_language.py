@@ -26,7 +26,7 @@ def test_its_tokens_are_those_of_the_theme() -> None:
 
 
 def test_every_sign_is_drawn_in_the_picture() -> None:
-    """What glyphs.js defines, language.js uses: the page shows the whole language."""
+    """language.js uses everything in glyphs.js, so the page shows the whole language."""
     glyphs = (WIDGETS / "glyphs.js").read_text(encoding="utf-8")
     language = (WIDGETS / "language.js").read_text(encoding="utf-8")
     signs = set(re.findall(r"^function (\w+)\(p,", glyphs, re.MULTILINE)) - {"callOuts"}

@@ -20,13 +20,13 @@ CELLS = [Cell(*cell) for cell in product(PLAN.brokers, PLAN.codecs, PLAN.lengths
 
 
 def results(rate: float, plan: Plan = PLAN) -> dict:
-    """Of a run in which all are equally fast, in the second round a bit less."""
+    """Results in which all libraries are equally fast, and slightly slower in the second round."""
     rounds = [dict.fromkeys(WAYS, rate), dict.fromkeys(WAYS, rate * 0.8)]
     return summary(plan, {cell: dict.fromkeys(LIBRARIES, rounds) for cell in CELLS})
 
 
 def signs(picture: Picture) -> list[tuple[float, float]]:
-    """The middle of each sign in the plots; those of the legend stand above."""
+    """The centre of each marker in the plots. The legend's markers are above them."""
     found = []
     for shape in picture.shapes:
         at = shape.attributes

@@ -226,7 +226,7 @@ def many(tmp_path_factory: pytest.TempPathFactory) -> dict[int, str]:
 
 @pytest.fixture
 def two(browser: Any, many: dict[int, str]) -> Iterator[Opened]:
-    """Two long logs; nothing glides, so that what a key does can be seen at once."""
+    """Two long logs with animation off, so that a key press takes effect immediately."""
     it = Opened(browser, many[2], reduced_motion="reduce")
     yield it
     it.close()
@@ -245,7 +245,7 @@ def ends_out_of_sight(opened: Opened) -> int:
 
 
 def zoomed(opened: Opened) -> list[str]:
-    """File names in sight."""
+    """Zoomed so that file names are visible."""
     texts = opened.page.locator(".mk-picture text").all_text_contents()
     return [text for text in texts if text.startswith("…") and text.endswith(".log")]
 
@@ -381,7 +381,7 @@ TOUCHED = """() => new Promise(done => {
 
 
 def test_a_step_of_a_long_run_touches_little(twelve: Opened) -> None:
-    """What keeps 5,000 events at 60 frames a second: an event redraws its own lane only."""
+    """An event redraws only its own lane, which keeps 5,000 events at 60 frames per second."""
     twelve.page.evaluate("minikafka.model.set('moment', 4000)")
     twelve.drawn()
     assert 400 < twelve.page.locator(".mk-picture svg *").count() < 2_500
@@ -391,7 +391,7 @@ def test_a_step_of_a_long_run_touches_little(twelve: Opened) -> None:
 
 
 def test_a_long_run_is_soon_there(browser: Any, many: dict[int, str]) -> None:
-    """Measured, it takes 0.2 s; this allows for a machine that does ten other things."""
+    """The measured time is 0.2 s. The limit allows for a heavily loaded machine."""
     opened = Opened(browser, many[12])
     shown = opened.page.evaluate(
         "performance.getEntriesByName('first-contentful-paint')[0].startTime"

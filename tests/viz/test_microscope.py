@@ -38,7 +38,7 @@ def a_microscope(**more: Any) -> Microscope:
 
 
 def words_of(view: Microscope, width: int = 1_130) -> list[str]:
-    """All that is written in the picture."""
+    """All text in the picture."""
     return [shape.text for shape in view._still(width).shapes if shape.tag == "text"]
 
 
@@ -47,7 +47,7 @@ def words_of(view: Microscope, width: int = 1_130) -> list[str]:
 
 @pytest.mark.parametrize("linger_ms", [0, 3, 20])
 def test_the_story_is_that_of_the_trace(linger_ms: int) -> None:
-    """The same run by hand: only the producer's events and the futures are asked."""
+    """Repeats the run manually, using only the producer's events and the futures."""
     sim = Simulator(7, network=Link(2_000, 50, 125.0))
     sim.broker()
     sim.admin().create_topics([NewTopic("records")])
@@ -215,7 +215,7 @@ def test_compression_makes_requests_smaller(codec: str) -> None:
 
 
 def test_what_the_machine_does_before_a_batch_leaves_is_drawn_as_long_as_it_takes() -> None:
-    """From the batch's height to that of what goes on the wire."""
+    """It goes from the height of the batch to the height of the data sent on the wire."""
     view = Microscope({"compression_type": "zstd", "linger_ms": 20}, arrivals=Arrivals(per_ms=3))
     for batch in view.runs["a"].batches:
         assert batch.closed is not None and batch.sent is not None and batch.left is not None
@@ -232,7 +232,7 @@ def test_what_the_machine_does_before_a_batch_leaves_is_drawn_as_long_as_it_take
 
 
 def test_what_is_sent_twice_is_not_shown_as_sent_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No slider breaks a connection; a link that does is refused, and not drawn wrong."""
+    """No slider breaks a connection. A link that does is rejected rather than drawn incorrectly."""
     monkeypatch.setattr(microscope, "Link", partial(Link, loss=0.05))
     with pytest.raises(ValueError, match="sent again"):
         look({}, BURST)
@@ -337,7 +337,7 @@ def test_the_numbers_in_the_picture_are_those_of_the_result() -> None:
 @pytest.mark.parametrize("latency_ms", [0.2, 20, 300])
 @pytest.mark.parametrize("width", [380, 690, 1130])
 def test_the_words_of_a_line_do_not_touch(width: int, latency_ms: float) -> None:
-    """Ticks, histograms, numbers: wherever two texts stand at one height."""
+    """Covers ticks, histograms and numbers, wherever two labels are at the same height."""
     view = a_microscope(latency_ms=latency_ms)
     lines: dict[float, list[tuple[float, float, str]]] = {}
     for shape in view._still(width).shapes:
@@ -436,7 +436,7 @@ def test_without_a_kernel_two_sliders_move_and_the_others_stand_in_words(
 
 
 def test_keys_on_a_slider_are_not_heard_around_the_widget(browser: Any, tmp_path: Path) -> None:
-    """A notebook would take an arrow for a move to another cell."""
+    """A notebook would treat an arrow key as a move to another cell."""
     opened = Opened.of(browser, a_microscope(), tmp_path)
     opened.page.evaluate(
         "window.heard = 0; document.addEventListener('keydown', event => { window.heard++; })"

@@ -23,7 +23,7 @@ FIGURE = Path(__file__).parent.parent.parent / "figures" / "lost-acknowledgement
 
 
 def three() -> list[Picture]:
-    """A dot that moves over a line, then under a word; two of the same in the middle."""
+    """A dot that moves over a line, then under a word; two identical frames in the middle."""
     pictures = []
     for at, count in ((5, 1), (15, 2), (25, 1)):
         picture = Picture(40, 20)
@@ -37,7 +37,7 @@ def three() -> list[Picture]:
 
 
 def visible(svg: str, ms: float) -> list[str]:
-    """What is seen at an instant, in the order of painting."""
+    """The elements visible at an instant, in paint order."""
     found = []
     for part in ElementTree.fromstring(svg):
         animate = part.find(f"{SVG}animate")

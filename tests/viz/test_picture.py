@@ -135,7 +135,7 @@ orders-0  broker-1  [0 1 2 3 4 5 6|  LEO 7     HW 7     log start 0  epoch 1  le
 
 
 def test_a_tail_that_is_truncated() -> None:
-    """The old leader has written, cut off from the others, what was never committed."""
+    """While cut off, the old leader wrote records that were never committed."""
     sim, send = cluster()
     write_alone(sim, send)
     assert (

@@ -22,7 +22,7 @@ from .widths import left_and_width
 
 
 class Counts(NamedTuple):
-    """What one side says of itself."""
+    """The counts that one side reports."""
 
     programs: int
     to_write: int
@@ -31,7 +31,7 @@ class Counts(NamedTuple):
 
 
 def counted(acts: Sequence[Act], seconds: int, sources: int = 4, targets: int = 5) -> Any:
-    """Both sides after these acts, and the words about them."""
+    """Both sides after these actions, and the text that describes them."""
     start = {"sources": sources, "targets": targets}
     words = still("pipelines", start=start, frames=[("", acts, seconds)], width=692).label
     direct, log = (
@@ -202,7 +202,7 @@ def said(opened: Opened) -> str:
 
 
 def told(opened: Opened, trait: str) -> Any:
-    """What the kernel would hear."""
+    """The updates that the kernel would receive."""
     return opened.page.evaluate(f"window.minikafka.model.get('{trait}')")
 
 
@@ -255,7 +255,7 @@ def test_buttons_say_what_they_do_to_whom(opened: Opened) -> None:
 
 
 def test_a_button_keeps_the_focus_when_there_is_nothing_left_to_do(opened: Opened) -> None:
-    """Whoever adds systems by the keyboard until there are no more can go on with the keyboard."""
+    """A keyboard user who adds the last system can continue with the keyboard."""
     page = opened.page
     for button in ("Add a target", "Add a source"):
         page.get_by_role("button", name=button).focus()
@@ -276,7 +276,7 @@ def test_a_button_keeps_the_focus_when_there_is_nothing_left_to_do(opened: Opene
 
 
 def test_a_system_keeps_its_button(opened: Opened) -> None:
-    """What is chosen and broken changes what a button says, not which one it is."""
+    """Selecting or breaking a system changes its button's label but keeps the same element."""
     radios = opened.page.get_by_role("radio")
     before = radios.element_handles()
     opened.page.get_by_role("radio", checked=True).focus()

@@ -120,7 +120,7 @@ def test_what_a_running_kafka_keeps_free_is_no_entry() -> None:
 
 
 def test_a_file_that_goes_while_the_directory_is_read() -> None:
-    """As `leader-epoch-checkpoint.tmp` does in a broker that runs."""
+    """This happens to `leader-epoch-checkpoint.tmp` in a running broker."""
     a_log(files := MemoryFiles())
     plain = read(NAME, files)
     listed = [[*files.list(NAME), "leader-epoch-checkpoint.tmp"], files.list(NAME)]
@@ -284,7 +284,7 @@ def test_a_lying_time_entry_is_noticed() -> None:
 
 
 def test_the_cut_is_where_recovery_cuts() -> None:
-    """Whatever is left of the tail, and wherever a byte has changed."""
+    """This holds for any remainder of the tail and any position of a corrupt byte."""
     random = Random(3)
     for _ in range(40):
         log = a_log(files := MemoryFiles(), batches=40)
@@ -308,7 +308,7 @@ def test_the_cut_is_where_recovery_cuts() -> None:
 
 
 def lose(files: MemoryFiles, log: Log, random: Random) -> None:
-    """A torn file, a changed byte, a batch less at the end or in the middle, or nothing."""
+    """Tear a file, change a byte, drop a batch at the end or in the middle, or do nothing."""
     segment = random.randrange(len(log.segments))
     path, size = path_of(log, segment), log.segments[segment].size_bytes
     sizes = [header.size_bytes for header in read(NAME, files).segments[segment].batches]
@@ -328,7 +328,7 @@ def lose(files: MemoryFiles, log: Log, random: Random) -> None:
 
 @pytest.mark.parametrize("point", [None, 0, 60])
 def test_above_a_recovery_point_a_gap_is_a_hole(point: int | None) -> None:
-    """And what is found in what is left, by offset and by time, is what the mended log finds."""
+    """Offset and time lookups in the remaining data also match those of the recovered log."""
     random, gaps = Random(5), 0
     for _ in range(40):
         log = a_log(files := MemoryFiles(), batches=30)
@@ -491,7 +491,7 @@ def opened(browser: Any, tmp_path: Path) -> Iterator[Opened]:
 
 
 def stored(opened: Opened) -> str:
-    """The step at hand in words, once it is on the screen."""
+    """The text of the current step, once it is on the screen."""
     opened.drawn()
     return str(opened.page.locator(".mk-now").inner_text())
 
@@ -549,7 +549,7 @@ def test_a_click_opens_a_file(opened: Opened) -> None:
 
 
 def test_copied_away_directories_are_read_too(tmp_path: Path) -> None:
-    """A copy has no checkpoints beside it and a name that is no partition's."""
+    """A copy has no checkpoints next to it, and its name is not a partition name."""
     a_log(files := RealFiles(str(tmp_path)))
     files.write_out()
     shutil.copytree(tmp_path / NAME, tmp_path / "before the crash")

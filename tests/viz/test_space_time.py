@@ -220,7 +220,7 @@ def selected(opened: Opened) -> int:
 
 
 def begins(opened: Opened) -> int:
-    """Where the window begins, µs."""
+    """The start of the window, in µs."""
     opened.drawn()
     return int(opened.widget.get_attribute("data-from"))
 
@@ -238,7 +238,7 @@ def test_steps_scrubs_and_plays(small: Opened) -> None:
 
 
 def click_a_message(opened: Opened, y: int = 100) -> None:
-    """Point along a line between two lanes until a message is under the pointer; click it."""
+    """Move the pointer between two lanes until it is over a message, then click."""
     box = opened.page.locator(".mk-picture svg").bounding_box()
     for x in range(100, int(box["width"]), 6):
         opened.page.mouse.move(box["x"] + x, box["y"] + y)
@@ -250,7 +250,7 @@ def click_a_message(opened: Opened, y: int = 100) -> None:
 
 
 def gap(opened: Opened) -> int:
-    """The height of the middle between the first two lanes that a message crosses."""
+    """The y coordinate midway between the first two lanes that a message crosses."""
     picture = drawn(journeys(a_world(150)), 812)
     lanes = [s.attributes for s in picture.shapes if s.attributes.get("fill") == "raised"]
     edges = [(a["y"] + a["height"], b["y"]) for a, b in pairwise(lanes)]

@@ -16,7 +16,7 @@ DRAWN = [measure for _, measures in GROUPS for measure in measures]
 
 
 def results(ours: float, theirs: float) -> dict:
-    """Of a run in which every measure has the same two figures, the second round a bit less."""
+    """Results with the same two values for every metric, slightly lower in the second round."""
     rounds = {
         "minikafka": [dict.fromkeys(DRAWN, ours), dict.fromkeys(DRAWN, ours * 0.9)],
         "apache": [dict.fromkeys(DRAWN, theirs), dict.fromkeys(DRAWN, theirs)],

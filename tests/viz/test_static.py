@@ -50,7 +50,7 @@ def assert_inside(picture: Picture, what: object) -> None:
 
 @pytest.mark.parametrize("kind", ["append", "crashed", "recovered", "segment_deleted"])
 def test_golden(story: Story, kind: str) -> None:
-    """MINIKAFKA_REWRITE=1 draws them anew; then look at them before you commit."""
+    """MINIKAFKA_REWRITE=1 redraws the pictures. Review them before you commit."""
     path = GOLDEN / f"{kind}.svg"
     svg = log_strip_svg(story, moment(story, kind), numbered=["open", "written", "lag", "start"])
     if os.environ.get("MINIKAFKA_REWRITE") == "1":
@@ -142,7 +142,7 @@ def test_a_topic_that_is_deleted_is_not_there_any_more() -> None:
 
 
 def test_nothing_moves_sideways_while_a_story_plays(story: Story) -> None:
-    """The axis belongs to the story, not to the moment: an offset always stands at one place."""
+    """The axis is fixed for the whole story, so an offset always has the same position."""
     heights = {drawn(story, number, 700).height for number in range(story.last + 1)}
     assert len(heights) == 1
 

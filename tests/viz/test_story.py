@@ -172,7 +172,7 @@ def test_clients_stand_at_the_broker_that_they_asked() -> None:
 
 
 def test_what_the_story_says_is_what_the_brokers_have() -> None:
-    """Through files that roll and go, a crash that forgets a DeleteRecords, and a topic's end."""
+    """Covers segment rolls and deletion, a crash that loses a DeleteRecords, and topic deletion."""
     sim = Simulator(seed=3)
     broker, admin = sim.broker(), sim.admin()
     small = {"internal.segment.bytes": "4096", "flush.messages": "1"}
@@ -201,7 +201,7 @@ def test_what_the_story_says_is_what_the_brokers_have() -> None:
 
 
 def agree(sim: Simulator, broker: Any) -> Any:
-    """Compare the end of the story with the broker; returns what the broker says."""
+    """Compare the end of the story with the broker; returns the broker's state."""
     assert sim.trace is not None
     lane, now = tell(sim.trace).lanes[0], sim.trace.events[-1].time
     (partition,) = [p for p in broker.statistics().partitions if p.topic == "orders"]
@@ -302,7 +302,7 @@ def test_steps_keep_only_changes() -> None:
 
 
 def test_viz_reads_no_files_of_its_own_for_a_story() -> None:
-    """A story is a pure function of the trace: nothing in viz/story.py touches the world."""
+    """A story is a pure function of the trace: nothing in viz/story.py does I/O."""
     source = Path(tell.__code__.co_filename).read_text(encoding="utf-8")
     assert "open(" not in source.replace("_open(", "")
 

@@ -24,7 +24,7 @@ from .opened import Opened
 
 @pytest.fixture(scope="module")
 def theatre() -> Theatre:
-    """Broker 3 is killed and mended; then broker 1, which leads the quorum, is cut off."""
+    """Broker 3 is killed and restarted; then broker 1, which leads the quorum, is cut off."""
     return Theatre(failover, acts=["5000k3", "7000m3", "9000i1"], at_ms=5_060)
 
 
@@ -57,7 +57,7 @@ def test_an_act_forks_the_run_that_is_looked_at() -> None:
 
 
 def test_lost_records_are_counted() -> None:
-    """With acks=1, what only the leader has is acknowledged, and lost with it."""
+    """With acks=1, unreplicated records are acknowledged and then lost with the leader."""
 
     def hasty(sim: Any) -> None:
         sim.cluster(brokers=3)
@@ -82,7 +82,7 @@ def test_lost_records_are_counted() -> None:
 
 
 def a_produce_request(theatre: Theatre, after_ms: int) -> list[Any]:
-    """The first one that is sent later than this."""
+    """The first Produce request sent after this time."""
     messages: list[list[Any]] = theatre.stories[theatre.fork]["messages"]
     return next(m for m in messages if m[0] > after_ms * 1_000 and m[8] == "Produce" and not m[5])
 
@@ -149,7 +149,7 @@ def test_the_longest_time_that_a_record_is_unread_is_counted() -> None:
 
 
 def split(sim: Simulator) -> None:
-    """Two brokers, and three controllers that are nothing else."""
+    """Two brokers and three dedicated controllers."""
     sim.cluster(brokers=2, controllers=3)
     sim.admin().create_topics([NewTopic("t", 4, 2)])
     sim.run(6_000)
@@ -400,7 +400,7 @@ def test_the_next_partitions_are_looked_at(browser: Any, tmp_path: Path) -> None
 
 
 def test_what_a_deposed_leader_acknowledges_is_lost() -> None:
-    """Also what it acknowledges when another one leads already."""
+    """This includes records that it acknowledges after another broker has become leader."""
 
     def hasty(sim: Any) -> None:
         sim.cluster(brokers=3, broker_session_timeout_ms=3_000)

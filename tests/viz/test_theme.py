@@ -115,7 +115,7 @@ GROUNDS = {
 
 @pytest.mark.parametrize("system", ["light", "dark"])
 def test_the_application_decides_and_then_the_system(browser: Any, system: str) -> None:
-    """VS Code by its classes, JupyterLab by its attribute; with the style sheet there twice."""
+    """Detects VS Code by its classes and JupyterLab by its attribute, with the CSS loaded twice."""
     page = browser.new_page(color_scheme=system)
     for attributes, scheme in GROUNDS.items():
         page.set_content(

@@ -19,7 +19,7 @@ KINDS = "measured", "predicted"
 
 
 def results(factor: float = 1.0, brokers: tuple[str, ...] = ("minikafka", "apache")) -> dict:
-    """Of a run in which no two figures of a measure are alike, with more digits than are drawn."""
+    """Results in which all values of a metric differ, with more digits than the chart shows."""
 
     def cell(number: int, batch_size: int, linger_ms: int) -> dict:
         measured = {
@@ -47,7 +47,7 @@ def results(factor: float = 1.0, brokers: tuple[str, ...] = ("minikafka", "apach
 
 
 def alike() -> dict:
-    """Of a run in which neither batch.size nor linger.ms matters: everything is in one place."""
+    """Results in which neither batch.size nor linger.ms matters, so all points coincide."""
     found = results()
     first = found["brokers"]["minikafka"]["cells"][0]
     for cell in found["brokers"]["minikafka"]["cells"]:
@@ -56,7 +56,7 @@ def alike() -> dict:
 
 
 def inside(shapes: list[Shape], column: int, row: int) -> list[Shape]:
-    """Those of one plot, by where they begin."""
+    """The elements that start inside one plot."""
     found = []
     for shape in shapes:
         at = shape.attributes
@@ -68,7 +68,7 @@ def inside(shapes: list[Shape], column: int, row: int) -> list[Shape]:
 
 
 def middles(shapes: list[Shape]) -> dict[str, list[tuple[float, float]]]:
-    """Of the squares and the rings."""
+    """The centres of the squares and rings."""
     of = {"measured": [], "predicted": []}
     for shape in shapes:
         at = shape.attributes
@@ -80,7 +80,7 @@ def middles(shapes: list[Shape]) -> dict[str, list[tuple[float, float]]]:
 
 
 class Axis:
-    """What a height means, read off the ticks as a person would."""
+    """Maps a height to a value by reading the ticks, as a person would."""
 
     def __init__(self, shapes: list[Shape]) -> None:
         lines = {float(s.attributes["y1"]) for s in shapes if s.attributes.get("stroke") == "line"}

@@ -11,7 +11,7 @@ from minikafka.viz.twins import Twin, Twins, twins
 
 
 def rush(sim: Simulator, acks: int | str) -> None:
-    """The leader dies while many buy."""
+    """The leader dies during a rush of orders."""
     brokers = sim.cluster(brokers=3)
     sim.admin().create_topics([NewTopic("orders", 1, 3)])
     (told,) = sim.admin().describe_topics(["orders"]).values()

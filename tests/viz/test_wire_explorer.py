@@ -30,7 +30,7 @@ from .opened import Opened
 
 @pytest.fixture(scope="module")
 def messages() -> dict[str, Request | Response]:
-    """What was said when a producer wrote one record, by the name of its body."""
+    """The messages exchanged when a producer writes one record, keyed by body name."""
     sim = Simulator(seed=7)
     sim.broker()
     sim.admin().create_topics([NewTopic("orders")])

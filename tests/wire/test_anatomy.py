@@ -37,7 +37,7 @@ EVERY_VERSION = [
 
 
 def filled(cls: type[Struct], version: int, chance: random.Random) -> Any:
-    """A message with something in every field that this version has."""
+    """A message with a value in every field that this version has."""
     values = {f.name: sample(f.kind, version, chance) for f in cls.FIELDS if version in f.versions}
     return cls(**values)
 
@@ -151,7 +151,7 @@ def test_as_text() -> None:
 
 
 def unread(root: Piece) -> str:
-    """Why the last of a frame could not be read."""
+    """The reason why the end of a frame could not be read."""
     *_, last = root.leaves()
     return last.value if last.name == "unread" else ""
 

@@ -56,7 +56,7 @@ TIMES_MS = st.integers(0, 4_000_000_000_000)  # kio makes dates or durations of 
 
 
 def values(kind, name):
-    """A strategy for what a field of this kind may hold."""
+    """A strategy for the values of a field of this kind."""
     if name.endswith("error_code"):
         return ERROR_CODES
     if name == "log_append_time_ms":
@@ -74,7 +74,7 @@ def values(kind, name):
 
 @cache
 def structs(cls, version):
-    """A strategy for a struct as this version can say it."""
+    """A strategy for a struct that this version can represent."""
     fields = {}
     for field in cls.FIELDS:
         if version not in field.versions:
@@ -106,7 +106,7 @@ def kio(cls: type[Message], version: int):
 
 
 def plain(value):
-    """A value of kio's as ours: dates and durations in ms, error codes and ids as they travel."""
+    """Convert a kio value to ours: dates and durations in ms, error codes and ids in wire form."""
     if isinstance(value, datetime.timedelta):
         return value // datetime.timedelta(milliseconds=1)
     if isinstance(value, datetime.datetime):
@@ -118,14 +118,14 @@ def plain(value):
 
 
 def theirs_for(name, their_names):
-    """kio's name of a field: without the unit, or with a line where Python has such a word."""
+    """kio's name for a field: without the unit, or with an underscore if Python uses the name."""
     return next(
         (each for each in (name, name.removesuffix("_ms"), f"{name}_") if each in their_names), name
     )
 
 
 def assert_same(ours, theirs, version):
-    """The same names hold the same values, all the way down."""
+    """Check recursively that fields of the same name have equal values."""
     if isinstance(ours, list):
         assert len(ours) == len(theirs)
         for one, other in zip(ours, theirs, strict=True):

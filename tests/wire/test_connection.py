@@ -109,7 +109,7 @@ def test_a_conversation_is_these_bytes(version, request_, request_hex, answer, a
 
 
 def fed(feed, receive, pieces, way):
-    """Feed the pieces; the message comes with the last one and not before, and comes once."""
+    """Feed the pieces, and check that the message appears exactly once, after the last piece."""
     for piece in pieces[:-1]:
         feed(piece)
         assert receive() is None, way
@@ -163,7 +163,7 @@ def test_a_client_id_may_be_null_or_any_text():
 
 
 def test_text_that_is_not_utf_8_is_read_as_java_reads_it():
-    """Each wrong byte becomes U+FFFD: in the client id, in a name, in a compact name."""
+    """Each invalid byte becomes U+FFFD: in the client id, in a name, in a compact name."""
     name = "0003 61fc62"
     old = bytes.fromhex(f"0003 0001 00000007 {name} 00000001 {name}")
     new = bytes.fromhex(f"0003 0009 00000007 {name} 00 02 04 61fc62 00 00 00 00 00")
@@ -174,7 +174,7 @@ def test_text_that_is_not_utf_8_is_read_as_java_reads_it():
 
 
 def test_a_name_that_is_too_long_once_it_is_text_is_refused():
-    """No answer and no metadata record could repeat it."""
+    """The name would not fit in any response or metadata record."""
     for size, is_refused in ((10_922, False), (10_923, True)):
         name = size.to_bytes(2, "big") + b"\xff" * size
         frame = bytes.fromhex("0003 0001 00000007 ffff 00000001") + name

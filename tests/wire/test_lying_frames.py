@@ -70,7 +70,7 @@ def test_a_lie_is_named_and_costs_nothing(cls, version, frame, why):
 
 
 def peak_bytes(read):
-    """The most memory that a refused read holds at once."""
+    """The peak memory use of a rejected read."""
     tracemalloc.start()
     try:
         with pytest.raises(MalformedFrame):

@@ -227,7 +227,7 @@ def test_every_type_is_in_the_table():
 
 
 def test_the_version_follows_from_the_cluster_and_from_what_is_said():
-    """As Kafka's MetadataVersion has it (registerBrokerRecordVersion and the like)."""
+    """Matches Kafka's MetadataVersion (registerBrokerRecordVersion and the like)."""
     levels = {
         type(record): [record_version(record, level) for level in (21, 23, 30)]
         for record, version, _ in RECORDS

@@ -219,7 +219,7 @@ def test_a_version_that_does_not_exist(version):
 
 
 def test_what_does_not_fit_on_the_wire():
-    """A string of more than 32,767 bytes, a number of more bits than its field."""
+    """A string of more than 32,767 bytes, or a number too large for its field."""
     for version in (0, 1):
         with pytest.raises(ValueError, match=r"Variable v[01]: .*3276[78]"):
             encode(Variable(text="x" * 32768), version)
