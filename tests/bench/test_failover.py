@@ -1,4 +1,4 @@
-"""`bench failover` notices what a cluster does wrong. What ours does: interop/test_cluster.py."""
+"""`bench failover` detects a faulty cluster. interop/test_cluster.py runs it against ours."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from minikafka.cli.main import main
 
 
 class Read(NamedTuple):
-    """A record of t-0, as a consumer hands it out."""
+    """A record of t-0, as a consumer returns it."""
 
     at: int
     named: bytes

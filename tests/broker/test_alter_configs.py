@@ -1,4 +1,4 @@
-"""Configs that change while the broker runs: in force at once, and still there after a crash."""
+"""Dynamic config changes take effect immediately and survive a crash."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ TOPIC, BROKER = 2, 4
 
 
 def alter(broker: Conversation, kind: int, name: str, **configs: object) -> Any:
-    """Set configs (None: delete); returns the answer for the resource."""
+    """Set configs (None: delete); returns the result for the resource."""
     changes = [
         AlterableConfig(
             config.replace("_", "."),

@@ -1,6 +1,6 @@
-"""Odd values for every config: what a broker refuses, and that it lives with what it accepts.
+"""For every config, the broker either rejects an unusual value or keeps working with it.
 
-Apache Kafka's own verdict on the same values is in test_configs_against_apache_kafka.py.
+test_configs_against_apache_kafka.py checks the same values against Apache Kafka.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ Start = Callable[..., Conversation]
 
 @pytest.fixture
 def start(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Start:
-    """Start brokers, one after the other, on one disk in memory: there are hundreds here."""
+    """Start brokers in sequence on one in-memory disk, because these tests need hundreds."""
     disk = MemoryFiles()
     monkeypatch.setattr(talk, "RealFiles", lambda root: disk)
     return lambda **configs: Conversation(tmp_path, **configs)

@@ -1,4 +1,4 @@
-"""An address that has no broker is told at once, and one that does not answer soon."""
+"""An address with no broker is reported immediately, and an unresponsive one after a short wait."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .conftest import Call
 
 @contextmanager
 def listener(serve: Callable[[socket.socket], None]) -> Iterator[str]:
-    """Something that is no broker: accepts one connection and does `serve` with it."""
+    """A server that is not a broker: it accepts one connection and passes it to `serve`."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def accept() -> None:

@@ -1,17 +1,18 @@
-"""Whatever happens to its requests, a producer loses nothing, doubles nothing, keeps the order.
+"""A producer never loses, duplicates or reorders records, whatever happens to its requests.
 
-Random arrivals, answers, errors, lost connections and brokers that take less than batch.size, with
-and without compression, against a model of a leader that is a list of values and Kafka's rule for
-sequence numbers. When all is over:
+The test randomizes arrivals, responses, errors, disconnects and broker limits below batch.size,
+with and without compression. The leader is modelled as a list of values plus Kafka's rule for
+sequence numbers. At the end:
 
-- each record was told exactly once what became of it;
-- an acknowledged record is in the log where its offset says, once;
+- each record's outcome was reported exactly once;
+- an acknowledged record is in the log exactly once, at its reported offset;
 - a record that failed is there once at most;
-- none has failed that waited when the brokers were well again, unless it was too large;
+- no record still pending when the brokers recovered has failed, unless it was too large;
 - the records of a partition are there in the order in which they were sent;
 - all memory is back in the pool.
 
-Without idempotence, and one request in flight, a record may be there twice. The rest holds.
+Without idempotence and with one request in flight, a record may be duplicated. The other properties
+still hold.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ LIMITS = st.sampled_from([150, 400, 700, 10_000])  # max.message.bytes
 
 
 class Leader:
-    """One partition at its leader: the values in the log, and who wrote which numbers last."""
+    """One partition at its leader: the values in the log, and each producer's last sequences."""
 
     def __init__(self) -> None:
         self.log: list[bytes | None] = []
@@ -190,7 +191,7 @@ class Run:
             call()
 
     def check(self) -> None:
-        """At any moment."""
+        """Check the invariants that must hold at all times."""
         accumulator = self.bench.node.accumulator
         assert 0 <= accumulator.reserved_bytes <= accumulator.memory_bytes
         assert accumulator.reserved_bytes == sum(batch.reserved_bytes for batch in accumulator)
@@ -201,7 +202,7 @@ class Run:
             assert queue.refused == sum(not batch.on_wire for batch in queue.pending)
 
     def finish(self) -> None:
-        """The brokers are well again, and nothing is too late any more."""
+        """Finish the run with healthy brokers and no further timeouts."""
         accumulator = self.bench.node.accumulator
         accumulator.delivery_timeout_us = NEVER
         self.waited = [number for number in range(len(self.records)) if number not in self.told]
@@ -217,7 +218,9 @@ class Run:
         assert sorted(self.told) == list(range(len(self.records)))
 
     def outcome(self) -> tuple[list[tuple[int, bytes, int]], set[bytes]]:
-        """Partition, value and offset of what was acknowledged; the values of what failed."""
+        """The partition, value and offset of acknowledged records, and the values of failed
+        ones.
+        """
         acknowledged, failed = [], set()
         for batch, index, value in self.records:
             end, place = batch.find(index)

@@ -1,7 +1,7 @@
-"""What a consumer does when the world changes around its positions.
+"""The consumer's handling of changes that affect its positions.
 
-Leaders that come and go (KIP-320), followers nearby (KIP-392), transactions that were aborted,
-sessions that end (KIP-227), partitions that pause, and the numbers it tells about all that.
+Covers leader changes (KIP-320), fetching from nearby followers (KIP-392), aborted transactions,
+ended sessions (KIP-227), paused partitions, and the related metrics.
 """
 
 from __future__ import annotations
@@ -177,7 +177,7 @@ def epoch_end(
 
 
 def led_by_another(**configs: object) -> ConsumerBench:
-    """A consumer at offset 10, behind records of epoch 3, when broker 2 begins to lead, epoch 4."""
+    """A consumer at offset 10, after records of epoch 3, as broker 2 becomes leader in epoch 4."""
     cluster = Cluster({"t": 1}, brokers=(1, 2))
     cluster.epochs["t", 0] = 3
     b = ready(T0, cluster=cluster, **configs)
@@ -332,7 +332,9 @@ NEAR = {"client_rack": "a", "metadata_max_age_ms": 60_000}
 
 
 def sent_nearby() -> ConsumerBench:
-    """A consumer whose leader, broker 1, has named broker 2, and which reads there from 10."""
+    """A consumer that its leader, broker 1, redirected to broker 2, where it reads from offset
+    10.
+    """
     b = ready(T0, cluster=Cluster({"t": 1}, brokers=(1, 2)), **NEAR)
     b.seek(T0, 10)
     b.wait(1_000)

@@ -1,15 +1,14 @@
-"""Whatever happens around a consumer, it hands out each record once, in the order of its partition.
+"""Under random faults, a consumer returns each record exactly once, in partition order.
 
-Three brokers lead four partitions. Random records (with holes, as compaction leaves them),
-leaders that change, connections that break, sessions that a broker forgets, seeks and pauses in
-the middle of everything. The brokers' half of the sessions is the real one; the rest is a model:
-a log is a list of batches, and a fetch is cut at LIMIT_BYTES. Always:
+Three brokers lead four partitions. The test interleaves random records (with compaction gaps),
+leader changes, disconnects, evicted sessions, seeks and pauses. The broker's session code is real.
+The rest is a model: a log is a list of batches, and a fetch is cut at LIMIT_BYTES. Invariants:
 
-- a record is the first one at or behind the position, by what was handed out or sought before;
+- a record is the first one at or after the position set by the last returned record or seek;
 - nothing comes from a partition that is paused;
 - no broker has two fetches open.
 
-When all is over everything was read.
+By the end, every record has been read.
 """
 
 from __future__ import annotations
@@ -73,7 +72,7 @@ class Log:
         self.batches.append((range(first, self.end), batch(first, count, epoch=self.epoch)))
 
     def next_offset(self, offset: int) -> int:
-        """Of the first record at or behind `offset`."""
+        """The offset of the first record at or after `offset`."""
         return next((max(each.start, offset) for each, _ in self.batches if each.stop > offset), -1)
 
     def read(self, offset: int, limit: int, at_least_one: bool) -> bytes:
@@ -140,7 +139,7 @@ class Story:
         return int(request.channel.server.removeprefix("broker-").split(":")[0])
 
     def listen(self) -> list[Request]:
-        """What waits for an answer, beside what every client asks."""
+        """The pending requests, other than those that every client sends."""
         while self.bench.serve_one():
             pass
         kinds = (FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest)
@@ -151,7 +150,7 @@ class Story:
         return self.asked
 
     def serve(self, broker: int) -> None:
-        """Answer whatever this broker can answer now; a fetch without records waits."""
+        """Send every response that this broker can send now; a fetch without records waits."""
         for request in [each for each in self.listen() if self.server(each) == broker]:
             if self.bench._is_next(request):
                 answer = self.answer(broker, request)

@@ -1,10 +1,10 @@
-"""Groups under disorder: members come, go, sleep and crash, connections break, the broker restarts.
+"""Groups under faults: members join, leave, stall and crash, connections drop, the broker restarts.
 
 Whatever happens, for every seed:
 
     at least once      every record is read by some member
     one reader         no two members own a partition at the same time, as their listeners see it
-    it settles         when the disorder ends, each partition has one reader, and all are even
+    it settles         after the faults, each partition has one reader and the load is balanced
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Program:
                 del self.owners[tp]
 
     def is_out(self) -> bool:
-        """Whether the group has removed it. It hears of that with its next heartbeat."""
+        """Whether the group has removed it. It finds out from its next heartbeat."""
         group = self.consumer._node.group
         assert group is not None and self.sim.trace is not None
         events = self.sim.trace.of("member_joined", "member_left")

@@ -1,4 +1,4 @@
-"""A cluster at a lower level of `metadata.version`, as nodes of older releases need it."""
+"""A cluster at a lower `metadata.version`, as required by nodes of older releases."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ OLD = FeatureLevelRecord("metadata.version", 21)
 
 
 def partition_versions(node: Any) -> set[int]:
-    """In which versions the metadata log has partitions."""
+    """The versions of the partition records in the metadata log."""
     log = node.quorum.log
     records, _ = log.read_committed(0, log.end_offset)
     values = [record.value for record in records]

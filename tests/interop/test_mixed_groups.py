@@ -1,7 +1,7 @@
-"""Members of different clients in one group on our broker.
+"""Consumers from different client libraries share one group on our broker.
 
-They have to agree about the bytes that members tell each other, and each may be the leader, who
-divides the partitions for all.
+They must agree on the encoding of the data that members exchange, and any of them may be the leader
+that assigns the partitions.
 """
 
 from __future__ import annotations
@@ -178,7 +178,7 @@ def wait_until(is_so: Callable[[], bool], what: Callable[[], Any]) -> None:
 
 
 def share(members: list[Member]) -> dict[str, set[int]]:
-    """Wait until each partition has one reader, and all have the same number, or one more."""
+    """Wait until each partition has one reader, and the shares differ by at most one."""
 
     def partitions() -> dict[str, set[int]]:
         return {member.name: member.partitions for member in members}

@@ -1,4 +1,4 @@
-"""dump-log: the lines for whole files, and that no damage stops it.
+"""dump-log: its output for intact files, and its tolerance of corrupt ones.
 
 The lines expected here are those that Apache Kafka 4.3.1's kafka-dump-log prints for
 these bytes (--deep-iteration --print-data-log), except the ones that begin with `!` or `~`.
@@ -155,7 +155,7 @@ def test_records_that_do_not_decode_are_reported() -> None:
 
 @pytest.mark.parametrize("end", range(1, len(EXAMPLE)))
 def test_cut_anywhere(end: int) -> None:
-    """What is whole is shown, and the rest is one problem at the right place."""
+    """Intact data is shown, and the rest is reported as one problem at the correct position."""
     found = lines(LOG, EXAMPLE[:end])
     if end in POSITIONS:
         assert found == LINES[: len(found)]

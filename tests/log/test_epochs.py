@@ -1,4 +1,4 @@
-"""Leader epochs: the table in the module's text, and what contradicts it."""
+"""Leader epochs: the table in the module docstring, and conflicting entries."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def test_the_epoch_of_an_offset() -> None:
 
 
 def test_a_file_that_was_cut_is_not_believed() -> None:
-    """It is not flushed when it is written, so a part of it may be left after a loss of power."""
+    """The file is written without a flush, so a power loss may leave only part of it."""
     files = MemoryFiles()
     files.make_directory("t-0")
     epochs, _ = LeaderEpochs.load(files, "t-0")

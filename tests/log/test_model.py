@@ -1,7 +1,7 @@
-"""A log against a list: random appends, rolls, cuts, restarts and crashes.
+"""A log compared with a list under random appends, rolls, truncations, restarts and crashes.
 
 The oracle is the list of records that the log should hold, with how many of them are
-flushed. After each step the log must say the same; after a crash it must hold all that
+flushed. After each step the log must match it; after a crash it must hold all that
 was flushed and a prefix of the rest.
 """
 
@@ -95,7 +95,7 @@ class LogMachine(RuleBasedStateMachine):
 
     @rule(seed=st.integers(0, 1 << 32), stale=st.booleans())
     def crash(self, seed: int, stale: bool) -> None:
-        """The recovery point that was written down may be an old one, never one ahead."""
+        """The saved recovery point may be stale, but is never ahead."""
         flushed = self.log.recovery_point
         self.files.crash(Random(seed))
         self.place.open(

@@ -1,6 +1,6 @@
-"""A random story of a quorum: power cuts, broken links, full of appends. Then peace, and progress.
+"""A random quorum run: appends during power cuts and link failures, then recovery and progress.
 
-python -m tests.quorum.chaos 0 5000        play the seeds from 0 to 4999, and name those that fail
+python -m tests.quorum.chaos 0 5000        run seeds 0 to 4999 and list those that fail
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from tests.quorum.raft_world import Violation, World
 
 
 class Chaos:
-    """One story. `trouble_ms` of faults, and what a quorum must do afterwards."""
+    """One run: `trouble_ms` of faults, followed by checks that the quorum recovers."""
 
     def __init__(self, seed: int, raft_class: type[Raft] = Raft, trouble_ms: int = 20_000) -> None:
         self.random = random = Random(f"chaos {seed}")
@@ -115,7 +115,7 @@ class Chaos:
             leader.resign(self.world.now)
 
     def stand(self) -> None:
-        """The timeouts of some nodes end at the same moment."""
+        """Expire the timeouts of several nodes at the same moment."""
         for raft in self.world.rafts():
             if raft.role in (Role.FOLLOWER, Role.UNATTACHED) and self.random.random() < 0.7:
                 raft.miss_leader(self.world.now)

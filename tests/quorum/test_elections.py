@@ -1,7 +1,7 @@
-"""Elections and what follows from a change of a partition, compared with Apache Kafka's own.
+"""Leader elections and the effects of partition changes, compared with Apache Kafka.
 
-partition_changes.txt has cases in columns, and behind the colon the record that
-`PartitionChangeBuilder` of Apache Kafka 4.3.1 has made of each (see PartitionChanges.java).
+partition_changes.txt has cases in columns, and after the colon the record that
+`PartitionChangeBuilder` of Apache Kafka 4.3.1 produced for each (see PartitionChanges.java).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def text(value: int | list[int]) -> str:
 
 
 def answer(case: str) -> str:
-    """What a case comes to here, in the words of the file."""
+    """Our result for a case, in the file's notation."""
     fields = case.split()
     leader, *lists, recovery = fields[:8]
     replicas, isr, removing, adding, eligible, last = map(ids, lists)

@@ -1,6 +1,6 @@
-"""Whatever happens to the brokers, the partitions stay sound: random failures, moves and requests.
+"""Partition state stays valid under random broker failures, reassignments and requests.
 
-Brokers stop, die, come back and are unregistered; leaders write, and change their ISR; somebody
+Brokers stop, die, come back and are unregistered; leaders write, and change their ISR; an admin
 elects leaders and reassigns partitions; the controller fails over. Meanwhile:
 
 - LeaderInIsr: a partition has a leader in its ISR, or none, and then no eligible replica is alive;
@@ -10,7 +10,7 @@ elects leaders and reassigns partitions; the controller fails over. Meanwhile:
   each broker that dies loses all it has (KIP-966; not so without eligible leader replicas);
 - another node that reads the log, and one that reads a snapshot, have the same image.
 
-`MINIKAFKA_SEEDS=1000` plays a thousand stories instead of a few dozen.
+`MINIKAFKA_SEEDS=1000` runs a thousand seeds instead of a few dozen.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class Story:
             self.before[at] = new
 
     def living_leader(self) -> tuple[TopicImage, int, PartitionImage] | None:
-        """A partition whose leader can do something. In a new epoch it must have all records."""
+        """A partition whose leader is operational. In a new epoch it must have all records."""
         topic, index, partition = self.random.choice(self.partitions())
         at, leader = (topic.name, index), partition.leader
         if leader == NO_LEADER or not self.world.brokers[leader].is_alive:
@@ -159,7 +159,7 @@ class Story:
                 assert answer.code == ErrorCode.DUPLICATE_BROKER_REGISTRATION
 
     def kill(self) -> None:
-        """The machine of a broker loses its power, and the disk all that was not flushed."""
+        """Cut the power of a broker's machine, losing all unflushed data."""
         broker = self.random.choice(list(self.world.brokers.values()))
         if broker.is_alive:
             broker.is_alive = False
@@ -173,7 +173,7 @@ class Story:
         broker.is_stopping = broker.is_alive
 
     def pause(self) -> None:
-        """A broker stalls until its session has ended, and then goes on."""
+        """A broker stalls until its session expires, and then resumes."""
         broker = self.random.choice(list(self.world.brokers.values()))
         if broker.is_alive:
             broker.is_alive = False

@@ -1,13 +1,13 @@
-"""What must hold whatever happens to three brokers, each for many seeds.
+"""Invariants of three brokers under random faults, checked for many seeds.
 
-      AcknowledgedSurvive   what a producer with acks=all was told is never lost, and never changes
-      ConsistentReads       nor is what a consumer has read, from whatever replica
-      LogsAgree             replicas hold the same up to their high watermarks
-      StrongIsr             who is in the ISR has all that is committed
+      AcknowledgedSurvive   a record acknowledged with acks=all is never lost or changed
+      ConsistentReads       nor is a record that a consumer has read from any replica
+      LogsAgree             replicas are identical up to their high watermarks
+      StrongIsr             every ISR member has all committed records
       TrueEpochs            a log's leader epochs are those of its batches
 
-It holds while fewer than min.insync.replicas machines lose power at a time: until a machine has
-caught up again, it counts.
+These hold as long as fewer than min.insync.replicas machines lose power at a time. A machine counts
+towards that limit until it has caught up.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ SEEDS = int(os.environ.get("MINIKAFKA_SEEDS", "60"))
 
 
 def check(world: World) -> None:
-    """The invariants of one moment."""
+    """Check the invariants on the current state."""
     committed = max(world.acknowledged, default=-1) + 1
     live = [each for each in world.machines.values() if each.broker is not None]
     logs = {each.node_id: log_of(each.partition) for each in live}
@@ -51,7 +51,7 @@ def check(world: World) -> None:
 
 
 def play(seed: int, steps: int = 60, loss: float = 0.02, broker: type[Broker] = Broker) -> World:
-    """A random story; it ends with all brokers well and one more record."""
+    """Run a random scenario that ends with all brokers healthy and one more record."""
     world = World(seed, loss=loss, broker=broker)
     random = world.random
     world.run(300)

@@ -1,4 +1,4 @@
-"""The course's widgets in a browser without a kernel: they answer each other and remember."""
+"""Without a kernel, the course's widgets still update each other and keep their state."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ CHAPTERS = [
 
 
 class Reader:
-    """A browser with one memory for all its pages."""
+    """A browser whose pages share their storage."""
 
     def __init__(self, context: Any) -> None:
         self.context = context

@@ -1,4 +1,4 @@
-"""The group view: its numbers, what a reader can change, and its page."""
+"""The group view: its numbers, its controls, and its page."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def test_keys_and_clicks_change_the_group(browser: Any, tmp_path: Path) -> None:
     page, status = opened.page, opened.page.locator(".mk-controls p")
 
     def press(keys: str) -> None:
-        """Press keys, and carry the request and its response as a kernel would."""
+        """Press keys, and relay the request and its response as a kernel would."""
         for key in keys:
             opened.press(key)
         view.request = page.evaluate("minikafka.model.get('request')")

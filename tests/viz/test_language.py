@@ -1,4 +1,4 @@
-"""The visual language's page says what the code draws: tokens, signs, characters."""
+"""The visual language page matches what the code draws: tokens, symbols and characters."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_its_tokens_are_those_of_the_theme() -> None:
 
 
 def test_every_sign_is_drawn_in_the_picture() -> None:
-    """What glyphs.js defines, language.js uses: the page shows the whole language."""
+    """language.js uses everything in glyphs.js, so the page shows the whole language."""
     glyphs = (WIDGETS / "glyphs.js").read_text(encoding="utf-8")
     language = (WIDGETS / "language.js").read_text(encoding="utf-8")
     signs = set(re.findall(r"^function (\w+)\(p,", glyphs, re.MULTILINE)) - {"callOuts"}

@@ -1,4 +1,4 @@
-"""Two settings over many seeds: what is counted, and how sure that is."""
+"""Two settings compared over many seeds: the counts and their statistical confidence."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from minikafka.viz.twins import Twin, Twins, twins
 
 
 def rush(sim: Simulator, acks: int | str) -> None:
-    """The leader dies while many buy."""
+    """The leader dies during a rush of orders."""
     brokers = sim.cluster(brokers=3)
     sim.admin().create_topics([NewTopic("orders", 1, 3)])
     (told,) = sim.admin().describe_topics(["orders"]).values()

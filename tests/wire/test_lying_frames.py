@@ -1,10 +1,10 @@
-"""Frames that lie: one clear error, and no memory for what never came.
+"""Malformed frames raise one clear error and allocate no memory for data that never arrived.
 
 the size         negative, above the limit
 a length         negative, null where it must not be, past the end
 a count          more elements than bytes are left
 the end          too early, in the middle of a tagged field
-anything else    Hypothesis flips bytes of honest frames
+anything else    Hypothesis flips bytes of valid frames
 """
 
 import tracemalloc
@@ -70,7 +70,7 @@ def test_a_lie_is_named_and_costs_nothing(cls, version, frame, why):
 
 
 def peak_bytes(read):
-    """The most memory that a refused read holds at once."""
+    """The peak memory use of a rejected read."""
     tracemalloc.start()
     try:
         with pytest.raises(MalformedFrame):

@@ -1,7 +1,7 @@
-"""The schema language: each construct in bytes, and what a declared class can do.
+"""The schema language: the encoding of each construct, and the features of declared classes.
 
-The bytes follow Kafka's protocol guide. Messages of this issue use only a part of the
-language; the sample below uses the rest, so that later messages meet no surprise.
+The bytes follow Kafka's protocol guide. The declared messages use only part of the language. The
+sample below covers the rest, so future messages can rely on it.
 """
 
 import inspect
@@ -219,7 +219,7 @@ def test_a_version_that_does_not_exist(version):
 
 
 def test_what_does_not_fit_on_the_wire():
-    """A string of more than 32,767 bytes, a number of more bits than its field."""
+    """A string of more than 32,767 bytes, or a number too large for its field."""
     for version in (0, 1):
         with pytest.raises(ValueError, match=r"Variable v[01]: .*3276[78]"):
             encode(Variable(text="x" * 32768), version)
