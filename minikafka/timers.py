@@ -5,7 +5,7 @@
       at(45 s, end a session)        ┘    and returns the time of the next call
 
 minikafka uses a heap, whereas Kafka uses hierarchical timing wheels. A cancelled timer stays in the
-heap until it is due, or until cancelled timers are the majority. Timers with the same time are
+heap until it is due, or until cancelled timers are in the majority. Timers with the same time are
 called in the order in which they were set, so the same seed gives the same trace.
 
 A timeout that is often extended, such as a group member's session, does not need a new timer each

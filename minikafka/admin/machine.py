@@ -70,7 +70,7 @@ class AdminConfig(ClientConfig, kind="admin"):
     """The admin client's own configs, in addition to the common client configs."""
 
     default_api_timeout_ms: int = int_(
-        60_000, "How long a call may take in total, retries included.", at_least(0)
+        60_000, "How long a call may take in total, including retries.", at_least(0)
     )
 
 

@@ -55,7 +55,7 @@ MEASURES = {
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How much to measure. `size_bytes` of values are sent per record length and round."""
+    """How much to measure. Each round sends `size_bytes` of values per record length."""
 
     rounds: int = 6
     size_bytes: int = 200_000_000
@@ -147,7 +147,7 @@ def summary(
     once: dict[str, Figures],
     measures: Mapping[str, str] = MEASURES,
 ) -> dict[str, Any]:
-    """The best and median value of each measure, and their ratios to Apache Kafka's."""
+    """The best and median value of each metric, and their ratios to Apache Kafka's."""
     figures: dict[str, dict[str, Any]] = {name: {} for name, kept in rounds.items() if kept}
     for name in figures:
         for measure in measures:

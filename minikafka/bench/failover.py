@@ -410,7 +410,7 @@ def report(results: dict[str, Any]) -> str:
 def results_for(
     rounds: Sequence[tuple[str, Mapping[str, float]]], fault: str
 ) -> dict[str, list[float]]:
-    """The results for one fault, by measure."""
+    """The results for one fault, by metric."""
     found: dict[str, list[float]] = {}
     for name, figures in rounds:
         if name == fault:

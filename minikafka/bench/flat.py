@@ -1,4 +1,4 @@
-"""Measures whether the broker keeps its speed as logs, partitions and connections grow.
+"""Measures whether the broker maintains its speed as logs, partitions and connections grow.
 
     log size      10 MB, 100 MB, 1 GB, 10 GB are already in the topic
     partitions    1, 10, 100, 1,000 receive the same batches in turn
@@ -128,7 +128,7 @@ class Point(NamedTuple):
 
 
 class Row(NamedTuple):
-    """The results of all rounds for one measure and size. The smallest size is the baseline."""
+    """The results of all rounds for one metric and size. The smallest size is the baseline."""
 
     series: str
     size: int
@@ -247,7 +247,7 @@ def settle(directory: Path) -> None:
 
 
 def summary(plan: Plan, points: list[Point], memory: Figures) -> dict[str, Any]:
-    """A row for each series, size and measure."""
+    """A row for each series, size and metric."""
     return {
         "plan": asdict(plan),
         "machine": {

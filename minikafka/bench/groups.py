@@ -4,9 +4,9 @@
     settle         the time until N members that join together all have their partitions
     commits        committed offsets per second, with ten requests in flight
 
-The first measure shows what a user sees, and uses our Consumer with both brokers. A client library
-would dominate the other measures, because it spends most of the time waiting between heartbeats.
-Those measures therefore use bare connections as members. Each sends its next request, including
+The first metric shows what a user sees, and uses our Consumer with both brokers. A client library
+would dominate the other metrics, because it spends most of the time waiting between heartbeats.
+Those metrics therefore use bare connections as members. Each sends its next request, including
 heartbeats, as soon as it has the previous response, so the broker determines the time.
 `group.initial.rebalance.delay.ms` is 0 on both brokers, because each new group would otherwise wait
 3 s.

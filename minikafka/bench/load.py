@@ -7,7 +7,7 @@ make the client the bottleneck, so records are passed in bulk, with `rd_kafka_pr
 consume callback written in C. The calls go through ctypes to the library that confluent-kafka
 bundles.
 
-The measures:
+The metrics:
 
     produce_100, produce_1024   payload MB/s, from the first record to the last ack
     consume_100, consume_1024   payload MB/s, with the data still in the page cache

@@ -34,7 +34,7 @@ PATIENCE_S = 10.0
 PIPELINED = (1, 1, 1, 1, 1, 2, 4)
 """Choices for the number of frames per connection. Frames after an invalid one are ignored."""
 PROBE_INTERVAL = 1_000
-"""The number of connections between two valid requests."""
+"""The number of connections between valid requests."""
 
 
 def besiege(

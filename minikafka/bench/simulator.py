@@ -5,7 +5,7 @@ on the work that it causes, so two workloads cover the extremes:
 
     arrivals   records arrive at random times, 40 per ms for each producer, with
                Kafka's default configs. That fills a batch to batch.size before linger.ms is
-               over; consumers fetch batches, and poll every 10 ms. Most events are records that
+               up; consumers fetch batches, and poll every 10 ms. Most events are records that
                arrive, each triggered by a program timer.
     requests   every record is a separate request, and its acknowledgement causes the next
                one. Every event is a message, and includes the work of handling it.

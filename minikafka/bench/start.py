@@ -45,7 +45,7 @@ MEASURES: dict[str, Callable[[], float]] = {
 
 
 def measure(times: int = 15) -> list[dict[str, Any]]:
-    """A row for each measure: the best and the median of many starts, in ms."""
+    """A row for each metric: the best and the median of many starts, in ms."""
     rows = []
     for name, once in MEASURES.items():
         taken = [once() for _ in range(times)]

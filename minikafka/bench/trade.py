@@ -128,7 +128,7 @@ def judged(rounds: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def report(results: dict[str, Any]) -> str:
-    """A grid for each broker and measure, with the measurement, the prediction and its error."""
+    """A grid for each broker and metric, with the measurement, the prediction and its error."""
     lines = []
     for name, broker in results["brokers"].items():
         lines += ["", f"== {name}: measured → predicted (error)"]

@@ -3,7 +3,7 @@
     for each      LogStrip, SpaceTime, SegmentBrowser, Microscope
     with          20, 500 and 5,000 events, from 1, 3 and 5 brokers
     first         ms from the start of the page load until the picture is drawn, the best of three
-    p50, p95      ms between two frames while it plays; 16.7 matches a 60 Hz display
+    p50, p95      ms between frames while it plays; 16.7 matches a 60 Hz display
     work          ms of browser main-thread time per frame
     rerun         median kernel time in ms after a slider is released (Microscope)
     page_, lab_   ms from a slider's release until the new picture is painted, in a page and in

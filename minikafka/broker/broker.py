@@ -84,7 +84,7 @@ if TYPE_CHECKING:
 
 
 class BrokerStatistics(NamedTuple):
-    """A snapshot of a broker's state. `parked_requests` counts the requests in the purgatory."""
+    """A snapshot of a broker's state. `parked_requests` counts the requests in purgatory."""
 
     node_id: int
     cluster_id: str

@@ -96,7 +96,7 @@ def is_only_controller(settings: Mapping[str, str]) -> bool:
 def membership_of(
     settings: Mapping[str, str], node_id: int, *, is_member: bool = False
 ) -> Membership | None:
-    """The cluster in these settings, or None for a stand-alone broker. Raises ConfigError.
+    """The cluster these settings define, or None for a stand-alone broker. Raises ConfigError.
 
     `is_member` means that the node's directory is formatted for a cluster.
     """

@@ -293,11 +293,11 @@ class BrokerConfig(
         if values["max_connections_per_ip"] == 0 and not values["max_connections_per_ip_overrides"]:
             raise ConfigError(
                 "max.connections.per.ip = 0: must be at least 1 unless"
-                " max.connections.per.ip.overrides allows some address to connect"
+                " max.connections.per.ip.overrides allows an address to connect"
             )
 
     def over(self, changed: Mapping[str, str]) -> BrokerConfig:
-        """A copy with some changed values. Raises ConfigError if the result is invalid."""
+        """A copy with some values changed. Raises ConfigError if the result is invalid."""
         values = {**vars(self), **self.TABLE.parse_given(changed)}
         self.check_together(values)
         return type(self)(**values)

@@ -51,7 +51,7 @@ class Waiting:
 
 
 class DelayedProduce:
-    """A produce request that waits in the purgatory."""
+    """A produce request waiting in purgatory."""
 
     def __init__(
         self,

@@ -53,7 +53,7 @@ class Synonym(NamedTuple):
 
 
 class ConfigEntry(NamedTuple):
-    """One config of a resource. `read_only` means that AlterConfigs cannot change it."""
+    """A resource's config entry. `read_only` means that AlterConfigs cannot change it."""
 
     key: ConfigKey
     value: str | None

@@ -66,7 +66,7 @@ class Layers(NamedTuple):
 
 
 class LeftOut(NamedTuple):
-    """A stored config of a topic or broker that is ignored because it is invalid."""
+    """A stored topic or broker config that is ignored because it is invalid."""
 
     resource: str
     config: str

@@ -1,6 +1,6 @@
 """Reads a server.properties file that was written for Apache Kafka.
 
-      broker.id=0                                         node.id, by its older name
+      broker.id=0                                         the old name for node.id
       listeners=PLAINTEXT://:9092,CONTROLLER://:9093      the broker uses only the first
       num.io.threads=8                                    ignored, with a log message
       authorizer.class.name=…                             rejected: it would protect nothing

@@ -183,7 +183,7 @@ class Member(Broker):
                 self.registration.advance(now)  # contact the new controller at once
 
     def _abandon_former_controllers(self, now: int) -> None:
-        """Fail the requests that wait for a former controller, so that they go to the new one.
+        """Fail the requests waiting for a former controller, so that they go to the new one.
 
         A controller that hangs or is cut off would otherwise delay them until they time out.
         """

@@ -163,7 +163,7 @@ class Quotas:
 
 
 class Changes:
-    """Limits the partition changes of one request. Kafka's ControllerMutationQuota."""
+    """Limits the partition changes in one request. Kafka's ControllerMutationQuota."""
 
     def __init__(self, bucket: Bucket | None, bound: float, *, strict: bool) -> None:
         self._bucket = bucket

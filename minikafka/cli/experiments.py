@@ -279,7 +279,7 @@ def require_librdkafka() -> None:
     type=click.IntRange(min=1),
     default=10,
     show_default=True,
-    help="Size of the log at the end of a round; needs 1.5 times this in disk space.",
+    help="Size of the log at the end of a round; needs 1.5 times as much disk space.",
 )
 @results_file
 def bench_flat(rounds: int, size_mb: int, largest_gb: int, file: IO[str] | None) -> None:
@@ -400,7 +400,7 @@ def run_benchmark(benchmark: Any, plan: Any, file: IO[str] | None) -> None:
         with progress("measuring", plan.step_count) as advance:
             results = benchmark.run(plan, advance)
     except Unavailable as error:
-        raise click.ClickException(f"{error}; --alone measures without it") from error
+        raise click.ClickException(f"{error}; use --alone to run without it") from error
     except RuntimeError as error:  # a server or load generator failed
         raise click.ClickException(str(error)) from error
     click.echo(benchmark.report(results))

@@ -172,7 +172,7 @@ def show_group(row: dict[str, Any]) -> None:
     required=True,
     metavar="POSITION",
     help="The new position: beginning, end, an offset, +N or -N records from the committed "
-    "offset, or @ and a time, such as @2026-12-31T23:59 (UTC) or @ and milliseconds since 1970.",
+    "offset, or @ plus a time, such as @2026-12-31T23:59 (UTC) or @ and milliseconds since 1970.",
 )
 @click.option(
     "--partition",

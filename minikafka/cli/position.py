@@ -77,7 +77,7 @@ class PositionType(click.ParamType):  # type: ignore[type-arg, unused-ignore]  #
             time = datetime.fromisoformat(text)
         except ValueError:
             example = "2026-12-31T23:59 or milliseconds since 1970"
-            self.fail(f"{text!r} is not a time such as {example}", param, ctx)
+            self.fail(f"{text!r} is not a valid time; use {example}", param, ctx)
         if time.tzinfo is None:
             time = time.replace(tzinfo=UTC)
         return round(time.timestamp() * 1000)

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     "start",
     type=PositionType(),
     metavar="POSITION",
-    help="Where to start: beginning, end, an offset, or @ and a time, such as @2026-12-31T23:59 "
+    help="Where to start: beginning, end, an offset, or @ plus a time, such as @2026-12-31T23:59 "
     "(UTC) or @ and milliseconds since 1970.  [default: beginning]",
 )
 @click.option(

@@ -70,13 +70,13 @@ class Trouble:
         self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
 
     def waits(self, now: int, since: int, address: str) -> None:
-        """Note that a response is overdue."""
+        """Record that a response is overdue."""
         issue = self.unreachable.setdefault(address, _Issue(since, self.calls))
         issue.why = issue.why or "no response yet"
         self._maybe_warn(issue, f"no response from {address} yet; still waiting")
 
     def left(self, address: str) -> None:
-        """Note that this broker has left the cluster."""
+        """Record that this broker has left the cluster."""
         issue = self.unreachable.pop(address, None)
         if issue is not None and issue.was_issued:
             self.report(f"{address} has left the cluster; continuing with the others")

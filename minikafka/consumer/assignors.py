@@ -71,7 +71,7 @@ Assign = Callable[[Mapping[str, int], Sequence[Member]], Assignment]
 
 
 def assign_range(counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
-    """Divide each topic separately into equal ranges. The first members may get one more.
+    """Divide each topic separately into equal ranges. The first members may get one extra.
 
     If all members read the same topics, partitions with the same number go to the same member.
     """

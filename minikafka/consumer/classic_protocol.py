@@ -198,7 +198,7 @@ class ClassicMembership(Membership):
             self._is_explained = True
             self.node.trouble.report(
                 f"still waiting to join group {self.group_id}: its other members have to call poll "
-                "first. Close consumers that are no longer used. A crashed consumer is removed "
+                "first. Close consumers that are no longer in use. A crashed consumer is removed "
                 "after its session.timeout.ms"
             )
 

@@ -140,7 +140,7 @@ class Membership(ABC):
     def subscribe(
         self, topics: Iterable[str], pattern: re.Pattern[str] | SubscriptionPattern | None
     ) -> None:
-        """From the next poll on, read these topics or all topics that fully match the pattern."""
+        """As of the next poll, read these topics or all topics that fully match the pattern."""
         self.topics = sorted(set(topics))
         self.pattern = pattern
         self._knows_matches = False

@@ -5,7 +5,7 @@
       a new leader      ─► OffsetForLeaderEpoch   whether its log has the position (KIP-320)
 
 With auto.offset.reset = by_duration, the log may hold no record that is recent enough. As in Kafka,
-the machine then retries after request.timeout.ms, until there is one.
+the consumer then retries after request.timeout.ms, until there is one.
 
 Sources: `OffsetFetcher`, `SubscriptionState`.
 """

@@ -3,7 +3,7 @@
 coordinator.py       which broker coordinates a group
 shard.py             the groups in one __consumer_offsets partition, and how they are loaded
 offsets.py           the committed offsets
-commits.py           batches the offset commits of one turn
+commits.py           batches each turn's offset commits
 records.py           the __consumer_offsets records, in Kafka's formats
 config.py            group configs
 classic.py           a classic group, in which a member assigns the partitions

@@ -44,7 +44,7 @@ Assignor = Callable[[Mapping[bytes, int], Sequence[Subscriber]], list[list[Parti
 def assign_range(
     counts: Mapping[bytes, int], members: Sequence[Subscriber]
 ) -> list[list[Partition]]:
-    """Divide each topic into equal ranges. The first members may get one more partition."""
+    """Divide each topic into equal ranges. The first members may get one extra partition."""
     targets: list[list[Partition]] = [[] for _ in members]
     for topic, readers in _readers(members).items():
         share, extra = divmod(counts[topic], len(readers))

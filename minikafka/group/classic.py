@@ -122,7 +122,7 @@ class Client(NamedTuple):
 
 class ClassicGroup:
     """See the module docstring. A method that handles a request returns the response, or None if
-    `reply` is called later. It raises KafkaError to refuse the request."""
+    `reply` is called later. It raises KafkaError to reject the request."""
 
     TYPE = "classic"
 
@@ -226,7 +226,7 @@ class ClassicGroup:
         return None
 
     def _check_size(self, member: Member | None, now: int) -> None:
-        """Refuse a member if the group is full. In a rebalance, the first to join are kept."""
+        """Reject a member if the group is full. In a rebalance, the first to join are kept."""
         limit = self.shard.config.group_max_size
         group = self.joining if self.state is State.PREPARING else self.members
         if len(group) >= limit and (member is None or member.member_id not in group):

@@ -50,7 +50,7 @@ class Commit:
 
 
 class CommitQueue:
-    """The commits of the current turn, by group."""
+    """The commits in the current turn, by group."""
 
     def __init__(self, coordinator: GroupCoordinator, trace: Trace | None) -> None:
         self._coordinator = coordinator

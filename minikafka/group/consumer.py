@@ -489,7 +489,7 @@ class ConsumerGroup:
                 raise stale_epoch(member)
 
     def check_fetch(self, member_id: str | None, epoch: int) -> None:
-        """Any client may read offsets, but one that names a member must have its epoch."""
+        """Any client may read offsets, but one that names a member must send its epoch."""
         if member_id or epoch >= 0:
             member = self.member(member_id or "")
             if epoch != member.current.epoch:

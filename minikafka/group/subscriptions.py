@@ -92,7 +92,7 @@ class Subscriptions:
         return self._hash[1]
 
     def after(self, old: MemberValue, new: MemberValue) -> set[str]:
-        """The topics that would be subscribed to after `replace(old, new)`."""
+        """The subscribed topics after `replace(old, new)`."""
         names = self.names - Counter(old.subscribed_topic_names)
         regexes = self.regexes - Counter([old.subscribed_topic_regex or ""])
         return self.of(new).union(names, *(self.matches.get(each, ()) for each in regexes))

@@ -129,7 +129,7 @@ class Invariants:
         if sum(end >= quorum.high_watermark for end in ends.values()) < quorum.voters.majority:
             raise Violation(
                 f"MajorityReachedHighWatermark: {quorum} considers {quorum.high_watermark} records "
-                f"committed, the voters have {ends} on their disks"
+                f"committed, but the voters have {ends} on their disks"
             )
 
     def _member(self, node_id: int) -> Any:

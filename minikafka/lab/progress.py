@@ -1,6 +1,6 @@
-"""A reader's accepted exercises and predictions, stored in one small file.
+"""A reader's solved exercises and predictions, stored in one small file.
 
-    ~/.local/share/minikafka/progress.json        ($XDG_DATA_HOME where that is set)
+    ~/.local/share/minikafka/progress.json        ($XDG_DATA_HOME if that is set)
     {"exercises": ["00.1"], "predictions": {"00.a": {"answer": "3", "actual": "4", "within": 0}}}
 
 `MINIKAFKA_PROGRESS` names another file. If it is empty, nothing is stored, as in tests and builds.

@@ -3,7 +3,7 @@
     meta.properties                    which cluster and node this directory belongs to
     .kafka_cleanshutdown               exists only after a clean shutdown
     recovery-point-offset-checkpoint   how far each log is known to be flushed
-    log-start-offset-checkpoint        where each log begins, if not with its first segment
+    log-start-offset-checkpoint        where each log begins, if not at its first segment
     replication-offset-checkpoint      the high watermarks
     cleaner-offset-checkpoint          how far each log is compacted
     <topic>-<partition>/
@@ -184,7 +184,7 @@ def write_clean_shutdown(files: Files, broker_epoch: int = -1) -> None:
 def take_clean_shutdown(files: Files, emit: Emit = None) -> bool:
     """Whether the last shutdown was clean. Removes the file, so that a later crash is detected.
 
-    A damaged file counts as missing: a check costs time, but skipping it could lose records.
+    A damaged file counts as missing: a check takes time, but skipping it could lose records.
     """
     mark = read_checked(files, CLEAN_SHUTDOWN, _mark, emit)
     if files.exists(CLEAN_SHUTDOWN):

@@ -50,7 +50,7 @@ class Cleanable(NamedTuple):
 
 
 def cleanable(log: Log, high_watermark: int, now_ms: int) -> Cleanable | None:
-    """The cleaning that a compacted log needs now, if any."""
+    """The pending cleaning work for a compacted log, if any."""
     config, segments = log.config, log.segments
     open_since = [state.open_since for state in log.producers.states.values()]
     stable_offset = min([high_watermark, *(offset for offset in open_since if offset >= 0)])

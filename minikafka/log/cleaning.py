@@ -25,7 +25,7 @@ Some batches keep their header when all their records are gone:
   later tell others where to truncate.
 
 Kafka's Cleaner runs in a thread. Here the passes are generators. They yield the approximate cost of
-their work in µs, and `step` stops when a slice is full. No clock is needed, so simulations are
+their work in µs, and `step` stops when its slice is used up. No clock is needed, so simulations are
 deterministic.
 
 Differs: Kafka keeps only each producer's last header, and none for a leader epoch, so it can remove

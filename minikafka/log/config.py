@@ -165,7 +165,7 @@ class LogConfig(Config, kind="topic"):
         one_of("CreateTime", "LogAppendTime"),
     )
     min_cleanable_dirty_ratio: float = double(
-        0.5, "The uncompacted share of a log at which compaction starts.", between(0, 1)
+        0.5, "The uncompacted fraction of a log at which compaction starts.", between(0, 1)
     )
     min_compaction_lag_ms: int = long(
         0, "The shortest time a record stays uncompacted.", at_least(0)
@@ -355,7 +355,7 @@ class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     )
     log_cleaner_enable: bool = boolean(True, "Whether compacted topics are cleaned.")
     log_cleaner_io_buffer_load_factor: float = double(
-        0.9, "The share of log.cleaner.dedupe.buffer.size that keys may fill.", between(0, 1)
+        0.9, "The fraction of log.cleaner.dedupe.buffer.size that keys may fill.", between(0, 1)
     )
     log_cleaner_io_buffer_size: int = int_(
         512 << 10, "The cleaner pauses when it has read and written this many bytes.", at_least(0)

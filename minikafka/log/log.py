@@ -479,7 +479,7 @@ class Log:
         return None
 
     def max_timestamp_offset(self) -> FoundTime | None:
-        """The first record with the largest timestamp; None in an empty log.
+        """The first record with the largest timestamp; None for an empty log.
 
         Like Kafka, this looks at all records on disk, so the result may lie below the log start
         offset until its segment is deleted.

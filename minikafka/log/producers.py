@@ -13,7 +13,7 @@ for each producer id, the current epoch and its last five batches:
     epoch 3, sequence 0          a new epoch begins at 0: append
     epoch 1, anything            a zombie: INVALID_PRODUCER_EPOCH
 
-Five are enough, because a producer has at most five requests in flight on a connection. An unknown
+Five is enough, because a producer has at most five requests in flight on a connection. An unknown
 producer may continue with any sequence number: its records may have been deleted, or it may have
 been idle for `producer.id.expiration.ms`.
 
@@ -53,7 +53,7 @@ BATCHES_KEPT = 5
 SNAPSHOT_VERSION = 1
 NO_OFFSET = -1
 LAST_SEQUENCE = (1 << 31) - 1
-"""The next sequence number after this one is 0."""
+"""Sequence numbers wrap to 0 after this value."""
 
 _PREFIX = struct.Struct(">hI")
 _COUNT = struct.Struct(">i")

@@ -195,7 +195,7 @@ def _check_segment(
     """Check a segment, and truncate it after its last valid batch.
 
     The next segment begins at `end`. Compaction leaves gaps, but no overlaps. If the log
-    `was_closed`, the truncated bytes were valid once, so they are saved in a separate file.
+    `was_closed`, the truncated bytes were once valid, so they are saved in a separate file.
     """
     batches = _below(segment.checked(), end)
     if floor is not None:

@@ -426,7 +426,7 @@ class Segment:
         """Scan from the last index entry to the end; returns the next offset.
 
         Prepares the segment for appends. Raises CorruptBatch when the file does not end with a
-        whole batch, or the last entry does not point to one.
+        complete batch, or the last entry does not point to one.
         """
         next_offset = self.base_offset
         _, indexed = self.offset_index.last or (0, 0)

@@ -79,7 +79,7 @@ class NotOneBatch(KafkaError):
 
 
 class RecordsRefused(KafkaError):
-    """Some records in a batch are invalid, so the whole batch is refused (KIP-467)."""
+    """Some records in a batch are invalid, so the whole batch is rejected (KIP-467)."""
 
     def __init__(self, code: ErrorCode, errors: list[tuple[int, str]]) -> None:
         """`errors` holds the index and error message of each invalid record."""
@@ -197,7 +197,7 @@ def refuse_size(size_bytes: int, config: LogConfig) -> NoReturn:
 
 
 def _check_client_batch(header: BatchHeader) -> int:
-    """Refuse a base offset other than 0, a control batch, and a producer id without a sequence.
+    """Reject a base offset other than 0, a control batch, and a producer id without a sequence.
 
     Returns the attribute bits that require `_inspect_records`.
     """

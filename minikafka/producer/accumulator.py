@@ -427,7 +427,7 @@ class Accumulator:
         return None
 
     def _has_room(self, batch: ProducerBatch, size_bytes: int) -> bool:
-        """Whether this many more bytes fit in a batch. May reserve more memory for it."""
+        """Whether this many additional bytes fit in a batch. May reserve more memory for it."""
         left_bytes = self.batch_size - batch.estimated_size_bytes
         if size_bytes > left_bytes:
             return self._may_grow(batch) and self._has_room(batch, size_bytes)

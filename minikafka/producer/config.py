@@ -75,7 +75,7 @@ class ProducerConfig(ClientConfig, kind="producer"):
     )
     delivery_timeout_ms: int = int_(
         120_000,
-        "A record fails if it is not acknowledged this long after its batch was opened.",
+        "A record fails if it is not acknowledged within this time of its batch being opened.",
         at_least(0),
     )
     retries: int = int_(

@@ -94,7 +94,7 @@ class NodeMetrics:
 
 
 class Counts:
-    """The counters of one window, or the sum of several."""
+    """The counters for one window, or the sum of several."""
 
     __slots__ = (
         "batches", "exhausted", "failed", "latency_max_us", "latency_us", "queue_max_us",

@@ -124,7 +124,7 @@ class StickyPartition:
         return self._bytes >= self._batch_size
 
     def count(self, size_bytes: float) -> None:
-        """Count appended bytes. Always switch partitions after twice batch.size."""
+        """Count appended bytes. Always switch partitions after 2 * batch.size bytes."""
         self._bytes += size_bytes
         if self._bytes >= 2 * self._batch_size:
             self.current = NONE_DRAWN

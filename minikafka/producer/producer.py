@@ -8,7 +8,7 @@
 `send` only puts the record into a batch, and returns a future for its outcome. The same class works
 in the simulator (`Producer(…, world=sim)`), where a blocking call advances virtual time.
 
-`send` is the only client code that runs once per record, so it does little. It takes the node's
+`send` is the only client code that runs once per record, so it is kept minimal. It takes the node's
 lock (`Host.lock`), and runs a turn only if the record has closed or opened a batch. A future holds
 no lock, event or timestamp, only its batch and its index. That makes it 48 bytes, which matters
 because a program may keep one for each record. Waiting uses the host's lock.

@@ -15,7 +15,7 @@ class QuorumConfig(Config, kind="quorum"):
     """A quorum member's configs."""
 
     controller_quorum_election_timeout_ms: int = int_(
-        1000, "A voter waits between one and two times this long for a leader or for votes."
+        1000, "A voter waits between one and two times this value for a leader or for votes."
     )
     controller_quorum_fetch_timeout_ms: int = int_(
         2000,

@@ -169,7 +169,7 @@ class Controller(Cluster):
     def lost(self, broker_id: int, now: int) -> list[Any]:
         """The records that fence a broker whose session has expired or whose process has ended.
 
-        A process counts as ended when its connection has closed and cannot be reopened.
+        A process is considered dead when its connection has closed and cannot be reopened.
         """
         self._sessions.pop(broker_id, None)
         plan, broker = Plan(self), self.image.brokers.get(broker_id)

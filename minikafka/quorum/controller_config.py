@@ -7,7 +7,7 @@ from minikafka.log.config import BrokerLogConfig
 
 
 class ControllerConfig(BrokerLogConfig, kind="broker"):
-    """The controller's configs. They include the log configs, which provide topic defaults."""
+    """The controller's configs. These include the log configs, which provide topic defaults."""
 
     broker_session_timeout_ms: int = int_(
         9000,

@@ -130,7 +130,7 @@ def _elect(old: PartitionImage, new: PartitionImage, rules: Rules) -> tuple[int,
 
 
 class Plan:
-    """The records of one decision about partitions. Each change sees the earlier ones."""
+    """The records for one partition decision. Each change sees the earlier ones."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster

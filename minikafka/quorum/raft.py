@@ -135,7 +135,7 @@ class Context(Listener, Protocol):
     peers: Peers
     cluster_id: str
     bootstrap_ids: Sequence[int]
-    """Nodes besides the voters to ask who leads (`controller.quorum.bootstrap.servers`)."""
+    """Additional nodes to query for the leader (`controller.quorum.bootstrap.servers`)."""
 
     def emit(self, kind: str, **fields: Any) -> None: ...
 
@@ -481,7 +481,7 @@ class Raft:
     def is_caught_up(self) -> bool:
         """Whether the listener has all records that were committed when this node started.
 
-        Only a leader can tell which these are. The node's own snapshot may be much older.
+        Only a leader knows which those are. The node's own snapshot may be much older.
         """
         return self.leads or 0 < self._catch_up_offset <= self.delivery.offset
 

@@ -240,7 +240,7 @@ class ReplicatedLog:
         writer.publish()
 
     def prune(self, now: int) -> None:
-        """Delete the records that the second-latest snapshot covers."""
+        """Delete the records covered by the second most recent snapshot."""
         kept = [each.end_offset for each in self.snapshots.ids if each.end_offset > 0][-2:]
         if len(kept) == 2:
             start = max(kept[0], self.log.log_start_offset)

@@ -83,7 +83,7 @@ class Snapshots:
     ) -> tuple[bytes, list[tuple[int, BatchHeader]], int]:
         """Read batches from `position`: their bytes, their positions, and the next position.
 
-        There are none at the end of the file.
+        Returns no batches at the end of the file.
         """
         file = self.files.open(self.path(snapshot))
         data = file.read(position, READ_BYTES)

@@ -128,9 +128,9 @@ def listeners_of(endpoints: Iterable[Any]) -> tuple[Listener, ...]:
 
 
 class Quorum(NamedTuple):
-    """The voters from the record at `offset` on, and the level of `kraft.version`.
+    """The voters as of the record at `offset`, and the level of `kraft.version`.
 
-    At level 0 the voters are fixed by every node's config. From 1 on they are in the log.
+    At level 0 the voters are fixed by every node's config. From level 1, they are in the log.
     """
 
     offset: int

@@ -256,7 +256,7 @@ def verify(buffer: Buffer, position: int, header: BatchHeader) -> None:
 def _hop(buffer: Buffer, position: int, end: int, header: BatchHeader) -> None:
     """Skip from record to record by their lengths; `record_count` steps must end at `end`.
 
-    A negative length (an odd zigzag) is refused at the end. It still advances the position, so
+    A negative length (an odd zigzag) is rejected at the end. It still advances the position, so
     invalid data cannot prolong the loop.
     """
     left = header.record_count
@@ -297,7 +297,7 @@ def decompressed(
     header: BatchHeader,
     limit_bytes: int = DECOMPRESSED_LIMIT_BYTES,
 ) -> bytes:
-    """The encoded records in the batch at `position`, decompressed and with checked lengths.
+    """The encoded records in the batch at `position`, decompressed and with lengths checked.
 
     Raises BadCount, CorruptRecords, DecompressionTooLarge above `limit_bytes`, CodecNotAvailable.
     """

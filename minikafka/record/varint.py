@@ -62,6 +62,6 @@ def read_uvarint(data: bytes | bytearray | memoryview, position: int) -> tuple[i
 
 
 def read_varint(data: bytes | bytearray | memoryview, position: int) -> tuple[int, int]:
-    """The signed number at `position`, and the next position. Raises like `read_uvarint`."""
+    """The signed number at `position`, and the next position. Same errors as `read_uvarint`."""
     value, position = read_uvarint(data, position)
     return value >> 1 ^ -(value & 1), position

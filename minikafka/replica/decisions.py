@@ -71,7 +71,7 @@ class _Proposal(Generic[R]):
 
 
 class Decisions(Generic[R]):
-    """The decisions of one log, from `propose` to the response.
+    """Tracks one log's decisions, from `propose` to the response.
 
     `apply` applies a record, with its offset, to the leader's state as soon as it is appended.
     `follow` receives a decision's records and their base offset once they are committed.

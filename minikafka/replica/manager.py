@@ -58,7 +58,7 @@ _uuid = lru_cache(maxsize=1000)(uuid_from_text)
 
 
 class ReplicaManager:
-    """The partitions of this broker. `changed` wakes the requests that wait for a partition.
+    """This broker's partitions. `changed` wakes the requests waiting on a partition.
 
     Invariant: every partition that the image assigns to this broker has its log open.
     """
@@ -245,7 +245,7 @@ class ReplicaManager:
     def join(self, cluster: Cluster, now: int) -> None:
         """Start replicating with the roles in the image, which must be up to date from now on.
 
-        Called once, when the broker has registered and has read the metadata to its end.
+        Called once, when the broker has registered and has caught up with the metadata.
         """
         self.cluster = cluster
         timeout_ms = self.config.replica_socket_timeout_ms

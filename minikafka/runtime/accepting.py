@@ -119,7 +119,7 @@ class Acceptor:
         return self._count_by_host[host]
 
     def forget(self, host: str) -> None:
-        """Note that a connection from this host has closed."""
+        """Record that a connection from this host has closed."""
         self._count_by_host[host] -= 1
         if not self._count_by_host[host]:
             del self._count_by_host[host]

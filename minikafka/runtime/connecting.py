@@ -1,4 +1,4 @@
-"""Connects to a server by name: tries all its addresses, and uses the first that accepts.
+"""Connects to a server by name: tries all its addresses, and uses the first one that accepts.
 
       localhost:9092   127.0.0.1   refused immediately
                        ::1         accepts               ◄─ used

@@ -27,7 +27,7 @@ COMPRESS_BYTES_PER_US = {"gzip": 100.0, "snappy": 600.0, "lz4": 300.0, "zstd": 2
 
 @dataclass(frozen=True, slots=True)
 class Hardware:
-    """One machine. Rates are bytes per µs, which equals MB per second."""
+    """One machine. Rates are in bytes per µs, the same as MB per second."""
 
     request_us: float = 20.0
     cpu_bytes_per_us: float = 2_000.0

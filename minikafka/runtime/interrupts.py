@@ -2,7 +2,7 @@
 
 Python can raise KeyboardInterrupt between any two steps of the main thread. A node cannot recover
 from a half-finished turn, so while the main thread changes a node (`Host.entered`), the signal is
-only recorded. It is handled right afterwards.
+merely recorded. It is handled right afterwards.
 """
 
 from __future__ import annotations

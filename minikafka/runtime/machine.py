@@ -123,7 +123,7 @@ class SimulatedHost:
 
     @recorded
     def pause(self) -> None:
-        """Stop working, as SIGSTOP does. Connections stay open, and incoming messages wait."""
+        """Suspend the node, as SIGSTOP does. Connections stay open, and incoming messages wait."""
         if self.alive and not self.is_paused:
             self._sim.record(self.name, "paused", {})
             self.is_paused = True

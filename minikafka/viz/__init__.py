@@ -4,7 +4,7 @@
     story.py    converts a trace to columns of drawing data: the state after each event
     journeys.py a trace as messages, waits and marks, for the space-time diagram
     microscope.py the timeline of every record in a run, for the timing microscope
-    replay.py   a run that accepts faults and can be restored from a short text
+    replay.py   a run that accepts faults and can be restored from a short string
     scene.py    the state of a cluster at each moment of a trace, for the theatre
     twins.py    two settings under the same faults, over many seeds
     group_run.py, group_history.py   a consumer group in the simulator, and who owned what

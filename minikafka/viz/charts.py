@@ -1,6 +1,6 @@
 """Helpers for charts of measurements: a logarithmic axis and the stored tables.
 
-    ├────┼────┼────────┼────┼────┼────────┤      equal ratios have equal distances
+    ├────┼────┼────────┼────┼────┼────────┤      equal ratios span equal distances
     1    2    5       10   20   50      100
 
 The tables in measured/ hold only the values that are drawn. figures.py and the chapters draw them

@@ -93,9 +93,9 @@ def png_of_svg(browser: Browser, svg: str, scale: float = 1.5) -> bytes:
 
 
 def with_palette(page: Page, png: bytes) -> bytes:
-    """Convert a PNG to one byte per pixel. This shrinks a drawing to about a quarter.
+    """Convert a PNG to one byte per pixel. This shrinks a drawing by about 75%.
 
-    The 64 most frequent colours are kept. Other colours become the nearest of these.
+    The 64 most frequent colours are kept. Other colours map to the nearest of these.
     """
     made = page.evaluate(_PALETTE, base64.b64encode(png).decode())
     width, pixels = made["width"], base64.b64decode(made["pixels"])

@@ -10,7 +10,7 @@
 
 Files are opened only for reading, because a broker may be running. Batches get the same checks as
 in recovery (log/recovery.py): a batch must be complete, continue the previous offsets, and match
-its CRC. Unlike recovery, this reader continues after damage, so that the later headers can be
+its CRC. Unlike recovery, this reader continues past damage, so that the later headers can be
 shown.
 
 Above a known recovery point, a gap between two valid batches also counts as damage, unless the

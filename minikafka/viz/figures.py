@@ -2,7 +2,7 @@
 
 The theatre, the log strip and the space-time diagram show simulated runs. The charts show stored
 measurements (speed.py, libraries.py, trade.py, tuning.py). The visual language shows every symbol
-once, for LANGUAGE.md. The files depend neither on a clock nor on fonts, so a test can draw them
+once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can draw them
 again and compare the bytes.
 """
 

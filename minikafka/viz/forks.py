@@ -32,7 +32,7 @@ from minikafka.viz.playback import Playback, ms_of
 from minikafka.viz.replay import LINK, Act, Reached, Story, begin, stop
 
 CHECKPOINT_EVENTS = 1_000
-"""The distance between checkpoints. In a long run, it grows to a tenth of the events so far."""
+"""The interval between checkpoints. In a long run, it grows to a tenth of the events so far."""
 OVERTIME_MS = 15_000
 """A fork of a recorded program ends this long after the original, even if a call still blocks."""
 
@@ -149,7 +149,7 @@ def _stop_if_unfinished(world: _World) -> None:
 
 
 def _check_same(original: Simulator, repeated: Simulator) -> None:
-    """Raise CannotFork if the recording lacks something that the program did."""
+    """Raise CannotFork if the recording is missing something that the program did."""
     for one, two in zip_longest(original.trace or (), repeated.trace or ()):
         if one is None or two is None or not _is_same(one, two):
             at_ms = min(event.time for event in (one, two) if event) // MS
@@ -182,7 +182,7 @@ def _ends_story(frame: FrameType | None) -> bool:
 
 @cache
 def _only_returns(code: CodeType, offset: int) -> bool:
-    """Unknown instructions count as work, so a new Python may at worst disable checkpoints."""
+    """Unknown instructions count as work, so at worst a newer Python disables checkpoints."""
     bytecode: Any = dis.Bytecode(code)
     if any(handler.start <= offset < handler.end for handler in bytecode.exception_entries):
         return False

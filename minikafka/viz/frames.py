@@ -71,7 +71,7 @@ class Frames:
 
 
 def _walk(piece: Piece, depth: int = 0) -> Iterator[tuple[Piece, int]]:
-    """A piece and all its descendants, in the order of their bytes."""
+    """A piece and all its descendants, in byte order."""
     yield piece, depth
     for each in piece.pieces:
         yield from _walk(each, depth + 1)

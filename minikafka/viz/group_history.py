@@ -23,7 +23,7 @@ from minikafka.trace import Event, Trace
 
 HEARTBEATS = ("Heartbeat", "ConsumerGroupHeartbeat")
 LONG_POLL_GAP_MS = 500
-"""Shorter gaps between two polls are not shown."""
+"""Shorter gaps between polls are not shown."""
 
 
 class GroupCost(NamedTuple):
@@ -199,7 +199,7 @@ class GroupHistory:
             if fields["why"] != "left":
                 self.events.append((now, "lost", f"the group removes {name} ({fields['why']})"))
             elif owned:  # a member that closes gives up its partitions first
-                self.events.append((now, "lost", f"{name} has not polled in time and leaves"))
+                self.events.append((now, "lost", f"{name} fails to poll in time and leaves"))
         elif event.kind in ("high_watermark", "committed"):
             partition = self.partitions.get(f"{fields.get('topic')}-{fields.get('partition')}")
             if partition is None:

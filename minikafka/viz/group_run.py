@@ -1,4 +1,4 @@
-"""A consumer group in the simulator, with members that join, leave, die and become slow.
+"""A consumer group in the simulator, with members that join, leave, die and slow down.
 
     run = GroupRun(acts=((3_000, "join", "C"), (9_000, "kill", "B")))
     run.play("eager"), run.play("cooperative")       the same records and acts, in two simulators

@@ -369,7 +369,7 @@ def arranged(lanes: list[int], traffic: Mapping[tuple[int, int], int]) -> list[i
 
     `lanes` is in the order of the data flow: producers, brokers, consumers. Each round moves the
     lane that saves the most crossings, until no move helps. A message against the flow counts as
-    two more crossings.
+    two extra crossings.
     """
     flow = {lane: i for i, lane in enumerate(lanes)}
 

@@ -1,4 +1,4 @@
-"""Charts the records per second of four client libraries, from a stored `bench clients`.
+"""Charts the throughput of four client libraries, from a stored `bench clients`.
 
                           produce                        consume
                             1k      10k   100k              10k       100k    1M
@@ -8,7 +8,7 @@
                             │        │     │    ─◇         │          │       │  ─◇
 
 Each library has its own marker and lane, so none covers another. The marker shows the best round,
-and its line starts at the median. The scale is logarithmic, so equal ratios have equal distances at
+and its line starts at the median. The scale is logarithmic, so equal ratios span equal distances at
 every record size.
 
     minikafka bench clients --json build/clients.json

@@ -209,7 +209,7 @@ class Measured:
 
 @dataclass(slots=True)
 class Run:
-    """The run of one configuration. `arrivals`, `taken` (when `send` accepted the record),
+    """One configuration's run. `arrivals`, `taken` (when `send` accepted the record),
     `acknowledged` and `polled` hold one time per record."""
 
     settings: Settings

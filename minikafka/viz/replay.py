@@ -124,7 +124,7 @@ class Act(NamedTuple):
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        """The ids of the nodes that this act needs."""
+        """The ids of the nodes that this act involves."""
         if self.what in FOR_ALL or self.what in FOR_MESSAGES:
             return ()
         return (self.broker, self.other) if self.other or self.what in FOR_LINKS else (self.broker,)

@@ -55,7 +55,7 @@ LINK_BEATS = {
 }
 
 Row = list[Any]
-"""A time, and the values that are valid from then on."""
+"""A time, and the values that take effect then."""
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""The parts of a picture: plain shapes, colours by token name, and numbers with one decimal.
+"""The parts of a picture: plain shapes, colours by token name, and numbers to one decimal place.
 
     picture = Picture(400)
     picture.rect(0, 0, 40, 12, fill="batch")          # a token of theme.py, not a colour
@@ -18,7 +18,7 @@ Attributes = dict[str, float | str]
 
 
 def rounded(value: float) -> float:
-    """Round to one decimal. Halves round up, as in JavaScript."""
+    """Round to one decimal place. Halves round up, as in JavaScript."""
     return floor(value * 10 + 0.5) / 10
 
 
@@ -80,5 +80,5 @@ class Picture:
 
 
 def number(value: float) -> str:
-    """One decimal at most: `12`, `12.5`."""
+    """At most one decimal place: `12`, `12.5`."""
     return f"{rounded(value):.1f}".removesuffix(".0")

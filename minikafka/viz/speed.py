@@ -90,7 +90,7 @@ def axis(ratios: dict[str, dict[str, float]], left: float, right: float) -> LogS
 
 
 def places() -> list[tuple[str, str, float]]:
-    """The measure, colour and centre of each row. The last position is the end of the plot."""
+    """The metric, colour and centre of each row. The last position is the end of the plot."""
     found, y = [], TOP + GAP
     for colour, measures in GROUPS:
         for measure in measures:
@@ -168,7 +168,7 @@ def in_words(ratios: dict[str, dict[str, float]]) -> str:
     sentences = [
         f"{MEASURES[m]} {short(ratios[m]['best'])} ({short(ratios[m]['median'])})" for m in drawn
     ]
-    return f"Times better than Apache Kafka, best (median): {'; '.join(sentences)}"
+    return f"Performance relative to Apache Kafka, best (median): {'; '.join(sentences)}"
 
 
 if __name__ == "__main__":

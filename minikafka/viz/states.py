@@ -7,7 +7,7 @@
         └──────(4)──────┘                             …
 
 States are drawn in a row in the order of their Enum. An arrow to the next state is straight. One
-that skips states passes above the row, and one that goes back passes below. Each is numbered after
+that skips states passes above the row, and one that goes back passes below. Its number refers to
 its reason in the list below the picture.
 """
 

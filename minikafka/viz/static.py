@@ -36,7 +36,7 @@ def log_strip_svg(
     numbered: Sequence[str] = (),
     tokens: dict[str, str] = LIGHT,
 ) -> str:
-    """The log strip at a moment (the last one by default), byte-stable.
+    """The log strip at a moment (the last one by default). Output is reproducible.
 
     `numbered` names the anchors that carry the numbers of a look-for list, in order.
     """

@@ -372,7 +372,7 @@ class _StoryBuilder:
         self._set_state(event, "stops cleanly", DOWN)
 
     def on_crashed(self, _: int, event: Event) -> None:
-        self._set_state(event, "crashes: only flushed data is sure to survive", DOWN)
+        self._set_state(event, "crashes: only flushed data is guaranteed to survive", DOWN)
 
     def on_killed(self, _: int, event: Event) -> None:
         self._set_state(event, "is killed: all written data stays on its disk", DOWN)
@@ -555,7 +555,7 @@ class _StoryBuilder:
         base = event.what["base_offset"]
         alive = [b for b, gone in _pairs(lane.segments) if gone == NEVER_ENDED]
         if base not in alive:
-            text = f"{self._label(lane)}: the open file is closed, {file_name(base)} begins"
+            text = f"{self._label(lane)}: the open file is closed and {file_name(base)} begins"
             moment = self.moment(event, index, text if alive else f"{file_name(base)} begins")
             _open(lane, moment, base, roll=True)
 

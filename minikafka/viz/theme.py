@@ -1,6 +1,6 @@
 """The design tokens: one table, read by CSS, SVG and plotly.
 
-Five ideas have a colour. Each also has a shape, so that no reader depends on colour:
+Five concepts are colour-coded. Each also has a shape, so colour is never the only cue:
 
     write    a producer, a batch that lands      nib: points out or down
     commit   high watermark, acknowledged        solid post, filled flag, tick
@@ -8,7 +8,7 @@ Five ideas have a colour. Each also has a shape, so that no reader depends on co
     rule     leader, epoch, vote                 crown, ribbon, circle
     lost     crash, cut, drop                    cross, crack, dashes
 
-Waiting is hatched in `edge`, and a selection uses `ink`. Each idea has three tokens: the plain one
+Waiting is hatched in `edge`, and a selection uses `ink`. Each concept has three tokens: a plain one
 for marks and lines, `-text` for text, and `-soft` for backgrounds. tests/viz/test_theme.py checks
 that text has a contrast of 4.5 : 1 and marks 3 : 1, and that readers without red or green cones can
 tell any two marks apart (Viénot et al. 1999, OKLab).
@@ -44,7 +44,7 @@ DARK = {
 DARK_OF = {LIGHT[name]: DARK[name] for name in LIGHT}
 """The dark theme's colour for each colour of the light theme."""
 MARKS = ("write", "commit", "read", "rule", "lost", "edge")
-"""The colours that distinguish the ideas. The colour-vision test compares them."""
+"""The colours that distinguish the concepts. The colour-vision test compares them."""
 
 SANS = (
     'Inter, system-ui, -apple-system, "Segoe UI", Roboto, "Helvetica Neue", "Noto Sans", '

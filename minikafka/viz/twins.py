@@ -1,4 +1,4 @@
-"""Two settings under the same arrivals and faults, over many seeds: how often is a record lost?
+"""Two settings with the same arrivals and faults, over many seeds: how often is a record lost?
 
       runs that lose at least n records
 
@@ -59,7 +59,7 @@ class Twin:
         return [run.lost for run in self.runs]
 
     def share(self, least: float, of: str = "lost") -> float:
-        """The share of runs in which the measure `of` is at least `least`."""
+        """The share of runs in which the metric `of` is at least `least`."""
         return fmean(getattr(run, of) >= least for run in self.runs)
 
     def spread(self, least: float, of: str = "lost") -> tuple[float, float]:
@@ -93,7 +93,7 @@ class Twins:
         return f"{self.a}\n{self.b}"
 
     def figure(self, title: str = "", *, of: str = "lost") -> Figure:
-        """The share of runs in which a measure is at least n, with its confidence interval."""
+        """The share of runs in which a metric is at least n, with its confidence interval."""
         from plotly.graph_objects import Scatter
 
         from minikafka.viz.plots import Chart

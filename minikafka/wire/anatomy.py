@@ -182,7 +182,7 @@ class _Walk:
                     pieces.append(self.group(group, cls, version))
                 if why or self.at != end:
                     follow = _bytes_follow(end - self.at)
-                    raise ValueError(why or f"{follow} the message; surplus bytes are ignored")
+                    raise ValueError(why or f"{follow} the message; extra bytes are ignored")
         except (StructError, IndexError, RecordError, ValueError) as error:
             return self.given_up(f"{error}")
         return Piece(name, 0, end, pieces=pieces)

@@ -497,7 +497,7 @@ class _Encoder(_Source):
         self(rf'out.append(b"\0" if {all_default} else {self.tags(cls, tagged)}({o}))')
 
     def refuse(self, cls: type[Struct], field: Field, value: str) -> None:
-        """Refuse a value that this version cannot hold."""
+        """Reject a value that this version cannot hold."""
         with self.block(f"if not ({self.is_default(cls, field, value)}):"):
             self(f"refuse_value('{cls.__name__}.{field.name}', {value}, {self.version})")
 

@@ -11,7 +11,7 @@ As in h11, each connection is an object that does no I/O. Data may arrive in pie
 size, and memory is only allocated for received bytes. Responses do not identify their API, but they
 arrive in request order, so the client keeps a queue of pending requests.
 
-Like Apache Kafka, both ends accept some incorrect frames. They ignore bytes after the last field
+Like Apache Kafka, both ends accept some invalid frames. They ignore bytes after the last field
 and unknown tagged fields, and replace each invalid byte in a string with U+FFFD. All other errors
 raise MalformedFrame and are fatal: after an invalid length, the next frame cannot be
 found.

@@ -181,7 +181,7 @@ class ErrorCode(IntEnum):
     TELEMETRY_TOO_LARGE = 118, "The pushed metrics are too large."
     INVALID_REGISTRATION = 119, "The controller rejected the broker's registration."
     TRANSACTION_ABORTABLE = 120, "The transaction has failed; abort it and continue."
-    INVALID_RECORD_STATE = 121, "The shared record is not in a state to be acknowledged."
+    INVALID_RECORD_STATE = 121, "The shared record's state does not allow acknowledgement."
     SHARE_SESSION_NOT_FOUND = 122, "The broker has dropped this share session.", _LATER
     INVALID_SHARE_SESSION_EPOCH = 123, "The share session expects a different epoch.", _LATER
     FENCED_STATE_EPOCH = 124, "The share group's state has a newer epoch."

@@ -112,7 +112,7 @@ class _Compiled(dict[int, F], Generic[F]):
 
 
 class Message(Struct):
-    """A request, a response, or a record with a version."""
+    """A request, a response, or a versioned record."""
 
     API_KEY: ClassVar[int]
     """The API key or metadata record type, or -1 if there is none."""
@@ -158,7 +158,7 @@ _range = versions  # `versions` is also the name of an option above
 def encode(message: Message, version: int) -> list[Part]:
     """Encode a message as a list of parts to send in order.
 
-    The first part is bytes. Records of more than 4 KB are not copied: they are separate parts, as a
+    The first part is bytes. Records larger than 4 KB are not copied: they are separate parts, as a
     buffer or as a slice of a file. Raises UnsupportedVersion if the version does not exist or
     cannot hold a value, and ValueError if a number or a string is too large for its field.
     """

@@ -234,7 +234,7 @@ LogStrip(
 #    happens immediately. In a cluster, other brokers have to copy it first.
 # 3. `audit` does not read, so its **lag** grows. The lag is the high watermark minus the position.
 # 4. When a segment's newest record is an hour old (`retention.ms`), the broker **deletes the whole
-#    segment**. In the end, the logs start at offsets 8 and 5. `audit` is still at 3 and 1, so it
+#    segment**. By the end, the logs start at offsets 8 and 5. `audit` is still at 3 and 1, so it
 #    has missed records. Kafka does not wait for slow consumers.
 #
 # You can print the same picture as text, for a terminal or a test:

@@ -295,7 +295,7 @@ ours, theirs, agreed
 # %%
 predict(
     "01.c",
-    "A topic with 1,000 keys grows from 2 to 3 partitions. How many keys go to another "
+    "A topic with 1,000 keys grows from 2 to 3 partitions. How many keys map to a different "
     "partition from now on?",
     ["none, a key stays where it is", "about 333", "about 650"],
 )
@@ -310,7 +310,7 @@ reveal("01.c", f"about {moved // 10 * 10}")
 # About 650. Two out of three keys move, because dividing by 3 gives them a different remainder.
 # </details>
 #
-# **Records that are already written stay where they are.** A key that moves therefore has its old
+# **Existing records stay where they are.** A key that moves therefore has its old
 # records in one partition and its new records in another, and Kafka guarantees no order between
 # them. In the next cell, carol orders a cake, the topic grows, and she cancels the order.
 
@@ -360,7 +360,7 @@ LogStrip(
 # - Add partitions only to topics whose records can be processed in any order.
 # - Create a new, larger topic, and switch to it at a planned time.
 #
-# So far, we have treated a log as a list. It is really stored in files, and files fill up, get
+# So far, we have treated a log as a list. It is actually stored in files, and files fill up, get
 # damaged and are deleted. [Chapter 02](02_segments_and_indexes.ipynb) looks at them.
 
 # %% [markdown]
@@ -463,7 +463,7 @@ check("01.3", place)
 #   In this chapter, one broker hosts them all.
 # - **A slow broker gets fewer keyless records.** Both Kafka's producer and ours prefer partitions
 #   with few waiting batches. You cannot see that with one broker.
-# - **Consumers are slow to see new partitions**, after up to five minutes (`metadata.max.age.ms`).
+# - **Consumers are slow to see new partitions**: it can take five minutes (`metadata.max.age.ms`).
 #   With the default `auto.offset.reset=latest`, a consumer starts at the end of the new partition
 #   and misses its first records.
 # - **Retries can break the order within a partition**, if a batch fails and the next one succeeds.

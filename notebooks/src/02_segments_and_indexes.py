@@ -182,7 +182,7 @@ search
 at_ms = 1_500_000
 SegmentBrowser(
     "meter-0", files=broker.files, timestamp_ms=at_ms,
-    title="What was written from minute 25 on?",
+    title="What has been written since minute 25?",
     settings="Topic meter; this run's clock started at 0",
     caption="seed 4",
 )  # fmt: skip

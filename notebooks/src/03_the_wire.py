@@ -183,12 +183,12 @@ WireExplorer(
 # 2. The 61-byte **batch** header comes before them. It has one checksum for the rest of the batch.
 #    The broker verifies the checksum and stores the records as they are.
 # 3. **The lengths in a record are varints**, so the length of `two teas` takes one byte instead of
-#    four. That byte is `10`, which is 16 and not 8. Lengths are doubled to leave room for -1, which
+#    four. That byte is `10`, which is 16, not 8. Lengths are doubled to leave room for -1, which
 #    means null (see exercise 3). The length of the whole record, 25, is written as `32`.
 # 4. The line beside the version buttons says what a version changed. Version 13 replaces the
 #    topic's name with a 16-byte **id**. A topic that is deleted and recreated gets a new id.
 # 5. Version 9 is the first *flexible* version. Its lengths are shorter, and `tagged fields` leave
-#    room for future additions. These lengths are stored plus one, so that 0 can mean null.
+#    room for future additions. Each is stored as length + 1, so that 0 can mean null.
 # 6. `acks` is -1, which means *all*.
 #
 # | term | meaning | in Python |
@@ -355,7 +355,7 @@ explorer
 # %% [markdown]
 # Choose a byte and press **C** to corrupt it. Then press **A** to fill the whole map.
 #
-# 1. **Σ, 66 bytes: the checksum fails.** It protects the batch from `attributes` to the end. The
+# 1. **Σ, 66 bytes: the checksum fails.** It covers the batch from `attributes` to the end. The
 #    broker returns `CORRUPT_MESSAGE`, keeps the connection open, and writes nothing. (The checksum
 #    does not cover `magic`, but a wrong `magic` gives the same error.)
 # 2. **!, 25 bytes: a value is invalid.** There is no topic `nrders`, no partition 1, and no `acks`

@@ -44,7 +44,7 @@ till = sim.producer(client_id="till")
 till.send("orders", b"one tea").result()  # the first send also fetches metadata
 
 # %%
-predict("04.a", "A round trip takes about 0.5 ms. After how many ms is the record acknowledged?")
+predict("04.a", "A round trip takes about 0.5 ms. How many ms until the record is acknowledged?")
 
 # %%
 began, seen = sim.now, len(sim.trace)
@@ -162,7 +162,7 @@ crowd.result.a.batches
 # %%
 predict(
     "04.c",
-    "Half of the records are acknowledged sooner than p50. Which linger.ms gives the smaller p50?",
+    "p50 is the median acknowledgement latency. Which linger.ms gives the smaller p50?",
     ["0 ms, without waiting", "1 ms, with a little waiting"],
 )
 
@@ -418,7 +418,7 @@ closed = [(e.what["reason"], e.what["records"]) for e in sim.trace.of("batch_clo
 [future.result().offset for future in futures], closed
 
 # %% [markdown]
-# All records arrived in order. It only took a few more requests.
+# All records arrived in order. It just took a few more requests.
 #
 # An acknowledged record has not been read yet, so we have seen only half of its latency. The next
 # chapter shows how the consumer waits.

@@ -49,7 +49,7 @@ billing.poll(timeout_ms=100)
 # %%
 predict(
     "05.a",
-    "fetch.max.wait.ms is 500. The order is written after 300 ms. After how many ms does billing "
+    "fetch.max.wait.ms is 500. The order is written after 300 ms. How many ms does billing take to "
     "get it?",
     [300, 500, 800],
 )
@@ -136,7 +136,7 @@ print(f"B: {b.fetches} fetches, {b.fetches_because}, polled p50 {b.polled.p50:.1
 #
 # | term | meaning | in Python |
 # |---|---|---|
-# | fetch | a request for the records from an offset on | `FetchRequest` |
+# | fetch | a request for records, starting at an offset | `FetchRequest` |
 # | parked | waiting at the broker for records | event `parked` |
 # | long poll | a request whose response waits until there is data | `fetch_max_wait_ms` |
 # | poll | the call that returns fetched records to the program | `consumer.poll(…)` |

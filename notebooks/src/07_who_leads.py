@@ -95,7 +95,7 @@ reveal("07.a", winners.get(2, "nobody"))
 # <details><summary>The answer, and why</summary>
 #
 # Nobody. Each candidate has voted for itself and must refuse the other. A leader still needs two of
-# three votes, although the third controller is down. This is a **split vote**.
+# three votes, even though the third controller is down. This is a **split vote**.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
@@ -230,7 +230,7 @@ TwoTheatres(
 # %% [markdown]
 # In A, one controller out of three is not a majority. The partition keeps its leader until 5 s,
 # because records do not pass through the controllers. But when that leader fails, it cannot be
-# replaced, although broker 1 is in sync. In B, three of five controllers are left, and broker 1
+# replaced, even though broker 1 is in sync. In B, three of five controllers are left, and broker 1
 # takes over.
 #
 # **Three controllers tolerate one failure, and five tolerate two.** Four tolerate only one, because

@@ -74,7 +74,7 @@ crash
 #
 # ## A leader is isolated
 #
-# Now broker 3 keeps running, but from 3 s on it cannot reach the other two. The controllers cannot
+# Now broker 3 keeps running, but after 3 s it cannot reach the other two. The controllers cannot
 # tell whether it has crashed. This is the cluster eight seconds later.
 
 # %%
@@ -178,7 +178,7 @@ reveal("08.b", "no" if election.prices[1].lost else "yes")
 # <details><summary>The answer, and why</summary>
 #
 # No. Broker 2 becomes the leader without the orders from 2 s to 4 s. Broker 1 returns as a
-# follower, so it deletes them too. They are lost, although they were acknowledged with `acks=all`.
+# follower, so it deletes them too. They are lost despite being acknowledged with `acks=all`.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}

@@ -159,4 +159,4 @@ def test_it_says_that_java_is_missing(
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients", "--rounds", "2"])
     complaint = capsys.readouterr().err
-    assert "`java` was not found; --alone measures without it" in complaint
+    assert "`java` was not found; use --alone to run without it" in complaint

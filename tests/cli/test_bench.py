@@ -110,7 +110,7 @@ def test_without_java_a_benchmark_says_how_it_can_be_had(
     with pytest.raises(SystemExit) as ended:
         main(["bench", name])
     assert ended.value.code == 1
-    assert "--alone measures without it" in capsys.readouterr().err
+    assert "use --alone to run without it" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("name", ["clients", "trade", "tuning"])

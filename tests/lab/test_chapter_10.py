@@ -26,7 +26,7 @@ def last(log: list) -> list:
         ("10.2", lambda log, _: last(log)[::-1], "their order"),
         ("10.2", lambda log, _: [(i, *e[1:]) for i, e in enumerate(last(log))], "keeps its offset"),
         ("10.3", COMPACT | {"segment.ms": 60_000}, "can still be read"),
-        ("10.3", {"retention.ms": 60_000, "segment.ms": 60_000}, "Bob's address is lost"),
+        ("10.3", {"retention.ms": 60_000, "segment.ms": 60_000}, "Bob's address was lost"),
         ("10.3", PROMPT, "still there after an hour"),
         ("10.3", PROMPT | {"delete.retention.ms": 0}, "misses the tombstone"),
     ],

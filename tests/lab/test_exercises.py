@@ -53,7 +53,7 @@ def test_three_files() -> None:
 
 @pytest.mark.parametrize(
     ("answer", "hint"),
-    [(16_000, "ten seconds' worth was free"), (3_000, "How far are"), ("6000", "not '6000'")],
+    [(16_000, "ten seconds' worth was free"), (3_000, "How far above"), ("6000", "not '6000'")],
 )
 def test_how_long(answer: object, hint: str) -> None:
     verdict = check("20.1", answer)

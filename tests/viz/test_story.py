@@ -34,7 +34,7 @@ append              orders-1: 1 record at 0, 73 B
 high_watermark      orders-1: high watermark 1, 0 committed
 batch_acknowledged  till learns that orders-1 holds 0
 position            billing has read 0..2 of orders-0
-roll                orders-0: the open file is closed, …0003.log begins
+roll                orders-0: the open file is closed and …0003.log begins
 produce             till sends 2 records to orders-0
 append              orders-0: 2 records at 3..4, 85 B
 high_watermark      orders-0: high watermark 5, 3..4 committed
@@ -49,7 +49,7 @@ log_start_offset    orders-0: the log now starts at 3 (retention.ms)
 segment_deleted     orders-0: …0000.log is deleted (retention.ms)
 produce             till sends 2 records to orders-0
 append              orders-0: 2 records at 9..10, 85 B
-crashed             broker-1 crashes: only flushed data is sure to survive
+crashed             broker-1 crashes: only flushed data is guaranteed to survive
 started             broker-1 starts
 recovered           orders-0 is recovered up to 9; 9..10 lost
 truncate            orders-0 is truncated to 8; 8 lost

@@ -169,7 +169,7 @@ def test_a_frame_that_is_cut_or_lies_is_told_as_far_as_it_goes() -> None:
     assert [piece.value for piece in named(cut, "timeout_ms")] == ["30000"]
     assert (
         unread(dissect_request(frame + b"x"))
-        == "1 byte follows the message; surplus bytes are ignored"
+        == "1 byte follows the message; extra bytes are ignored"
     )
     chance = random.Random(3)
     for _ in range(2_000):

@@ -156,7 +156,7 @@ def test_kio_reads_what_we_write_and_writes_what_we_read(cls, version, data):
     write(written, theirs)
     assert written.getvalue() == wire
     assert decode(cls, version, wire, exact=True) == message
-    assert decode(cls, version, wire + b"\0\1\xff") == message  # surplus bytes are ignored
+    assert decode(cls, version, wire + b"\0\1\xff") == message  # extra bytes are ignored
 
     assert through_a_connection(message, version) == message
     for end in {0, 1, len(wire) // 2, len(wire) - 1} & set(range(len(wire))):

@@ -1,4 +1,4 @@
-"""ElectLeaders: elect the preferred replica of partitions or, if unclean, any live replica.
+"""ElectLeaders: elect each partition's preferred replica or, if unclean, any live replica.
 
 Versions: 0 to 2. KIPs: KIP-183, KIP-460 (unclean elections).
 """

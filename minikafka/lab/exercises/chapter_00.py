@@ -1,4 +1,4 @@
-"""Exercises for chapter 00, the whole game: positions, reading again, files."""
+"""Exercises for chapter 00, the whole game: positions, rereading, files."""
 
 from __future__ import annotations
 

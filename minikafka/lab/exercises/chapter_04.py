@@ -20,7 +20,7 @@ def how_much_memory(answer: Any) -> Verdict:
     if answer is ...:
         return not_yet("enter a number. How many bytes arrive per second?")
     if answer == 1_000_000:
-        return not_yet("that lasts for one second.")
+        return not_yet("that is only enough for one second.")
     if answer != 10_000_000:
         return not_yet(f"it is not {answer!r}. Multiply the rate, the record size and the time.")
     return accepted("10,000,000 bytes hold ten seconds' worth of records.")
@@ -53,7 +53,7 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
 
 
 def back_pressure(answer: Callable[[Producer, list[bytes]], None]) -> Verdict:
-    """04.3: every value arrives once and in order, although `send` raises."""
+    """04.3: every value arrives once and in order, even when `send` raises."""
     sim = Simulator(seed=24)
     broker = sim.broker()
     sim.admin().create_topics([NewTopic("log", configs={"flush.messages": "1"})])

@@ -31,7 +31,7 @@ def when(answer: Any) -> Verdict:
 
 
 def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
-    """05.2: read to the end, although polls are small and a producer keeps writing."""
+    """05.2: read to the end, even though polls are small and a producer keeps writing."""
     sim = Simulator(seed=25)
     sim.broker()
     sim.admin().create_topics([NewTopic("notes", partitions=2)])
@@ -56,13 +56,13 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
     try:
         found = [record.value for record in answer(consumer)]
     except TimeoutError:
-        return not_yet("it ran for more than a second, because a producer keeps writing.")
+        return not_yet("it ran for more than a second, because a producer kept writing.")
     missing = sorted({b"%d" % number for number in range(60)} - set(found))
     if missing:
         return not_yet(f"{len(missing)} of 60 records are missing; one poll returns at most 7.")
     if len(set(found)) < len(found) - found.count(b"later"):
         return not_yet("some records were read twice.")
-    return accepted("it read all 60 records and stopped, although a producer keeps writing.")
+    return accepted("it read all 60 records and stopped, even though a producer kept writing.")
 
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:

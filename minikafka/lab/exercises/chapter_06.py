@@ -94,7 +94,7 @@ def lose_one(sim: Simulator) -> Verdict:
         return not_yet("the till must use acks=1.")
     acknowledged, lost, *_ = scene(trace).price
     if lost:
-        return accepted(f"{lost} of {acknowledged} acknowledged orders are lost.")
+        return accepted(f"{lost} of {acknowledged} acknowledged orders were lost.")
     if not trace.of("killed", "crashed", "paused", "cut"):
         return not_yet("nothing has happened to any broker. Click one in the theatre.")
     leaders = {event.node for event in trace.of("leads") if event.what["topic"] == "orders"}

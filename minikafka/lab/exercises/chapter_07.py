@@ -126,7 +126,7 @@ def two_changes(sim: Simulator) -> Verdict:
     if not served:
         return not_yet("after the second change no order was acknowledged. Do it earlier.")
     who = " → ".join([leads[0].node, *(event.node for event in changes)])
-    return accepted(f"{who}, and no acknowledged record is lost.")
+    return accepted(f"{who}, and no acknowledged record was lost.")
 
 
 EXERCISES: dict[str, Judge] = {"07.1": votes, "07.2": split_vote, "07.3": two_changes}

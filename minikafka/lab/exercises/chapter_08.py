@@ -26,7 +26,7 @@ def who_leads(answer: Any) -> Verdict:
 
 
 def unclean_loss(sim: Simulator) -> Verdict:
-    """08.2: an unclean election loses records, although no follower was killed."""
+    """08.2: an unclean election loses records, even though no follower was killed."""
     from minikafka.viz.scene import scene
 
     trace = sim.trace
@@ -67,9 +67,9 @@ def two_elections(answer: Theatre | str) -> Verdict:
         times = "changed once" if changes else "did not change"
         return not_yet(f"the quorum leader {times}. An election needs a majority.")
     if price.lost:
-        return not_yet(f"{price.lost} acknowledged records are lost.")
+        return not_yet(f"{price.lost} acknowledged records were lost.")
     return accepted(
-        f"{changes} changes, and all {price.acknowledged} acknowledged records are there."
+        f"{changes} changes, and all {price.acknowledged} acknowledged records survived."
     )
 
 

@@ -46,7 +46,7 @@ def one_repeat(handle: Callable[..., object]) -> Verdict:
             if len(billed) > ORDERS + 1:
                 twice = sorted({each for each in billed if billed.count(each) > 1})
                 return not_yet(f"{crash}, and {twice} were billed twice.")
-    return accepted("none of four crashes skipped an order, and each repeated at most one.")
+    return accepted("none of the four crashes skipped an order, and each repeated at most one.")
 
 
 def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool) -> list[int]:
@@ -113,7 +113,7 @@ def deploy(view: GroupView) -> Verdict:
         return not_yet("at the end of the run, two new members have to share all partitions.")
     if history.cost.unread_s >= MAX_UNREAD_S:
         return not_yet(f"{unread}. What does the group wait for in the longest gap?")
-    return accepted(f"A and B are replaced, and {unread}.")
+    return accepted(f"A and B were replaced, and {unread}.")
 
 
 EXERCISES: dict[str, Judge] = {

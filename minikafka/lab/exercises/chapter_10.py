@@ -92,7 +92,7 @@ def forget(answer: Mapping[str, Any]) -> Verdict:
     producer.send("customers", None, b"ada")
     soon, later, last = after(10), after(20), after(30)
     if b"bob" not in dict(last):
-        return not_yet("Bob's address is lost. Retention deletes old records of all keys.")
+        return not_yet("Bob's address was lost. Retention deletes old records of all keys.")
     if (b"ada", b"1 Mill Lane") in soon:
         return not_yet(
             "Ada's address can still be read after 10 minutes. Is the tombstone's segment "

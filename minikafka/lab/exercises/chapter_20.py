@@ -17,7 +17,7 @@ def _throttle_time(answer: Any) -> Verdict:
     if answer == 16_000:
         return not_yet("that is how long 8,000 bytes take, but ten seconds' worth was free.")
     if answer != 6_000:
-        return not_yet(f"not {answer!r}. How far are 8,000 bytes in 10 s above 500 per second?")
+        return not_yet(f"not {answer!r}. How far above 500 per second is 8,000 bytes in 10 s?")
     return accepted("the rate is 60 % too high, and 60 % of ten seconds is 6,000 ms.")
 
 

@@ -50,7 +50,7 @@ class Compaction(Played, files="compaction"):
         return still_svg("compaction", width=width, story=self.story, frame=self._frame)
 
     def text(self) -> str:
-        """The current frame in words."""
+        """A description of the current frame."""
         return str(run("compaction", "describe", story=self.story, frame=self._frame))
 
     @property

@@ -80,7 +80,7 @@ class GroupView(Played, files="group_view"):
         return self._runs[-1]
 
     def act(self, at_ms: int, what: str, member: str = "") -> None:
-        """Add an act. A member that joins gets the next name, unless it has one."""
+        """Add an act. A member that joins gets the next name, unless it already has one."""
         run, acts = self.run, self.run.acts
         if what == "join" and not member:
             used = {name for _, _, name in acts}

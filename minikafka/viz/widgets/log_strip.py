@@ -25,7 +25,7 @@ MAX_LOOK_FOR = 5
 class LogStrip(Played, files="log_strip"):
     """Segments, offsets, log end, high watermark, log start and readers, as a trace plays.
 
-    It zooms from single records to whole files. If the partitions do not fit the frame, all but one
+    It zooms from single records to whole files. If the partitions overflow the frame, all but one
     are collapsed.
 
     `topics` selects the topics (by default, all but internal ones). `look_for` replaces the
@@ -124,7 +124,7 @@ def _appends(story: Story) -> Iterator[LookFor]:
 
 
 def _lags(story: Story) -> Iterator[LookFor]:
-    """Readers at the end of the run, the one with the largest lag first."""
+    """Readers at the end of the run, largest lag first."""
     readers = [
         (max(0, lane.high_watermark.last - position.last), name, position.last, lane)
         for lane in story.lanes

@@ -73,7 +73,7 @@ class Pipelines(Widget, files="pipelines"):
         return svg(self._still(width))
 
     def text(self) -> str:
-        """Both moments in words, with all counts."""
+        """A description of both moments, with all counts."""
         return self._still(720).label
 
     def _still(self, width: int) -> Picture:
@@ -82,7 +82,7 @@ class Pipelines(Widget, files="pipelines"):
         )
 
     def _moments(self) -> list[Moment]:
-        """The start and the current moment. Without any action, show the effect of a failure."""
+        """The start and the current moment. With no actions, show the effect of a failure."""
         start: Moment = (f"At the start, after {START} s", [], START)
         if self.acts:
             return [start, (f"After {self.tick} s", self.acts, self.tick)]

@@ -85,7 +85,7 @@ class SegmentBrowser(Played, files="segment_browser"):
 
     @property
     def steps(self) -> list[str]:
-        """The steps of the search, in words."""
+        """A description of each search step."""
         return [step["words"] for step in self.answer["steps"]]
 
     @traitlets.observe("by", "value")

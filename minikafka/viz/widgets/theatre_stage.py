@@ -68,7 +68,7 @@ class Stage(Widget):
     response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The id of that request, and an "error" that is empty on success."""
     scope = traitlets.Unicode().tag(sync=True)
-    """Where a token finds the story: "anywhere", "notebook" or "nowhere"."""
+    """Where a token can resolve the story: "anywhere", "notebook" or "nowhere"."""
     problem = traitlets.Unicode().tag(sync=True)
     """Why the run cannot fork. Empty if it can."""
     asked = traitlets.Unicode().tag(sync=True)
@@ -182,7 +182,7 @@ class Stage(Widget):
 
 
 def scope_of(story: Callable[..., object]) -> str:
-    """Where a token finds this story."""
+    """Where a token can resolve this story."""
     try:
         if find(name_of(story)) is story:
             return "notebook" if story.__module__ == "__main__" else "anywhere"

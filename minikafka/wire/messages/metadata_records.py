@@ -171,7 +171,7 @@ class DelegationTokenRecord(Message, api_key=10, versions="0", flexible="0+"):
 
 
 class UserScramCredentialRecord(Message, api_key=11, versions="0", flexible="0+"):
-    """The data that verifies a user's password (KIP-900)."""
+    """The data used to verify a user's password (KIP-900)."""
 
     name: str = string()
     mechanism: int = int8()
