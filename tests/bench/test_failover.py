@@ -103,4 +103,4 @@ def test_the_help_names_every_fault(capsys: pytest.CaptureFixture[str]) -> None:
     assert not [name for name in FAULTS if name not in told]
     with pytest.raises(SystemExit, match="2"):
         main(["bench", "failover", "--fault", "flood"])
-    assert "no fault flood; choose from: leader, controller" in capsys.readouterr().err
+    assert "unknown fault flood; choices: leader, controller" in capsys.readouterr().err

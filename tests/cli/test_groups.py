@@ -276,7 +276,7 @@ MISTAKES = [
     ("reset known --partition 7 --to end", 1, "known has no committed offsets for partition 7"),
     ("reset known orders --to +1", 1, "orders-1 has no committed offset to shift"),
     ("reset known --to sometime", 2, "'sometime' is not beginning, end, an offset, a distance"),
-    ("reset known --to @sometime", 2, "'sometime' is not a time such as 2026-12-31T23:59"),
+    ("reset known --to @sometime", 2, "'sometime' is not a valid time; use 2026-12-31T23:59"),
     ("reset known", 2, "Missing option '--to'"),
 ]
 

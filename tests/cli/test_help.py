@@ -78,7 +78,7 @@ SUGGESTIONS = [
     ("consume t --group g --from 5", "`minikafka groups reset g --to POSITION`"),
     ("consume t --group g --partition 0", "the group assigns the partitions"),
     ("consume t --set group.id=g", "use --group"),
-    ("consume t --timeout 5", "no option --timeout; usage: minikafka consume"),
+    ("consume t --timeout 5", "unknown option --timeout; usage: minikafka consume"),
     ("kafka-consumer-groups", "`minikafka groups`"),
     ("group list", "`minikafka groups`"),
     ("groups --list", "`minikafka groups list`"),

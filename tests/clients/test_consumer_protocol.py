@@ -200,7 +200,7 @@ def test_group_version_switches_the_protocol_off_and_on() -> None:
     assert ConsumerGroup().set_group_version(0) == ErrorCode.INVALID_UPDATE_VERSION
     group = ConsumerGroup(brokers=3)
     assert group.set_group_version(0) == ErrorCode.NONE
-    with pytest.raises(KafkaError, match=r"group\.version is 0.*group\.protocol = classic"):
+    with pytest.raises(KafkaError, match=r"group\.version feature is 0.*group\.protocol = classic"):
         group.member().poll(5_000)
     assert group.set_group_version(1) == ErrorCode.NONE
     group.deliver(4)

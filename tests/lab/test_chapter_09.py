@@ -55,7 +55,7 @@ CONFIGS = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll
         ("09.3", {**CONFIGS, "session_timeout_ms": 60_000}, "heartbeats were on time"),
         ("09.3", {**CONFIGS, "max_poll_records": 4}, "B has left"),
         ("09.3", {**CONFIGS, "max_poll_interval_ms": 8_000}, "a program that hangs"),
-        ("09.4", view(A="leave", C="join"), "still runs on B"),
+        ("09.4", view(A="leave", C="join"), "still running on B"),
         ("09.4", view(A="leave", B="leave", C="join"), "two new members"),
         ("09.4", view(A="kill", B="leave", C="join", D="join"), "the longest gap"),
     ],

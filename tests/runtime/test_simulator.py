@@ -242,7 +242,7 @@ def test_a_second_life_draws_other_numbers() -> None:
 def test_an_address_belongs_to_one_node() -> None:
     sim = Simulator()
     sim.host(Echo(), listen="echo:1")
-    with pytest.raises(ValueError, match="echo:1 is taken"):
+    with pytest.raises(ValueError, match="echo:1 is already in use"):
         sim.host(Echo(), listen="echo:1")
 
 

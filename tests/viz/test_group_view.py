@@ -89,7 +89,7 @@ def test_a_recorded_run_shows_one_group_and_its_lag() -> None:
     ("source", "options", "message"),
     [
         (["5000k3"], {}, r"an act is \(ms, what, member\)"),
-        ([(30_000, "kill", "A")], {}, "not within the 30 s"),
+        ([(30_000, "kill", "A")], {}, "outside the 30 s"),
         ([(0, "join", "A")], {}, "needs a new name"),
         ([], {"partitions": 0}, "partitions must be a whole number"),
         ([], {"protocols": ["lazy"]}, "the protocols are eager, cooperative"),

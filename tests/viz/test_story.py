@@ -322,8 +322,8 @@ def test_what_a_deposed_leader_wrote_alone() -> None:
         "producer-2 learns that orders-0 holds 6..7",
         "broker-2 follows broker-1 for orders-0 in epoch 1",
         "broker-1 leads orders-0 in epoch 1",
-        "broker-3 and broker-1 reach each other again",
-        "broker-3 and broker-2 reach each other again",
+        "broker-3 and broker-1 can reach each other again",
+        "broker-3 and broker-2 can reach each other again",
         "broker-3 follows broker-1 for orders-0 in epoch 1",
         "orders-0 on broker-3 is truncated to 6; 6..7 had not been committed",
         "orders-0: broker-3 is in sync again",
@@ -355,7 +355,7 @@ def test_a_link_that_is_cut_one_way() -> None:
     sim.heal("broker-1", "broker-2")
     assert tell(sim.trace or Trace()).moments.text[-2:] == [
         "broker-1 cannot reach broker-2",
-        "broker-1 reaches broker-2 again",
+        "broker-1 can reach broker-2 again",
     ]
 
 

@@ -136,7 +136,7 @@ def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
     assert (key["kind"], key["title"], key["ends"]) == ("checksum", "CORRUPT_MESSAGE (2)", [])
     assert ["base_offset", "0", "-1"] in key["changes"] and "has CRC" in key["why"]
     assert answer("index")["title"] == "UNKNOWN_TOPIC_OR_PARTITION (3)"
-    assert answer("request_api_key")["why"] == "malformed frame: API 256 (v9) is not served here"
+    assert answer("request_api_key")["why"] == "malformed frame: API 256 (v9) is not supported"
     assert answer("size")["title"] == "waits for 16,777,216 bytes more"
     assert "a frame of -" in answer("size", "all bits")["why"]
     other = answer("correlation_id")

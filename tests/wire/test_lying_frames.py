@@ -44,7 +44,7 @@ LIES = [
     (FindCoordinatorRequest, 4, f"00 {HUGE_VARINT} 01 00", "claims 2147483646 elements"),
     # 16 strings claim to be null: each would have moved the position back by one.
     (FindCoordinatorRequest, 4, f"00 11 {NULL * 16} 00", "coordinator_keys must not be null"),
-    (FindCoordinatorRequest, 4, f"00 {EMPTY} 01 00 05", "tagged field of 5 bytes ends past"),
+    (FindCoordinatorRequest, 4, f"00 {EMPTY} 01 00 05", "tagged field of 5 bytes overruns"),
     (FindCoordinatorRequest, 4, f"00 {EMPTY} {HUGE_VARINT}", "past the end"),
     (FindCoordinatorRequest, 4, f"00 {EMPTY} ffffffff0f", "more than 31 bits"),
     (FindCoordinatorRequest, 4, f"00 {EMPTY} 01 ffffffff0f 00", "more than 31 bits"),
@@ -116,9 +116,9 @@ def test_a_client_refuses_a_negative_size_too():
         ("0000", "shorter than its header"),
         ("0003 0001", "shorter than its header"),
         ("0003 0001 00000001 7fff 61", "has a client id of 32767"),
-        ("03e8 0000 00000001 ffff", r"API 1000 \(v0\) is not served"),
+        ("03e8 0000 00000001 ffff", r"API 1000 \(v0\) is not supported"),
         ("0000 0002 00000001 ffff", "Produce v2 is not supported, only v3-13"),
-        ("0000 ffff 00000001 ffff", "Produce v-1 is not served"),
+        ("0000 ffff 00000001 ffff", "Produce v-1 is not supported"),
         ("0000 0009 00000001 ffff", "ends inside its header"),
         ("0000 0009 00000001 ffff 01", "ends inside its header"),
         ("0001 0013 00000001 ffff", "Fetch v19 is not supported, only v4-18"),
@@ -130,7 +130,7 @@ def test_a_frame_that_is_no_request(frame, why):
 
 
 def test_an_api_that_this_server_does_not_serve():
-    with pytest.raises(MalformedFrame, match=r"API 0 \(v9\) is not served"):
+    with pytest.raises(MalformedFrame, match=r"API 0 \(v9\) is not supported"):
         decode_request(CHANNEL, bytes.fromhex("0000 0009 00000001 ffff"), {18: (0, 4)})
 
 
