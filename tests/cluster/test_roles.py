@@ -131,9 +131,7 @@ def test_a_listener_serves_only_what_it_is_for() -> None:
     sim = mk.Simulator(seed=5)
     sim.cluster(brokers=3)  # which are controllers, too
     closed = ask(sim, "broker-1:9093", MetadataRequest())
-    assert (
-        isinstance(closed, Closed) and "Metadata is not supported on a controller" in closed.reason
-    )
+    assert isinstance(closed, Closed) and "Metadata is not served on a controller" in closed.reason
     closed = ask(sim, "broker-1:9092", REQUESTS[52](None, 1, []))
     assert isinstance(closed, Closed) and "Vote version 2 is not supported" in closed.reason
 
