@@ -26,6 +26,7 @@ import sys
 import tempfile
 import time
 import uuid
+from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -337,6 +338,10 @@ def _fetch(libraries: Path) -> None:
             Path(own, "libs").rename(libraries)
 
 
+_recent_ports: deque[int] = deque(maxlen=1000)
+"""Recently returned ports. Their servers may not be listening yet."""
+
+
 def free_port() -> int:
     """See `free_ports`."""
     return free_ports(1)[0]
@@ -348,11 +353,14 @@ def free_ports(count: int) -> list[int]:
     found: set[int] = set()
     while len(found) < count:
         port = random.randrange(20_000, 32_000)  # Linux's ephemeral ports start at 32,768
+        if port in _recent_ports:
+            continue
         try:
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:
             continue
         found.add(port)
+        _recent_ports.append(port)
     return sorted(found)
 
 
