@@ -64,6 +64,7 @@ def confluent_kafka(address: str, topic: str, group: str) -> None:
 
 def kafka_python(address: str, topic: str, group: str) -> None:
     from kafka import KafkaConsumer
+    from kafka.errors import KafkaConnectionError, NodeNotReadyError
 
     consumer = KafkaConsumer(
         topic,
@@ -78,7 +79,11 @@ def kafka_python(address: str, topic: str, group: str) -> None:
     )
     try:
         while True:
-            for messages in consumer.poll(100).values():
+            try:
+                polled = consumer.poll(100)
+            except (KafkaConnectionError, NodeNotReadyError):  # possible while the broker is down
+                continue
+            for messages in polled.values():
                 tell(messages)
     except Ended:
         consumer.close()
