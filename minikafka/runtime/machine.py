@@ -54,7 +54,6 @@ class SimulatedHost:
         self.files = files
         self.alive = False
         self.is_paused = False
-        self._boots = 0
         self._calling = False
         self._departing = 0, 0  # heap numbers (after, last] of the current turn's messages
         self._sim = sim
@@ -81,8 +80,8 @@ class SimulatedHost:
         self.node = node = self._make()
         self.name = node.name
         self._compressed_bytes = 0  # the part of `node.compressed_bytes` already charged for
-        self._boots += 1  # so that a restarted node draws new random ids
-        node.random = sim.random_for(f"{node.name}/{self._boots}")
+        sim.starts[node.name] += 1
+        node.random = sim.random_for(f"{node.name}/{sim.starts[node.name]}")
         node.trace = sim.trace
         if self.files is not None:
             node.files = self.files

@@ -28,6 +28,7 @@ a constant (network.py).
 from __future__ import annotations
 
 import gc
+from collections import Counter
 from collections.abc import Callable, Sequence
 from heapq import heapify, heappop, heappush
 from math import ceil, log
@@ -99,6 +100,8 @@ class Simulator:
         self.pushed = 0
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
         self._names: dict[str, int] = {}
+        self.starts: Counter[str] = Counter()
+        """How many nodes have started under each name. Each of them draws its own random ids."""
         options = {"bytes_on_wire": bytes_on_wire, "network": network, "hardware": hardware}
         self.recording = self.network.recording = Recording(self, options)
         """The program's calls, which `Theatre(sim)` replays to fork this run."""

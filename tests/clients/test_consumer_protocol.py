@@ -237,3 +237,10 @@ def test_settings_of_the_other_protocol_are_refused(group: ConsumerGroup) -> Non
             group.consumer(**configs)
     with pytest.raises(ValueError, match=r"needs group\.protocol = classic"):
         group.member().enforce_rebalance()
+
+
+def test_members_with_the_same_client_id_share_the_partitions(group: ConsumerGroup) -> None:
+    members = [group.member(client_id="twin") for _ in range(4)]
+    group.settle(1, 1, 1, 1)
+    assert len({member.group_metadata().member_id for member in members}) == 4
+    group.deliver(8)
