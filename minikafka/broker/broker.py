@@ -47,6 +47,7 @@ from minikafka.broker.sessions import SessionCache
 from minikafka.group.coordinator import TOPIC as GROUP_TOPIC
 from minikafka.group.coordinator import GroupCoordinator
 from minikafka.log.checkpoint import CLEAN_SHUTDOWN
+from minikafka.log.directory import Intervals, LogDirectory
 from minikafka.loggers import Loggers
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.peers import NO_PEERS, Peers
@@ -198,7 +199,8 @@ class Broker(Node):
         if not self.quorum.leads:
             others = [each.node_id for each in self.quorum.voters.others(me.node_id)]
             raise WrongDirectory(f"this directory belongs to a cluster with controllers {others}")
-        self._open_partitions(now)
+        for _ in self._open_partitions(now):
+            pass  # nobody is connected yet
         self._follow_groups(now)
 
     def _join_quorum(self, me: Voter, voters: VoterSet, config: QuorumConfig, now: int) -> None:
@@ -210,17 +212,22 @@ class Broker(Node):
         self.quorum = Raft(me, log, config, self)
         self.quorum.start(now)
 
-    def _open_partitions(self, now: int, lost_power: bool = False) -> None:
-        """Open the partitions assigned to this broker, so that it can serve clients."""
+    def _open_partitions(self, now: int, lost_power: bool = False) -> Iterator[None]:
+        """Open the partitions assigned to this broker, a slice per step, so that it can serve
+        clients. The image may change between the steps.
+        """
+        config = stored(self.image.configs, self.static)[0].effective
+        intervals = Intervals._make(getattr(config, name) for name in Intervals._fields)
+        logs = LogDirectory(self.files, self.emit, intervals, now)
+        yield from logs.load(lambda topic: config.topic(self.image.topic_configs(topic)), now)
         self.layers, left_out = stored(self.image.configs, self.static)
         self.config = config = self.layers.effective
         for each in (*left_out, *left_out_of_topics(self.image.configs)):
             self.emit("config_left_out", **each._asdict())
         traced = self.trace is not None
         self.replicas = ReplicaManager(
-            self.files, config, self.image, now, self.emit, traced, self.timers, self.changed,
-            lost_power,
-        )  # fmt: skip
+            logs, config, self.image, now, self.emit, traced, self.timers, self.changed, lost_power
+        )
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)
         slots = config.max_incremental_fetch_session_cache_slots
@@ -457,14 +464,21 @@ class Broker(Node):
         """Commit these metadata records atomically, and then respond to the request.
 
         `build_response` receives None if the records were committed, and the error otherwise.
+        The requests with a `timeout_ms` are those that create or delete partitions. Their responses
+        also wait for this broker's directories.
         """
+
+        def then(now: int, error: KafkaError | None) -> None:
+            def respond(now: int) -> None:
+                self.respond(now, request, build_response(error))
+
+            if timeout_ms is None or error is not None:
+                respond(now)
+            else:
+                self.replicas.when_settled(now, respond)
+
         deadline = None if timeout_ms is None else now + timeout_ms * MS
-        self.decisions.propose(
-            records,
-            now,
-            lambda now, error: self.respond(now, request, build_response(error)),
-            deadline,
-        )
+        self.decisions.propose(records, now, then, deadline)
 
     def _follow(self, records: Sequence[Any], offset: int, now: int) -> None:
         """Apply committed metadata records, and open or delete logs accordingly."""

@@ -114,6 +114,7 @@ class Member(Broker):
         self.controller_registration: ControllerRegistration | None = None
         self._deferred: dict[Channel, Request] = {}
         """Requests that arrived before the node was ready. A channel delivers one at a time."""
+        self._has_caught_up = False
         self._is_serving = False
         self._refused_topics: set[str] = set()
         self._enveloped: dict[Channel, Enveloped] = {}
@@ -224,9 +225,12 @@ class Member(Broker):
     # --- the broker ---
     def _maybe_open(self, now: int) -> None:
         """Open the partitions once this node has caught up with the committed metadata."""
-        if self._is_open or not self.quorum.is_caught_up:
-            return
-        self._open_partitions(now, lost_power=self._previous_epoch < 0)
+        if not self._has_caught_up and self.quorum.is_caught_up:
+            self._has_caught_up = True
+            steps = self._open_partitions(now, lost_power=self._previous_epoch < 0)
+            self.quorum.work(steps, self._on_opened, now)
+
+    def _on_opened(self, now: int) -> None:
         if self.replicas.has_lost_records:
             self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
             write_epoch(self.files, STOPPED, -1)

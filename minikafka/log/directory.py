@@ -13,7 +13,8 @@ deleted files.
 
 A checkpoint may be behind its log, but never ahead. If a recovery point is too low, recovery checks
 more data. If it were too high, recovery would trust unflushed bytes. That is why `truncate` also
-writes the lower recovery point.
+writes the lower recovery point. For the same reason, a deleted log leaves the checkpoints before
+its directory is renamed: a new log with the same name can never inherit its offsets.
 
 Not done: `__cluster_metadata-0` is opened by the quorum, not here.
 Not done: several data directories, and continuing without one whose disk has failed.
@@ -21,19 +22,23 @@ Not done: several data directories, and continuing without one whose disk has fa
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from minikafka.log import checkpoint, names
 from minikafka.log.checkpoint import Emit, TopicPartition
 from minikafka.log.cleaner import Cleaner
 from minikafka.log.config import LogConfig
-from minikafka.log.files import Files, remove_later
+from minikafka.log.files import METADATA_TOPIC as METADATA_TOPIC
+from minikafka.log.files import Files, remove_later, rename_all
 from minikafka.log.log import Log, LogStatistics
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 
-METADATA_TOPIC = "__cluster_metadata"
+LOGS_PER_TURN = 100
+"""How many logs a broker opens, creates or renames before it handles requests again."""
+RECOVERY_BYTES_PER_LOG = 1 << 16
+"""Checking this many bytes after a crash counts as opening one more log."""
 
 
 class Intervals(NamedTuple):
@@ -66,6 +71,8 @@ class LogDirectory:
         self.high_watermark: Callable[[Log], int] = lambda log: log.log_end_offset
         self.removals: dict[str, int] = {}
         """Deleted files and directories, and when to remove them (µs). The logs add to it."""
+        self.discarded: dict[str, str] = {}
+        """The directories of discarded logs, each with the name that it has yet to get."""
         # The periodic tasks, and when each is due, in µs.
         self._tasks: dict[Callable[[int], None], int] = {
             task: now + interval_ms * MS if interval_ms * MS < NEVER else NEVER
@@ -84,21 +91,32 @@ class LogDirectory:
         emit: Emit,
         intervals: Intervals = DEFAULT_INTERVALS,
     ) -> LogDirectory:
-        """Open all existing partitions. `config_of` gives a topic's config; `now` is in µs.
-
-        A directory without a log is left unchanged, whatever its name.
-        """
+        """Open all existing partitions at once; see `load`."""
         directory = cls(files, emit, intervals, now)
-        clean = directory.had_clean_shutdown = checkpoint.take_clean_shutdown(files, emit)
+        for _ in directory.load(config_of, now):
+            pass
+        return directory
+
+    def load(self, config_of: Callable[[str], LogConfig], now: int) -> Iterator[None]:
+        """Open all existing partitions, a slice per step. `config_of` gives a topic's config.
+
+        `now` is in µs. A directory without a log is left unchanged, whatever its name.
+        """
+        files, emit, work = self.files, self.emit, 0
+        clean = self.had_clean_shutdown = checkpoint.take_clean_shutdown(files, emit)
         recovery_points = checkpoint.read_offsets(files, checkpoint.RECOVERY_POINTS, emit)
         start_offsets = checkpoint.read_offsets(files, checkpoint.LOG_START_OFFSETS, emit)
         for name in files.list():
+            if work >= LOGS_PER_TURN:
+                work = 0
+                yield
             if names.is_deleted(files, name):
+                work += 1
                 remove_later(files, name)
             key = names.parse_partition(name)
             if key is None or key[0] == METADATA_TOPIC or not names.holds_log(files, name):
                 continue
-            log = directory.logs[key] = Log.open(
+            log = self.logs[key] = Log.open(
                 files,
                 name,
                 config_of(key[0]),
@@ -107,13 +125,13 @@ class LogDirectory:
                 clean=clean,
                 recovery_point=recovery_points.get(key),
                 log_start_offset=start_offsets.get(key, 0),
-                removals=directory.removals,
-                cleaned_to=directory.cleaner.checkpointed.get(key),
+                removals=self.removals,
+                cleaned_to=self.cleaner.checkpointed.get(key),
             )
-            log.cleaner = directory.cleaner
-        directory.cleaner.checkpoint()
-        directory.cleaner.wake()
-        return directory
+            work += 1 if clean else 1 + log.active.size_bytes // RECOVERY_BYTES_PER_LOG
+            log.cleaner = self.cleaner
+        self.cleaner.checkpoint()
+        self.cleaner.wake()
 
     def __getitem__(self, key: TopicPartition) -> Log:
         """A partition's log. Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION if it is missing."""
@@ -135,37 +153,40 @@ class LogDirectory:
         log = self.logs.get((topic, partition))
         if log is None:
             name = f"{topic}-{partition}"
+            assert name not in self.discarded, f"{name} still holds a discarded log"
             log = Log.open(self.files, name, config, now, self.emit, removals=self.removals)
             log.cleaner = self.cleaner
             self.logs[topic, partition] = log
         log.set_topic_id(topic_id)
         return log
 
-    def delete(self, topic: str, partition: int, now: int, delay_ms: int = 60_000) -> None:
-        """Delete a partition; see `delete_all`."""
-        self.delete_all(topic, [partition], now, delay_ms)
+    def discard(self, log: Log, now: int, suffix: str = names.DELETED_DIRECTORY_SUFFIX) -> str:
+        """Close a log for good. Returns the name that `rename_discarded` will give its directory.
 
-    def delete_all(
-        self, topic: str, partitions: Iterable[int], now: int, delay_ms: int = 60_000
-    ) -> None:
-        """Delete partitions. Their directories are renamed now, and removed after a delay.
+        Call `checkpoint` in between, once for any number of logs.
+        """
+        del self.logs[log.topic, log.partition]
+        log.abandon()
+        name = self.discarded[log.directory] = names.aside(self.files, log.directory, now, suffix)
+        return name
+
+    def rename_discarded(self, directories: Sequence[str], due: int) -> None:
+        """Rename the directories of discarded logs. Deleted ones are removed at `due` (µs).
 
         A rename is atomic, so no crash can leave half a partition; the delay gives an operator a
-        chance to rescue it. `now` is in µs. The topic's own `file.delete.delay.ms` is for its
-        segments only, as in Kafka.
+        chance to rescue it.
         """
-        renamed = {}
-        for partition in partitions:
-            log = self[topic, partition]
-            del self.logs[topic, partition]
-            log.abandon()
-            name = names.aside(self.files, log.directory, now, names.DELETED_DIRECTORY_SUFFIX)
-            self.files.rename(log.directory, name)
-            renamed[log.directory] = name
+        renamed = {each: self.discarded.pop(each) for each in directories}
+        rename_all(self.files, list(renamed.items()))
         for path in [path for path in self.removals if path.rpartition("/")[0] in renamed]:
             del self.removals[path]  # removed with the directory
-        self.removals.update(dict.fromkeys(renamed.values(), now + delay_ms * MS))
-        self._next_task = now
+        for name in renamed.values():
+            if name.endswith(names.DELETED_DIRECTORY_SUFFIX):
+                self.removals[name] = due
+        self._next_task = min(self._next_task, due)
+
+    def checkpoint(self, now: int) -> None:
+        """Write all checkpoints except the high watermarks. Each of them lists all logs."""
         self.cleaner.checkpoint()
         self.checkpoint_recovery_points(now)
         self.checkpoint_log_start_offsets(now)
@@ -268,8 +289,7 @@ class LogDirectory:
         """Close all logs and write the clean-shutdown file. `now` is in µs."""
         for log in self.logs.values():
             log.close(now)
-        self.checkpoint_recovery_points(now)
-        self.checkpoint_log_start_offsets(now)
+        self.checkpoint(now)
         checkpoint.write_clean_shutdown(self.files, broker_epoch)
 
     def statistics(self) -> tuple[LogStatistics, ...]:

@@ -42,6 +42,8 @@ fdatasync = getattr(os, "fdatasync", os.fsync)
 MAX_PIECES = 1000
 """The maximum number of buffers for one `pwritev`; the kernel's own limit (IOV_MAX) is 1024."""
 
+METADATA_TOPIC = "__cluster_metadata"
+
 
 class Sendable(Protocol):
     """An object that can stand in for a message's record bytes."""
@@ -153,6 +155,8 @@ def flush_later(files: Iterable[File]) -> Callable[[], bool]:
 
     A full segment may have a gigabyte of unflushed data, which could block the broker for seconds.
     Real files are therefore flushed in a background thread. Other files are flushed immediately.
+
+    The metadata log has a thread of its own, because every decision in the cluster waits for it.
     """
     running = []
     for file in files:
@@ -164,17 +168,22 @@ def flush_later(files: Iterable[File]) -> Callable[[], bool]:
 
 
 def rename_together(files: Files, paths: Sequence[str], suffix: str, old_suffix: str = "") -> None:
-    """Rename each `path + old_suffix` to `path + suffix`, in order. All are in one directory.
+    """Rename each `path + old_suffix` to `path + suffix`; see `rename_all`."""
+    rename_all(files, [(path + old_suffix, path + suffix) for path in paths])
+
+
+def rename_all(files: Files, pairs: Sequence[tuple[str, str]]) -> None:
+    """Rename each old path to its new path, in order. All are in one directory.
 
     The directory is flushed only once, because each flush takes milliseconds.
     """
     if isinstance(files, RealFiles):
-        for path in paths:
-            os.replace(files.full(path + old_suffix), files.full(path + suffix))
-        files.flush_directory(os.path.dirname(paths[0]))
+        for old, new in pairs:
+            os.replace(files.full(old), files.full(new))
+        files.flush_directory(os.path.dirname(pairs[0][0]))
     else:
-        for path in paths:
-            files.rename(path + old_suffix, path + suffix)
+        for old, new in pairs:
+            files.rename(old, new)
 
 
 def remove_later(files: Files, path: str) -> None:
@@ -302,7 +311,9 @@ class RealFile:
         """Flush in another thread. On completion, all data appended so far is durable."""
         self.write_out()
         is_new, self.is_new = self.is_new, False
-        return self.files.in_background(lambda: self.files.flush_path(self.path, is_new))
+        is_metadata = self.path.startswith(f"{METADATA_TOPIC}-0/")
+        thread = "metadata" if is_metadata and not self.path.endswith(".part") else "disk"
+        return self.files.in_background(lambda: self.files.flush_path(self.path, is_new), thread)
 
     def close(self) -> None:
         self.write_out()
@@ -363,7 +374,7 @@ class RealFiles:
         self.open_count = 0  # descriptors that files or slices hold
         self.new_directories: set[str] = set()  # their names may not be flushed yet
         self.lock_descriptor: Descriptor | None = None
-        self._background: ThreadPoolExecutor | None = None
+        self._background: dict[str, ThreadPoolExecutor] = {}  # by thread name
         os.makedirs(self.root, exist_ok=True)
 
     @property
@@ -444,13 +455,13 @@ class RealFiles:
         self.lock_descriptor = Descriptor(self.full(".lock"))
         fcntl.flock(self.lock_descriptor.number, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
-    def in_background(self, work: Callable[[], None]) -> Future[None]:
-        """Run `work` in the background thread, which starts on first use."""
-        if self._background is None:
+    def in_background(self, work: Callable[[], None], thread: str = "disk") -> Future[None]:
+        """Run `work` in the background thread with this name, which starts on first use."""
+        if thread not in self._background:
             from concurrent.futures import ThreadPoolExecutor  # the import takes 5 ms
 
-            self._background = ThreadPoolExecutor(1, "disk")
-        return self._background.submit(work)
+            self._background[thread] = ThreadPoolExecutor(1, thread)
+        return self._background[thread].submit(work)
 
     def flush_path(self, path: str, is_new: bool) -> None:
         """Flush a file by its path, so that queued flushes need no descriptors."""

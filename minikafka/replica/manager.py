@@ -14,6 +14,10 @@ directory without a log is left unchanged. See Kafka's ReplicaManager and LogMan
 A broker starts with its last run's image, whose leaders may be out of date. So partitions with
 other replicas get their roles only after the broker has joined the cluster (`join`).
 
+One decision may create or delete thousands of logs. Roles change at once, but the directories are
+created and renamed in slices, one per turn. Until its log exists, a partition answers
+NOT_LEADER_OR_FOLLOWER, and clients retry.
+
 Not done: moving a partition between directories.
 Differs: Kafka flushes a log's topic id before the first append. Here a power failure can lose the
 id. Such a log is set aside, unless it may be the last copy: then it is matched by topic name.
@@ -21,23 +25,25 @@ id. Such a log is set aside, unless it may be the last copy: then it is matched 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition
-from minikafka.log.directory import Intervals, LogDirectory
+from minikafka.log.directory import LOGS_PER_TURN, LogDirectory
 from minikafka.log.log import Log
-from minikafka.log.names import STRAY_SUFFIX, aside
+from minikafka.log.names import STRAY_SUFFIX
 from minikafka.node import MS
 from minikafka.quorum.image import MetadataImage, PartitionImage, TopicImage, is_active
+from minikafka.quorum.topics import INTERNAL_TOPICS
 from minikafka.replica.cluster import NO_EPOCH, Cluster
 from minikafka.replica.fetcher import Fetcher
 from minikafka.replica.isr_changes import IsrChanges
 from minikafka.replica.leadership import Proposal
 from minikafka.replica.partition import Partition
 from minikafka.replica.throttle import Throttle
-from minikafka.timers import Timers
+from minikafka.timers import Call, Timers
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_partition import PartitionResult
 from minikafka.wire.messages.fetch import ReplicaState
@@ -46,7 +52,6 @@ from minikafka.wire.types import uuid_from_text, uuid_text
 if TYPE_CHECKING:
     from minikafka.broker.config import BrokerConfig
     from minikafka.log.config import LogConfig
-    from minikafka.log.files import Files
 
 TopicKey = str | bytes
 """How requests name a topic: by its name, or (since KIP-516) by its 16-byte id."""
@@ -60,12 +65,13 @@ _uuid = lru_cache(maxsize=1000)(uuid_from_text)
 class ReplicaManager:
     """This broker's partitions. `changed` wakes the requests waiting on a partition.
 
-    Invariant: every partition that the image assigns to this broker has its log open.
+    Invariant: every partition that the image assigns to this broker has its log open, or is in
+    `_uncreated`.
     """
 
     def __init__(
         self,
-        files: Files,
+        logs: LogDirectory,
         config: BrokerConfig,
         image: MetadataImage,
         now: int,
@@ -75,7 +81,7 @@ class ReplicaManager:
         changed: Callable[[Partition], None],
         lost_power: bool = False,
     ) -> None:
-        self.files = files
+        self.logs = logs
         self.config = config
         self.image = image
         self.emit = emit
@@ -92,10 +98,10 @@ class ReplicaManager:
         self.copying = Throttle(config.node_id, *windows)  # as a follower
         self._throttle()
         self._checkpointed: dict[TopicPartition, int] = {}
-        intervals = Intervals._make(getattr(config, name) for name in Intervals._fields)
-        self.logs = LogDirectory.open(
-            files, lambda topic: config.topic(image.topic_configs(topic)), now, emit, intervals
-        )
+        self._uncreated: dict[tuple[bytes, int], None] = {}  # topic id and index, in order
+        self._has_stale_checkpoints = False  # they still list discarded logs
+        self._slice_at, self._slice_left = now, LOGS_PER_TURN
+        self._waiting: list[Call] | None = None  # for the last slice; None if no slice is due
         self._topics: dict[TopicKey, dict[int, Partition]] = {}
         self._restored = self.logs.high_watermarks()
         self.logs.high_watermark = self._replicated_to
@@ -105,27 +111,27 @@ class ReplicaManager:
             reason = self._why_stray(log)
             if reason is not None:
                 self._set_aside(log, now, reason)
-        absent = {*checkpointed, *found} - self.logs.logs.keys()
-        for topic in image.topics.values():
-            self.update(topic, now)
         self.has_lost_records = any(
-            self._lacks_records(self.partition(*key), found.get(key), checkpointed.get(key))
-            for key in self.logs.logs
+            self._lacks_records(each, found.get(key), checkpointed.get(key))
+            for topic, index, each in image.partitions_of(self.node_id)
+            for key in [(topic.name, index)]
         )
         """Whether a log was damaged, too short or missing when the broker started."""
-        if absent:  # a new log with the same name must not inherit their offsets
-            self.logs.checkpoint_recovery_points(now)
-            self.logs.checkpoint_log_start_offsets(now)
+        if {*checkpointed, *found} - logs.logs.keys():  # new logs must not inherit their offsets
+            logs.checkpoint(now)
             # The old high watermarks are the only evidence of a loss until the broker records it.
             if not self.has_lost_records:
                 self._write_high_watermarks()
+        for topic in image.topics.values():
+            self.update(topic, now)
+        self._work(now)
 
-    def _lacks_records(self, partition: Partition, found: Log | None, stored: int | None) -> bool:
+    def _lacks_records(self, image: PartitionImage, found: Log | None, stored: int | None) -> bool:
         """Compare the log that was `found` on disk with the `stored` high watermark."""
         if found is None:
             return stored is not None
-        if found is not partition.log:  # the topic was recreated, or the log's topic id is damaged
-            return bool(stored) and self.node_id in partition.image.complete_replicas
+        if found.directory in self.logs.discarded:  # the topic was recreated, or its id is damaged
+            return bool(stored) and self.node_id in image.complete_replicas
         return found.was_damaged or found.log_end_offset < (stored or 0)
 
     def __iter__(self) -> Iterator[Partition]:
@@ -135,7 +141,7 @@ class ReplicaManager:
     def partition(self, topic: TopicKey, index: int) -> Partition:
         """Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID.
 
-        Raises NOT_LEADER_OR_FOLLOWER if only other brokers have it: the client's metadata is stale.
+        Raises NOT_LEADER_OR_FOLLOWER if only other brokers have it, or its log is not created yet.
         """
         partitions = self._topics.get(topic)
         if partitions is None:
@@ -164,30 +170,48 @@ class ReplicaManager:
     # --- applying the image ---
     def update(self, topic: TopicImage, now: int) -> None:
         """Open, lead, follow or remove the partitions of a topic, to match the image."""
-        config: LogConfig | None = None  # needed for new partitions only
         partitions = self._topics.setdefault(topic.name, {})
         self._topics[topic.topic_id] = partitions
+        found = []
         for index, image in topic.partitions.items():
             if self.node_id not in image.replicas:
                 if index in partitions:
                     partitions[index].log.emit_event("replica_removed")
-                    self._delete([partitions.pop(index)], now)
-                continue
-            is_first = index not in partitions
-            has_changed = is_first or partitions[index].image is not image
-            if is_first:
-                if config is None:
-                    config = self.config.topic(self.image.topic_configs(topic.name))
-                    self._throttle_topic(topic.name, config)
-                log = self.logs.create(topic.name, index, uuid_text(topic.topic_id), config, now)
-                log.emits_appends = self.emits_appends
-                emit = self.emit if self.emits_appends else None
-                restored = self._restored.pop((topic.name, index), 0)
-                partitions[index] = Partition(topic.name, index, image, log, emit, restored)
-            if has_changed and self.cluster is not None:
-                self._assign(partitions[index], image, now)
-                if is_first and len(image.replicas) == 1:
-                    self._emit_leadership(partitions[index], image)
+                    self._discard(partitions.pop(index), now)
+            elif index in partitions:
+                if partitions[index].image is not image and self.cluster is not None:
+                    self._assign(partitions[index], image, now)
+            elif (
+                (topic.name, index) in self.logs.logs
+                or topic.name in INTERNAL_TOPICS  # coordinators need their partitions at once
+                or self._take(1, now)
+            ):
+                found.append(index)
+            else:
+                self._uncreated[topic.topic_id, index] = None
+                self._work_soon(now)
+        if found:
+            self._open(topic, found, now)
+
+    def _open(self, topic: TopicImage, indexes: list[int], now: int) -> None:
+        """Add these partitions of a topic, and create their logs if necessary."""
+        config = self.config.topic(self.image.topic_configs(topic.name))
+        self._throttle_topic(topic.name, config)
+        directories = (f"{topic.name}-{index}" for index in indexes)
+        self._rename([each for each in directories if each in self.logs.discarded], now)
+        emit = self.emit if self.emits_appends else None
+        for index in indexes:
+            self._uncreated.pop((topic.topic_id, index), None)
+            log = self.logs.create(topic.name, index, uuid_text(topic.topic_id), config, now)
+            log.configure(config)  # it may have changed while the logs were loading
+            log.emits_appends = self.emits_appends
+            image, restored = topic.partitions[index], self._restored.pop((topic.name, index), 0)
+            partition = Partition(topic.name, index, image, log, emit, restored)
+            self._topics[topic.name][index] = partition
+            if self.cluster is not None:
+                self._assign(partition, image, now)
+                if len(image.replicas) == 1:
+                    self._emit_leadership(partition, image)
 
     def _assign(self, partition: Partition, image: PartitionImage, now: int) -> None:
         """Give a partition the role that the image assigns to it."""
@@ -211,29 +235,79 @@ class ReplicaManager:
             self.fetchers[image.leader].add(partition, now)
         self.changed(partition)
 
-    def remove(self, topic: TopicImage, now: int) -> list[Partition]:
-        """Delete the logs of a topic that is no longer in the image. Returns its partitions."""
-        partitions = list(self._topics.pop(topic.name).values())
+    def remove(self, topic: TopicImage, now: int) -> None:
+        """Delete the logs of a topic that is no longer in the image."""
+        for partition in self._topics.pop(topic.name).values():
+            self._discard(partition, now)
         del self._topics[topic.topic_id]
         self.sending.throttle(topic.name, ())
         self.copying.throttle(topic.name, ())
-        self._delete(partitions, now)
-        return partitions
 
-    def _delete(self, partitions: Sequence[Partition], now: int) -> None:
-        """Remove a topic's partitions that this broker no longer hosts."""
-        if not partitions:
+    def _discard(self, partition: Partition, now: int) -> None:
+        """Stop serving a partition that this broker no longer hosts. A slice deletes its log."""
+        for fetcher in self.fetchers.values():
+            fetcher.remove(partition)
+        partition.leadership = None
+        self.changed(partition)
+        self.logs.discard(partition.log, now)
+        self._has_stale_checkpoints = True
+        self._work_soon(now)
+
+    # --- slices ---
+    def when_settled(self, now: int, then: Call) -> None:
+        """Call `then` as soon as the directories on disk match the image."""
+        self._work(now)
+        if self._waiting is not None and (self._uncreated or self.logs.discarded):
+            self._waiting.append(then)
+        else:
+            then(now)
+
+    def _take(self, count: int, now: int) -> int:
+        """Take up to `count` logs from this turn's allowance."""
+        if now != self._slice_at:
+            self._slice_at, self._slice_left = now, LOGS_PER_TURN
+        count = min(count, self._slice_left)
+        self._slice_left -= count
+        return count
+
+    def _work_soon(self, time: int) -> None:
+        if self._waiting is None:
+            self._waiting = []
+            self.timers.at(time, self._on_slice_due)
+
+    def _on_slice_due(self, now: int) -> None:
+        waiting, self._waiting = self._waiting or [], None
+        self._work(now)
+        for then in waiting:
+            self.when_settled(now, then)
+
+    def _work(self, now: int) -> None:
+        """Create and rename as many directories as this turn allows."""
+        indexes: dict[bytes, list[int]] = {}
+        for topic_id, index in list(islice(self._uncreated, self._take(len(self._uncreated), now))):
+            del self._uncreated[topic_id, index]
+            topic = self.image.topics_by_id.get(topic_id)
+            if topic is not None and self.node_id in topic.partitions[index].replicas:
+                indexes.setdefault(topic_id, []).append(index)
+        for topic_id, each in indexes.items():
+            self._open(self.image.topics_by_id[topic_id], each, now)
+        discarded = self.logs.discarded
+        self._rename(list(islice(discarded, self._take(len(discarded), now))), now)
+        if self._uncreated or discarded:
+            self._work_soon(now + 1)
+
+    def _rename(self, directories: list[str], now: int) -> None:
+        """Rename the directories of discarded logs, once the checkpoints no longer list them."""
+        if not directories:
             return
-        for partition in partitions:
-            for fetcher in self.fetchers.values():
-                fetcher.remove(partition)
-            partition.leadership = None
-            self.changed(partition)
+        if self._has_stale_checkpoints:
+            self._has_stale_checkpoints = False
+            self.logs.checkpoint(now)
+            if self.logs.files.exists(HIGH_WATERMARKS):
+                self._write_high_watermarks()
+        # The topic's own `file.delete.delay.ms` is for its segments only, as in Kafka.
         delay_ms = self.config.topic({}).file_delete_delay_ms
-        indexes = [partition.index for partition in partitions]
-        self.logs.delete_all(partitions[0].topic, indexes, now, delay_ms)
-        if self.files.exists(HIGH_WATERMARKS):
-            self._write_high_watermarks()
+        self.logs.rename_discarded(directories, now + delay_ms * MS)
 
     # --- the cluster ---
     @property
@@ -419,6 +493,7 @@ class ReplicaManager:
 
     def close(self, now: int) -> None:
         """Flush and close all logs, and write the clean-shutdown file."""
+        self._rename(list(self.logs.discarded), now)
         self._write_high_watermarks()
         self.logs.close(now)
 
@@ -445,10 +520,6 @@ class ReplicaManager:
         return bool(image.complete_replicas)
 
     def _set_aside(self, log: Log, now: int, reason: str) -> None:
-        del self.logs.logs[log.topic, log.partition]
-        log.abandon()
-        name = aside(self.files, log.directory, now, STRAY_SUFFIX)
-        self.files.rename(log.directory, name)
-        self.logs.cleaner.checkpoint()
+        name = self.logs.discard(log, now, STRAY_SUFFIX)
         if self.emit is not None:
             self.emit("stray", directory=log.directory, renamed=name, reason=reason)

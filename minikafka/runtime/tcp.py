@@ -214,6 +214,7 @@ class Driver:
             while self.failure is None and self.node.is_leaving:
                 self._round()
             with self._lock:
+                self._close_sockets()  # closing many logs takes seconds, and no peer should wait
                 self.node.stop(self._now())
                 if self._files is not None:
                     self._files.write_out()
@@ -247,14 +248,17 @@ class Driver:
         with suppress(BaseException):  # kept in `failure`, and `wait` raises it
             self.run()
 
+    def _close_sockets(self) -> None:
+        for connection in self._connections.values():
+            connection.sock.close()
+        self._connections.clear()
+        self._connector.close()
+        self._acceptor.close()
+
     def _release(self) -> None:
         with self._lock:
             self._ended = True
-            for connection in self._connections.values():
-                connection.sock.close()
-            self._connections.clear()
-            self._connector.close()
-            self._acceptor.close()
+            self._close_sockets()
             self._poller.close()
             self._wakeup_reader.close()
             self._wakeup_writer.close()

@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from minikafka.log.config import LogConfig
+from minikafka.log.directory import LogDirectory
 from minikafka.log.files import Files, FileSlice
 from minikafka.log.log import Appended, Log
+from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.compression import Compression
@@ -111,3 +113,11 @@ def everything(log: Log) -> list[Record]:
 
 def values(log: Log) -> list[bytes]:
     return [record.value or b"" for record in everything(log)]
+
+
+def delete(logs: LogDirectory, topic: str, partition: int, now: int) -> None:
+    """Delete a partition, in the steps that a broker takes."""
+    log = logs[topic, partition]
+    logs.discard(log, now)
+    logs.checkpoint(now)
+    logs.rename_discarded([log.directory], now + 60_000 * MS)

@@ -20,7 +20,7 @@ from minikafka.record.control import ControlType
 from minikafka.record.records import Record
 
 from .cleaning import TOPIC_ID, Table
-from .helpers import NOW_MS, batch, everything
+from .helpers import NOW_MS, batch, delete, everything
 
 
 def copy(leader: Table, follower: Table) -> None:
@@ -337,7 +337,7 @@ def test_records_that_replace_truncated_ones_are_dirty() -> None:
 
 def test_a_deleted_partition_leaves_nothing_for_its_successor() -> None:
     table = half_done()
-    table.logs.delete("t", 0, table.now)
+    delete(table.logs, "t", 0, table.now)
     assert table.files.read(CLEANER_OFFSETS) == b"0\n0\n"
     table.log = table.logs.create("t", 0, TOPIC_ID, table.config, table.now)
     table.segments("b=1 b=2")

@@ -19,7 +19,7 @@ from minikafka.node import MS
 from minikafka.runtime.disk import MemoryFiles
 from minikafka.wire.errors import KafkaError
 
-from .helpers import NOW, NOW_MS, SMALL, batch, data_of, values
+from .helpers import NOW, NOW_MS, SMALL, batch, data_of, delete, values
 
 ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
@@ -112,7 +112,7 @@ def test_a_log_is_created_once_and_belongs_to_one_topic() -> None:
 def test_a_deleted_partition_is_renamed_and_removed_later() -> None:
     broker = Broker()
     broker.fill(broker.create(), 3)
-    broker.logs.delete("t", 0, NOW)
+    delete(broker.logs, "t", 0, NOW)
     (name,) = [name for name in broker.files.list() if name.startswith("t-0")]
     assert name.endswith("-delete") and len(name) == len("t-0.") + 32 + len("-delete")
     broker.create()
@@ -125,23 +125,10 @@ def test_a_deleted_partition_is_renamed_and_removed_later() -> None:
     assert not broker.files.exists(name)
 
 
-def test_partitions_of_one_topic_are_deleted_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each checkpoint lists all partitions, so writing one per partition would be quadratic."""
-    broker = Broker()
-    for partition in range(5):
-        broker.create("t", partition)
-    written: list[int] = []
-    monkeypatch.setattr(broker.logs, "checkpoint_recovery_points", written.append)
-    broker.logs.delete_all("t", range(4), NOW)
-    assert written == [NOW]
-    assert list(broker.logs.logs) == [("t", 4)]
-    assert len([name for name in broker.files.list() if name.endswith("-delete")]) == 4
-
-
 def test_a_deletion_that_a_crash_interrupted_is_finished_at_the_next_start() -> None:
     broker = Broker()
     broker.create()
-    broker.logs.delete("t", 0, NOW)
+    delete(broker.logs, "t", 0, NOW)
     broker.start()
     assert not [name for name in broker.files.list() if name.startswith("t-0")]
     assert broker.logs.logs == {}
@@ -209,7 +196,7 @@ def test_what_waits_in_the_directory_of_a_deleted_partition_goes_with_it() -> No
         log = broker.create()
         broker.fill(log, 1)
         log.start_anew_at(0, NOW)
-        broker.logs.delete("t", 0, NOW)
+        delete(broker.logs, "t", 0, NOW)
     assert len(broker.logs.removals) == 2
     broker.logs.poll(NOW + SMALL.file_delete_delay_ms * MS)
     assert not [name for name in broker.files.list() if name.startswith("t-0")]
@@ -220,7 +207,7 @@ def test_two_deleted_partitions_with_long_names_do_not_collide() -> None:
     names = ["x" * 248 + last for last in "ab"]
     for name in names:
         broker.create(name)
-        broker.logs.delete(name, 0, NOW)
+        delete(broker.logs, name, 0, NOW)
     left = [name for name in broker.files.list() if name.endswith("-delete")]
     assert [len(name) for name in left] == [255, 255]
 
