@@ -81,6 +81,9 @@ class Conversation:
         """Send a request and return its response, which must be immediate."""
         client = client or self.me
         self.send(body, version, client, **header)
+        while not client.answers and self.wake == self.now + 1:  # the broker works in slices
+            self.now += 1
+            self.turn([])
         assert client.closed is None, f"connection closed: {client.closed}"
         assert client.answers, f"no response to {body}"
         return client.answers.pop(0)
