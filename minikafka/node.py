@@ -217,10 +217,11 @@ class Host(Protocol):
     In the simulator, `wait` advances virtual time. On sockets, it waits for the driver thread.
     """
 
-    def entered(self) -> AbstractContextManager[int]:
+    def entered(self, turn: bool = True) -> AbstractContextManager[int]:
         """Take exclusive access to the node for a `with` block; yields `now`.
 
-        After the block, the node gets a turn, and its messages are sent.
+        After the block, the node gets a turn, and its messages are sent, unless `turn` is false.
+        On sockets, signal handlers do not run during the block.
         """
         ...
 
@@ -228,7 +229,7 @@ class Host(Protocol):
         """Take exclusive access to the node until `unlock`, without a turn; returns `now`.
 
         The caller has to call `turn` if the node has something to do. `Producer.send` uses these
-        methods for each record, because a `with` block would take a sixth of its time.
+        methods for each record, because `entered` is too slow. They do not defer signal handlers.
         """
         ...
 
@@ -243,6 +244,10 @@ class Host(Protocol):
 
         Returns False on a timeout. Raises WorldStopped if the node's world has ended.
         """
+        ...
+
+    def monotonic_us(self) -> int:
+        """The clock that `wait` uses. Unlike `now`, it does not jump with the wall clock."""
         ...
 
     def calling(self) -> bool:

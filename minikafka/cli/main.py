@@ -68,7 +68,7 @@ def end_on_signals() -> list[int]:
 
     def end(number: int, frame: FrameType | None) -> None:
         ended_by.append(number)
-        handler = signal.getsignal(signal.SIGINT)  # it may defer the interrupt until a call returns
+        handler = signal.getsignal(signal.SIGINT)
         if not callable(handler):  # scripts start background jobs with SIGINT ignored
             handler = signal.default_int_handler
         handler(signal.SIGINT, frame)

@@ -9,12 +9,15 @@ The logger is `minikafka.client`. If the program has not configured `logging`, t
 standard error. To send them elsewhere, add a handler:
 
     logging.getLogger("minikafka.client").addHandler(handler)    # record.getMessage() is the line
+
+Mistakes in the program, such as an exception in a delivery callback, are also logged in the
+simulator.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
 
@@ -39,7 +42,7 @@ class Facade:
     The default world has real sockets, and a thread for each client.
     """
 
-    _ends_when_forgotten = False
+    _is_real = False  # whether the client has started on real sockets
 
     def __new__(cls, *arguments: object, **configs: object) -> Self:
         """Explain what is wrong with `Consumer("my-topic", bootstrap_servers=…)`.
@@ -66,13 +69,13 @@ class Facade:
         self._is_a_copy = False
         is_real = not getattr(world, "is_virtual", False)
         if is_real:
-            self._trouble.warn = partial(_warn, node.name)
+            self._trouble.warn = partial(warn, node.name)
         self._host: Host = (world or _sockets()).host(node)
         if is_real:
             from minikafka.runtime.ending import watch
 
             watch(self)
-            self._ends_when_forgotten = True
+            self._is_real = True
 
     def __del__(self) -> None:
         """Close a client that the program has dropped without closing it.
@@ -80,14 +83,14 @@ class Facade:
         Otherwise its thread would keep running, and a consumer would stay in its group. Python may
         call this in any thread, even in the middle of a turn, so a new thread closes the client.
         """
-        if self._ends_when_forgotten and not self._closed:
+        if self._is_real and not self._closed:
             from minikafka.runtime.ending import in_a_thread
 
             in_a_thread(self._end_forgotten, f"end of {self.name}")
 
     def _end_forgotten(self) -> None:
         if warning := self.end(FORGOTTEN_TIMEOUT_MS):
-            _warn(self.name, warning)
+            warn(self.name, warning)
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.name}{', closed' if self._closed else ''})"
@@ -127,15 +130,10 @@ class Facade:
         self._trouble.calls += 1
         return self._host.entered()
 
-    @contextmanager
-    def _quietly(self) -> Iterator[int]:
+    def _quietly(self) -> AbstractContextManager[int]:
         """Like `_entered`, but without a turn, for calls that give the node no new work."""
         self._require_open()
-        now = self._host.lock()
-        try:
-            yield now
-        finally:
-            self._host.unlock()
+        return self._host.entered(turn=False)
 
     def _wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         """Block until `done()` is true. Returns False on a timeout."""
@@ -143,12 +141,6 @@ class Facade:
         waiting.add(token)
         try:
             return self._host.wait(done, None if timeout_ms is None else milliseconds(timeout_ms))
-        except RuntimeError as error:
-            # If Ctrl-C arrives just after a Condition releases its lock, the second release fails
-            # with this error.
-            if isinstance(error.__context__, KeyboardInterrupt):
-                raise error.__context__ from None
-            raise
         finally:
             waiting.discard(token)
 
@@ -162,7 +154,7 @@ class _NoHost:
     """Replaces a client's host after a fork, because the real host may stay locked forever."""
 
     def __init__(self, refuse: Callable[..., NoReturn]) -> None:
-        self.entered = self.lock = self.turn = self.wait = refuse
+        self.entered = self.lock = self.turn = self.wait = self.monotonic_us = refuse
 
     def unlock(self) -> None:
         pass
@@ -174,12 +166,12 @@ class _NoHost:
         pass
 
 
-def _warn(name: str, text: str) -> None:
-    """Log a warning. An error in a log handler must not stop the client."""
+def warn(name: str, text: str, error: BaseException | None = None) -> None:
+    """Log a warning, with the traceback of `error`. A log handler must not stop the client."""
     import logging  # slow to import, and rarely needed
 
     with suppress(Exception):
-        logging.getLogger("minikafka.client").warning("%s: %s", name, text)
+        logging.getLogger("minikafka.client").warning("%s: %s", name, text, exc_info=error)
 
 
 def given_configs(servers: object, configs: Mapping[str, object]) -> dict[str, Any]:

@@ -122,8 +122,8 @@ class Metadata:
     def want(self, topic: str) -> TopicInfo | None:
         """Include a topic in all future updates. Returns its cached metadata."""
         if topic not in self.wanted:
-            self.wanted[topic] = None
             self._needed = self._urgent = True
+            self.wanted[topic] = None
         return self.topics.get(topic)
 
     def want_partition(self, topic: str, partition: int) -> None:

@@ -24,6 +24,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -43,7 +44,7 @@ from minikafka.client.arguments import (
     utf8,
     whole_number,
 )
-from minikafka.client.facade import Facade, given_configs
+from minikafka.client.facade import Facade, given_configs, warn
 from minikafka.client.node import Pending
 from minikafka.consumer.commits import Found
 from minikafka.consumer.config import ConsumerConfig
@@ -133,6 +134,7 @@ class Consumer(Facade):
         self._callbacks: list[Callable[[], None]] = []  # pending `commit_async` callbacks
         self._is_woken = False
         self._in_progress: list[ConsumerRecord] = []  # the records being processed
+        self._failure: tuple[ConsumerRecord, Exception] | None = None  # for the next poll to raise
         super().__init__(self._node, world)
 
     # --- as a member of a group ----------------------------------------------------
@@ -245,7 +247,7 @@ class Consumer(Facade):
                 listener(list(call.partitions))
         finally:
             self._listener = ""
-            with self._entered():
+            with suppress(WorldStopped), self._entered():  # it may have been closed meanwhile
                 group.listener_done(call)
 
     def _leave_group(self, timeout_ms: float) -> float:
@@ -256,24 +258,30 @@ class Consumer(Facade):
         group = self._node.group
         if group is None:
             return timeout_ms
-        with self._entered() as began:
-            group.commits.auto_commit(began)
-        self._wait(lambda: not group.commits.is_busy(), timeout_ms)
-        with self._quietly() as now:
-            left_ms = max(0, timeout_ms - (now - began) / MS)
-        self._call_callbacks()
-        if group.is_subscribed:
-            name = "on_lost" if group.state is State.LOST else "on_revoke"
-            listener, partitions = self._listeners.get(name), self.assignment()
-            try:
-                if listener is not None and partitions and not self._listener:
-                    self._listener = name
-                    listener(partitions)
-            finally:
-                self._listener = ""
-                with self._entered() as now:
-                    group.leave(now)
+        began = self._host.monotonic_us()
+        with self._entered() as now:
+            group.commits.auto_commit(now)
+        if not self._wait(lambda: not group.commits.is_busy(), timeout_ms) and self._trouble.warn:
+            self._trouble.warn(f"a commit was not confirmed in {timeout_ms:g} ms{self._trouble}")
+        left_ms = max(0, timeout_ms - (self._host.monotonic_us() - began) / MS)
+        try:
+            self._call_callbacks()
+        finally:
+            if group.is_subscribed:
+                self._give_up_partitions(group)
         return left_ms
+
+    def _give_up_partitions(self, group: Membership) -> None:
+        name = "on_lost" if group.state is State.LOST else "on_revoke"
+        listener, partitions = self._listeners.get(name), self.assignment()
+        try:
+            if listener is not None and partitions and not self._listener:
+                self._listener = name
+                listener(partitions)
+        finally:
+            self._listener = ""
+            with suppress(WorldStopped), self._entered() as now:
+                group.leave(now)
 
     # --- committed offsets ---------------------------------------------------------
     def commit(self, offsets: Offsets | None = None, timeout_ms: float | None = None) -> None:
@@ -301,7 +309,7 @@ class Consumer(Facade):
         """Commit without waiting. `callback` gets the offsets, and a KafkaError or None.
 
         The callback runs in the caller's thread during a later `poll`, `commit`, `unsubscribe` or
-        `close`.
+        `close`, and that call raises its exceptions. Without a callback, a failure is logged.
         """
         if callback is not None:
             function("callback", callback, "print")
@@ -309,6 +317,8 @@ class Consumer(Facade):
         def done(chosen: dict[TopicPartition, OffsetAndMetadata], error: KafkaError | None) -> None:
             if callback is not None:
                 self._callbacks.append(partial(callback, chosen, error))
+            elif error is not None:
+                self._trouble.report(f"an asynchronous commit failed: {error}")
 
         self._commit(offsets, None, done)
 
@@ -323,9 +333,17 @@ class Consumer(Facade):
             group.commits.commit(chosen, now + int(timeout * MS), partial(done, chosen))
 
     def _call_callbacks(self) -> None:
-        """Run the callbacks for completed commits."""
+        """Run the callbacks for completed commits. Raises the first exception; logs the others."""
+        first: Exception | None = None
         while self._callbacks:
-            self._callbacks.pop(0)()
+            try:
+                self._callbacks.pop(0)()
+            except Exception as error:
+                if first is not None:
+                    warn(self.name, f"a commit callback raised {error!r}", error)
+                first = first or error
+        if first is not None:
+            raise first
 
     def committed(
         self, partitions: Partitions, timeout_ms: float | None = None
@@ -461,35 +479,41 @@ class Consumer(Facade):
 
         Returns an empty list if none arrived within `timeout_ms`. Raises KafkaError if a partition
         cannot be read. The next poll tries again from the same position, unless `seek` has changed
-        it.
+        it. If a deserializer raises, poll returns the records before that one, and the next poll
+        raises the exception.
 
         In a group, partitions are reassigned only in this call. Call it at least every
         max.poll.interval.ms, or this consumer loses its partitions to other members.
         """
-        records = self._poll(milliseconds(timeout_ms))
-        if self._key_deserializer is None and self._value_deserializer is None:
-            self._in_progress = records
-            return records
-        done: list[ConsumerRecord] = []
-        try:
+        unread = self._node.unread
+        count = self._poll(milliseconds(timeout_ms))
+        records = done = unread[: -count - 1 : -1]
+        if self._key_deserializer is not None or self._value_deserializer is not None:
+            done = []
             for record in records:
-                done.append(self._deserialized(record))
-        except BaseException as error:
-            if not isinstance(error, Exception):  # interrupted: no records are returned
-                done = []
-            self._return_unread(records[len(done) :])
-            if not done:
-                raise
-        self._in_progress = records[: len(done)]
+                try:
+                    done.append(self._deserialized(record))
+                except Exception as error:
+                    if not done:
+                        raise
+                    self._failure = record, error
+                    records = records[: len(done)]
+                    break
+        count = len(records)
+        if not count or unread[: -count - 1 : -1] != records:  # a signal handler called `seek`
+            return []
+        self._in_progress = records
+        del unread[-count:]  # last: until here, an exception leaves the positions unchanged
         return done
 
-    def _poll(self, timeout_ms: float) -> list[ConsumerRecord]:
+    def _poll(self, timeout_ms: float) -> int:
+        """Wait for records, and return their number. They stay at the end of `node.unread`."""
         node, group = self._node, self._node.group
         if self._listener:
             raise RuntimeError(f"{self._listener} must not call poll: poll is waiting for it")
         records: list[ConsumerRecord] = []
         self._in_progress = []
-        deadline: int | None = None
+        deadline = self._host.monotonic_us() + int(timeout_ms * MS)
         is_over = timeout_ms <= 0
         try:
             while True:
@@ -501,20 +525,19 @@ class Consumer(Facade):
                         raise ValueError(NOTHING_TO_READ)
                     if call is None:
                         records = node.take(self.config.max_poll_records)
+                        self._return_unread(records)
                     will_wait = call is None and not records and not is_over
                     if group is not None:
                         group.in_poll = will_wait
-                if deadline is None:
-                    deadline = now + int(timeout_ms * MS)
                 if group is not None and call is not None:
                     self._call_listener(group, call)
                 elif will_wait:
-                    left_ms = (max(0, deadline - now) + 0.5) / MS  # 0.5 prevents rounding down
+                    left_us = max(0, deadline - self._host.monotonic_us())
+                    left_ms = (left_us + 0.5) / MS  # 0.5 prevents rounding down
                     is_over = not self._wait(self._has_news, left_ms)
                 else:
-                    return records
+                    return len(records)
         except KeyboardInterrupt:
-            self._return_unread(records)
             if group is not None:
                 group.was_interrupted = hasattr(sys, "ps1")  # a notebook keeps running
             raise
@@ -551,6 +574,10 @@ class Consumer(Facade):
     def _deserialized(self, record: ConsumerRecord) -> ConsumerRecord:
         """Apply the deserializers to the key and the value. None stays None."""
         key, value = record.key, record.value
+        if self._failure is not None:
+            (failed, failure), self._failure = self._failure, None
+            if failed is record:  # a second attempt could succeed, and hide the exception
+                raise failure
         try:
             if key is not None and self._key_deserializer is not None:
                 key = self._key_deserializer(key)
@@ -569,19 +596,21 @@ class Consumer(Facade):
     def __iter__(self) -> Iterator[ConsumerRecord]:
         """Yield records as they arrive, until `break` or consumer_timeout_ms without a record.
 
-        The position advances with each record, so a record that the loop has not reached is neither
-        committed nor lost.
+        The position advances with each record, so a record that the loop has not reached, or that
+        cannot be deserialized, is neither committed nor lost.
         """
         unread, left_ms = self._node.unread, self._iteration_ms
         while left_ms > 0:
             wait_ms = min(left_ms, ITERATION_POLL_MS)
-            records = self._poll(wait_ms)
-            left_ms = self._iteration_ms if records else left_ms - wait_ms
-            self._return_unread(records)
+            left_ms = self._iteration_ms if self._poll(wait_ms) else left_ms - wait_ms
             while unread:
-                record = unread.pop()
-                self._in_progress = [record]
-                yield self._deserialized(record)
+                self._in_progress = []
+                record = unread[-1]
+                done = self._deserialized(record)
+                if unread and unread[-1] is record:  # unless a signal handler called `seek`
+                    self._in_progress = [record]
+                    del unread[-1]
+                    yield done
 
     # --- offsets -------------------------------------------------------------------
     def beginning_offsets(
@@ -644,9 +673,16 @@ class Consumer(Facade):
         try:
             left_ms = self._leave_group(left_ms)
         except WorldStopped:
-            pass  # the broker's simulator has ended, or an interrupt has stopped this client
+            if self._is_running():  # a listener has used another client, which was closed
+                raise
         finally:
             self._shut_down(left_ms)
+        self._call_callbacks()  # for commits in `on_revoke`
+
+    def _is_running(self) -> bool:
+        with suppress(WorldStopped), self._quietly():
+            return True
+        return False
 
     def _shut_down(self, timeout_ms: float) -> None:
         """Leave the group, end the fetch sessions, and close the connections."""

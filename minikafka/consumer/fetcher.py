@@ -227,7 +227,8 @@ class FetcherNode(ClientNode):
                 return True
             if self.group.is_revoking():
                 return False
-        return any(not state.paused or state.error is not None for state in self._ready.values())
+        ready = list(self._ready.values())  # a copy, because a signal handler may run a turn
+        return any(not state.paused or state.error is not None for state in ready)
 
     def take(self, count: int) -> list[ConsumerRecord]:
         """Return up to `count` records, partition by partition in fetch order.
@@ -550,7 +551,9 @@ class FetcherNode(ClientNode):
         aborted = response.aborted_transactions if self.isolation_level == READ_COMMITTED else None
         ranges = [(each.first_offset, each.producer_id) for each in aborted or ()]
         try:
-            fetched = Fetched(state.tp, position, records, self.config.check_crcs, ranges)
+            fetched = Fetched(
+                state.tp, position, records, self.config.check_crcs, ranges, state.high_watermark
+            )
         except RecordError as error:
             why = f"{state.tp} at offset {position}: {error}"
             self.fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))

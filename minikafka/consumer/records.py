@@ -19,6 +19,10 @@ transaction has ended. The response also lists where aborted transactions begin:
     poll        skipped     13      skipped              16
 
 From that offset on, this producer's batches are skipped until its ABORT marker.
+
+The CRC does not cover a batch's base offset. A damaged one would move the position, so that records
+are read again or skipped. A batch therefore counts as corrupt if it is out of order, or if it
+leaves a gap and reaches the high watermark. Any other gap looks like the result of compaction.
 """
 
 from __future__ import annotations
@@ -27,12 +31,13 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import repeat
+from math import inf
 from typing import NamedTuple
 
 from minikafka.client.arguments import TopicPartition
 from minikafka.record.batch import BatchHeader, Buffer, batches, check_crc
 from minikafka.record.control import ControlType, decode_control_key
-from minikafka.record.errors import RecordError
+from minikafka.record.errors import CorruptBatch, RecordError
 from minikafka.record.records import Header, decode_columns
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -63,8 +68,8 @@ class Fetched:
     """One partition's fetched batches, and the decoded records of the current batch."""
 
     __slots__ = (
-        "_aborted", "_at", "_batches", "_buffer", "_check_crcs", "_end", "_records", "_skipping",
-        "epoch", "position", "tp",
+        "_aborted", "_at", "_batches", "_buffer", "_check_crcs", "_end", "_misplaced", "_records",
+        "_skipping", "epoch", "position", "tp",
     )  # fmt: skip
 
     def __init__(
@@ -74,6 +79,7 @@ class Fetched:
         buffer: Buffer,
         check_crcs: bool,
         aborted: Iterable[tuple[int, int]] = (),
+        high_watermark: float = inf,
     ) -> None:
         """`position` is the requested offset. Raises RecordError if the first batch is corrupt.
 
@@ -86,10 +92,9 @@ class Fetched:
         self._skipping: set[int] = set()  # producers in the middle of an aborted transaction
         self._buffer = buffer
         self._batches: deque[tuple[int, BatchHeader]] = deque()
+        self._misplaced: BatchHeader | None = None  # the batch with a damaged base offset
         try:
-            for found in batches(buffer):
-                if found[1].next_offset > position:
-                    self._batches.append(found)
+            self._find_batches(high_watermark)
         except RecordError:
             if not self._batches:
                 raise  # a later corrupt batch is left for the next fetch
@@ -97,6 +102,20 @@ class Fetched:
         self._records: list[ConsumerRecord] = []  # from the current batch
         self._at = 0
         self._end = position  # the offset after that batch
+
+    def _find_batches(self, high_watermark: float) -> None:
+        """List the batches from the position on, up to the first that has a wrong offset."""
+        end, after_gap = -inf, None  # of the previous batch
+        for at, header in batches(self._buffer):
+            base_offset, next_offset = header.base_offset, header.next_offset
+            has_gap = base_offset > end and base_offset > self.position
+            if base_offset < end or (has_gap and next_offset > high_watermark):
+                self._misplaced = (after_gap if base_offset < end else None) or header
+                self._batches.append((at, header))
+                return
+            if next_offset > self.position:
+                self._batches.append((at, header))
+            end, after_gap = next_offset, header if has_gap else None
 
     @property
     def last_offset(self) -> int:
@@ -137,6 +156,8 @@ class Fetched:
     def _open_batch(self) -> None:
         """Decode the next batch."""
         at, header = self._batches[0]
+        if header is self._misplaced:
+            raise CorruptBatch(f"{header} is out of order, so its base offset is damaged")
         if self._check_crcs:  # even for skipped batches: the "skip" bit itself may be corrupt
             check_crc(self._buffer, at, header)
         skipped = self._is_aborted(at, header) or header.is_control

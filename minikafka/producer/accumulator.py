@@ -130,8 +130,8 @@ class ProducerBatch(BatchBuilder):
     """The records that are sent, acknowledged and retried together, and their outcome."""
 
     __slots__ = (
-        "attempts", "base_offset", "callbacks", "compression_ratio", "data", "done", "error",
-        "expected_ratio", "halves", "key", "leader_epoch", "log_append_time_ms", "on_wire",
+        "attempts", "base_offset", "callbacks", "compression_ratio", "data", "done", "errbacks",
+        "error", "expected_ratio", "halves", "key", "leader_epoch", "log_append_time_ms", "on_wire",
         "opened_at", "owner", "record_errors", "reserved_bytes", "retry_at", "room_bytes",
         "uncompressed_bytes",
     )  # fmt: skip
@@ -153,6 +153,7 @@ class ProducerBatch(BatchBuilder):
         """The Producer, shared by the futures of all records. This reference also keeps an
         abandoned Producer alive until all its batches are done."""
         self.callbacks: list[tuple[int, Callable[[], None]]] = []  # by record index
+        self.errbacks = 0  # bit n is set if the future of record n has an errback
         self.room_bytes = 0  # appends need no further checks while `body` stays below this
         self.expected_ratio: float = 1  # the estimated compression ratio while it is open
         self.data = b""
@@ -508,6 +509,7 @@ class Accumulator:
         batch = queue.open
         assert batch is not None
         queue.open = None
+        batch.is_closed = True
         queue.waiting.append(batch)
         self._emit_closed(batch, reason)
         if self._compression:  # 0 means no compression

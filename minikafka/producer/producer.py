@@ -9,9 +9,9 @@
 in the simulator (`Producer(…, world=sim)`), where a blocking call advances virtual time.
 
 `send` is the only client code that runs once per record, so it is kept minimal. It takes the node's
-lock (`Host.lock`), and runs a turn only if the record has closed or opened a batch. A future holds
-no lock, event or timestamp, only its batch and its index. That makes it 48 bytes, which matters
-because a program may keep one for each record. Waiting uses the host's lock.
+lock (`Host.lock`). Only if the record closes or opens a batch does it defer signal handlers and run
+a turn. A future holds no lock, event or timestamp, only its batch and its index. That makes it 48
+bytes, which matters because a program may keep one for each record. Waiting uses the host's lock.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from weakref import ref
 
 from minikafka.client.arguments import (
@@ -32,7 +32,7 @@ from minikafka.client.arguments import (
     utf8,
     whole_number,
 )
-from minikafka.client.facade import Facade, given_configs
+from minikafka.client.facade import Facade, given_configs, warn
 from minikafka.node import MS, WorldStopped
 from minikafka.producer.accumulator import NO_OFFSET, ProducerBatch, ProducerStatistics, Record
 from minikafka.producer.config import ProducerConfig
@@ -51,6 +51,12 @@ Bytes = bytes | bytearray | memoryview
 """The types of keys and values. Mutable ones are copied."""
 
 Serializer = Callable[[Any], Bytes]
+
+INTERRUPTED_CLOSE_MS = 3_000
+"""How much longer `close` waits for the brokers after Ctrl-C or another signal."""
+
+_new = object.__new__
+_SKIPPED = "a {0} of type bytes is sent unchanged: {0}_serializer is called only for other types"
 
 
 class RecordMetadata(NamedTuple):
@@ -106,18 +112,54 @@ class DeliveryFuture:
         """Like `result`, but with a timeout in seconds, as in kafka-python."""
         return self.result(None if timeout is None else milliseconds(timeout) * 1_000)
 
-    def add_callback(self, callback: Callable[[DeliveryFuture], Any]) -> None:
-        """Call `callback(self)` when the record is done, or soon if it already is.
+    @property
+    def topic(self) -> str:
+        """`result(0).topic`. In kafka-python, a callback reads this from its argument."""
+        return self.result(0).topic
+
+    @property
+    def partition(self) -> int:
+        """`result(0).partition`."""
+        return self.result(0).partition
+
+    @property
+    def offset(self) -> int:
+        """`result(0).offset`."""
+        return self.result(0).offset
+
+    def add_callback(self, callback: Callable[..., Any], *args: Any, **kwargs: Any) -> Self:
+        """Call `callback(*args, self, **kwargs)` when the record is done, or soon if it already is.
+
+        It is also called for a failed record, unless the future has an errback by then.
 
         Callbacks run one at a time in the producer's thread and delay the next response, so they
         must be quick and cannot make blocking calls. `send` is allowed unless it would block.
-        Exceptions from a callback are only traced. After the producer is closed, the callback runs
+        Exceptions from a callback are logged. After the producer is closed, the callback runs
         immediately in the caller's thread.
         """
         if not callable(callback):
             function("callback", callback, "print")
-        producer: Producer = self._batch.owner
-        producer.add_callback(self._batch, self._index, partial(producer.tell, self, callback))
+        if args or kwargs:
+            callback = partial(callback, *args, **kwargs)
+        return self._when_done(partial(self._call_back, callback))
+
+    def add_errback(self, errback: Callable[..., Any], *args: Any, **kwargs: Any) -> Self:
+        """Call `errback(*args, error, **kwargs)` instead of the callbacks if the record fails."""
+        function("errback", errback, "print")
+        self._batch.errbacks |= 1 << self._index
+        return self._when_done(partial(self._err_back, partial(errback, *args, **kwargs)))
+
+    def _when_done(self, call: Callable[[], None]) -> Self:
+        self._batch.owner.add_callback(self._batch, self._index, call)
+        return self
+
+    def _call_back(self, callback: Callable[[DeliveryFuture], Any]) -> None:
+        if not (self._batch.errbacks >> self._index & 1 and self.error()):
+            self._batch.owner.tell(self, callback)
+
+    def _err_back(self, errback: Callable[[KafkaError], Any]) -> None:
+        if (error := self.error()) is not None:
+            self._batch.owner.tell(self, lambda _: errback(error))
 
     def _metadata(self) -> RecordMetadata:
         batch, index = self._locate()
@@ -152,9 +194,11 @@ class Producer(Facade):
 
     `partitioner` replaces Kafka's rule for records without a partition (partitioner.py).
     `key_serializer` and `value_serializer` convert keys and values that are not already bytes:
-    `value_serializer=str.encode`.
+    `value_serializer=str.encode`. The first time that bytes skip a serializer, the producer warns.
 
-    A producer is thread-safe. Unknown or invalid configs raise ConfigError.
+    A producer is thread-safe, and a signal handler may call it. If Ctrl-C interrupts `send`, that
+    record may or may not be sent, but no other is affected. Unknown or invalid configs raise
+    ConfigError.
 
     Call `close`, or use a `with` block. Otherwise, the program waits at exit for up to 10 seconds
     for all records to be delivered, and reports on standard error how many may be lost. A producer
@@ -180,6 +224,8 @@ class Producer(Facade):
                 function(name, given, example)
         self.config = ProducerConfig.of(given_configs(bootstrap_servers, configs))
         self._key_serializer, self._value_serializer = key_serializer, value_serializer
+        self._warns_of_key = key_serializer is not None  # until bytes have skipped it
+        self._warns_of_value = value_serializer is not None
         self._node = SenderNode(self.config)
         self._node.accumulator.owner = ref(self)
         super().__init__(self._node, world)
@@ -209,10 +255,18 @@ class Producer(Facade):
         node = self._node
         if type(topic) is not str or topic not in self._topics:
             topic_name(topic)
-        if key is not None and type(key) is not bytes:
-            key = _as_bytes("key", key, self._key_serializer)
-        if value is not None and type(value) is not bytes:
-            value = _as_bytes("value", value, self._value_serializer)
+        if key is not None:
+            if type(key) is not bytes:
+                key = _as_bytes("key", key, self._key_serializer)
+            elif self._warns_of_key:
+                self._warns_of_key = False
+                warn(self.name, _SKIPPED.format("key"))
+        if value is not None:
+            if type(value) is not bytes:
+                value = _as_bytes("value", value, self._value_serializer)
+            elif self._warns_of_value:
+                self._warns_of_value = False
+                warn(self.name, _SKIPPED.format("value"))
         if headers != ():
             headers = _as_headers(headers)
         if partition is not None and (type(partition) is not int or partition < 0):
@@ -228,15 +282,23 @@ class Producer(Facade):
             record: Record = (timestamp_ms, key, value, headers)
             if partition is None and self._partitioner is not None:
                 partition = self._choose(topic, record)
-            batch = node.append(now, topic, partition, record)
-            if batch is not None:
-                future = DeliveryFuture(batch, batch.count - 1)
-                if node.turn_wanted:
-                    self._host.turn()
-                return future
+            placed = node.append(now, topic, partition, record, False)
         finally:
             self._unlock()
-        return self._send_later(topic, partition, record)
+        if placed is None or node.turn_wanted:
+            with self._host.entered(turn=False) as now:
+                if placed is None:
+                    self._require_open()
+                    if partition is None:  # the topic may have become known
+                        partition = self._choose(topic, record)
+                    placed = node.append(now, topic, partition, record)
+                if placed is not None and node.turn_wanted:
+                    self._host.turn()
+            if placed is None:
+                return self._send_later(topic, partition, record)
+        future = _new(DeliveryFuture)  # calling `__init__` would take twice as long
+        future._batch, future._index = placed
+        return future
 
     def _choose(self, topic: str, record: Record) -> int | None:
         """Call the application's partitioner. Returns None while the topic is unknown."""
@@ -254,7 +316,8 @@ class Producer(Facade):
         try:
             self._wait(lambda: self._try_to_place(pending), self.config.max_block_ms)
         finally:
-            with self._host.entered() as now:  # this turn wakes the other waiting sends
+            # This turn wakes the other waiting sends, unless the producer was closed meanwhile.
+            with suppress(WorldStopped), self._host.entered() as now:
                 self._set_queued(now, pending, False)
         if pending.future is not None:
             return pending.future
@@ -285,9 +348,9 @@ class Producer(Facade):
         try:
             if waiting.partition is None:
                 waiting.partition = self._choose(topic, record)
-            batch = node.append(now, topic, waiting.partition, record)
-            if batch is not None:
-                waiting.future = DeliveryFuture(batch, batch.count - 1)
+            placed = node.append(now, topic, waiting.partition, record)
+            if placed is not None:
+                waiting.future = DeliveryFuture(*placed)
             else:
                 needs_memory = node.knows(topic, waiting.partition)
         except Exception as error:  # raised by the record's own `send`, not by this caller
@@ -373,14 +436,17 @@ class Producer(Facade):
     def close(self, timeout_ms: float | None = None) -> None:
         """Send the remaining records, and fail any left after `timeout_ms`. Safe to call twice.
 
-        Returns after all callbacks have run, and warns about undelivered records. If it is
-        interrupted, the remaining records fail immediately. A callback must not block, so it may
-        only use `timeout_ms=0`.
+        Returns after all callbacks have run, and warns about undelivered records. After Ctrl-C or
+        an exception from a signal handler, it waits for 3 more seconds at most, or until the next
+        interrupt. A callback must not block, so it may only use `timeout_ms=0`.
         """
-        if self._closed:
-            return
         if timeout_ms is not None:
             milliseconds(timeout_ms)
+        if self._closed:
+            if self._is_real and not self._host.calling():
+                with suppress(WorldStopped):  # a signal handler may have interrupted another close
+                    self._wait(self._node.is_idle, timeout_ms)
+            return
         if timeout_ms != 0:
             self._require_may_wait()
         before = self._failed_while_open()
@@ -401,7 +467,7 @@ class Producer(Facade):
         if self._closed:
             return None
         before = self._failed_while_open()
-        with suppress(WorldStopped, KeyboardInterrupt):  # a second Ctrl-C ends the wait
+        with suppress(WorldStopped, KeyboardInterrupt, SystemExit):  # a signal shortens the wait
             self._finish(timeout_ms)
         lost = self._lost_since(before, "the program ended")
         return None if lost is None else f"{self.name}: {lost}"
@@ -415,24 +481,36 @@ class Producer(Facade):
             self._trouble.warn(f"{lost} {were} not delivered, and the producer was never closed")
 
     def _finish(self, timeout_ms: float | None) -> None:
-        node = self._node
         try:
-            with self._host.entered():
-                self._closed = True
-                node.accumulator.close_all("close")
-            if not self._wait(lambda: node.all_finished()(), timeout_ms):
-                with self._host.entered() as now:
-                    node.stop(now)
-        except WorldStopped as stopped:  # not reported if the user pressed Ctrl-C
-            if not isinstance(stopped.__cause__, KeyboardInterrupt):
+            self._deliver(timeout_ms)
+        except WorldStopped as stopped:  # not reported if a signal handler has stopped the producer
+            if not self._is_finished and not isinstance(stopped.__cause__, KeyboardInterrupt):
                 raise
+        except BaseException:
+            if self._is_real and timeout_ms != 0:
+                with suppress(WorldStopped):
+                    self._deliver(min(timeout_ms or INTERRUPTED_CLOSE_MS, INTERRUPTED_CLOSE_MS))
+            raise
         finally:
             self._closed = True
             self._host.close()  # stops the node, which fails the remaining records
-            last, node.calls = node.calls, []
-            for call in last:  # the stopped driver no longer runs callbacks
-                call()
+            self._make_last_calls()
             self._is_finished = True
+
+    def _make_last_calls(self) -> None:
+        """Run the remaining callbacks, which the stopped driver no longer does."""
+        last, self._node.calls = self._node.calls, []
+        for call in last:
+            call()
+
+    def _deliver(self, timeout_ms: float | None) -> None:
+        """Accept no more records, and wait for the others. Those left after the timeout fail."""
+        with self._host.entered():
+            self._closed = True
+            self._node.accumulator.close_all("close")
+        if not self._wait(self._node.is_idle, timeout_ms):
+            with self._host.entered() as now:
+                self._node.stop(now)
 
     def _failed_while_open(self) -> int:
         """The number of records that failed before the producer was closed."""
@@ -492,15 +570,19 @@ class Producer(Facade):
             # The callback runs after this turn. If the driver has stopped, `close` runs it.
             with suppress(WorldStopped), self._host.entered():
                 pass
+            if self._is_finished:  # a signal handler has closed the producer during this call
+                self._make_last_calls()
 
     def tell(self, future: DeliveryFuture, callback: Callable[[DeliveryFuture], Any]) -> None:
         """Run a callback. If it raises, later callbacks still run."""
         try:
             callback(future)
-        except KeyboardInterrupt:
-            raise  # Ctrl-C is meant for the program, not for this callback
         except BaseException as error:  # SystemExit would end the producer's thread
+            in_own_thread = self._is_real and self._host.calling()
+            if isinstance(error, KeyboardInterrupt) and not in_own_thread:
+                raise  # Ctrl-C is meant for the program, not for this callback
             self._node.emit("callback_failed", error=repr(error))
+            warn(self.name, f"a callback of {future} raised {error!r}", error)
 
 
 def _as_bytes(what: str, given: object, serializer: Serializer | None = None) -> bytes:

@@ -107,13 +107,16 @@ class SenderNode(ClientNode):
 
     # --- appending records ---------------------------------------------------------------
     def append(
-        self, now: int, topic: str, partition: int | None, record: Record
-    ) -> ProducerBatch | None:
+        self, now: int, topic: str, partition: int | None, record: Record, may_open: bool = True
+    ) -> tuple[ProducerBatch, int] | None:
         """Put a record into a batch.
 
-        Returns the batch, which now ends with this record, or None if the topic is not known yet
+        Returns the batch and the record's index in it, or None if the topic is not known yet
         (`knows`) or buffer.memory is used up. Raises KafkaError when the record is too large, the
         topic has an error, or the producer can no longer send.
+
+        Without `may_open`, it also returns None unless the record easily fits in an open batch.
+        Only that form may be interrupted by a signal handler.
         """
         timestamp, key, value, headers = record
         sticky = None
@@ -134,20 +137,22 @@ class SenderNode(ClientNode):
         batch = queue.open if queue is not None and queue.is_known else None
         is_near_limit = False
         if batch is None or len(batch.body) + size_bytes > batch.room_bytes:
+            if not may_open:
+                return None
             batch = self._batch_for(now, topic, partition, sticky, record, size_bytes)
             if batch is None:
                 return None
             is_near_limit = len(batch.body) + size_bytes > batch.room_bytes
-        if sticky is None:
-            batch.append(timestamp, key, value, headers)
-        else:
-            before = len(batch.body) or -HEADER_BYTES  # include a new batch's header
-            batch.append(timestamp, key, value, headers)
+        before = len(batch.body) or -HEADER_BYTES  # include a new batch's header
+        index = batch.append(timestamp, key, value, headers)
+        if index < 0:
+            return None
+        if sticky is not None:
             sticky.count((len(batch.body) - before) * batch.expected_ratio)
         if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")
             self.turn_wanted = True
-        return batch
+        return batch, index
 
     def _batch_for(
         self,
@@ -517,10 +522,13 @@ class SenderNode(ClientNode):
         return batch.done
 
     def _call_later(self, what: object, calls: Iterable[Callable[[], None]]) -> None:
-        self._pending_callbacks[what] = None
-        self.calls += calls
-        # This runs after the callbacks. Removing one key from a dict needs no lock.
-        self.calls.append(partial(self._pending_callbacks.pop, what))
+        # The last call runs after the callbacks. Removing one key from a dict needs no lock.
+        self.calls += [*calls, partial(self._pending_callbacks.pop, what, None)]
+        self._pending_callbacks[what] = None  # last, so that an interrupt cannot leave it forever
+
+    def is_idle(self) -> bool:
+        """Whether all batches are finished and their callbacks have run."""
+        return not self.accumulator.busy and not self._pending_callbacks
 
     def all_finished(self) -> Callable[[], bool]:
         """Return a predicate: all current batches are finished and their callbacks have run."""

@@ -60,13 +60,13 @@ class BatchBuilder:
     __slots__ = (
         "_last_timestamp",
         "_times",
-        "_times_begin",
         "attributes",
         "base_sequence",
         "base_timestamp",
         "body",
         "compression",
         "count",
+        "is_closed",
         "level",
         "max_timestamp",
         "producer_epoch",
@@ -95,10 +95,11 @@ class BatchBuilder:
         self.count = 0
         self.base_timestamp = self.max_timestamp = NO_TIMESTAMP
         self._last_timestamp: int | None = None
-        # Each timestamp that differs from the one before, and the index of its record. Most batches
-        # have one timestamp and no such lists.
+        # Pairs of numbers: the index and the timestamp of each record whose timestamp differs from
+        # the one before. Most batches have one timestamp and no such list.
         self._times: array[int] = NO_TIMES
-        self._times_begin: array[int] = NO_TIMES
+        self.is_closed = False
+        """Set by a producer when the batch must not take more records."""
         self.body = bytearray()
 
     @property
@@ -122,7 +123,12 @@ class BatchBuilder:
         value: bytes | None,
         headers: Sequence[Header] = (),
     ) -> int:
-        """Add a record (`timestamp` in ms); returns its offset delta."""
+        """Add a record (`timestamp` in ms); returns its offset delta.
+
+        A signal handler may interrupt this (runtime/interrupts.py). If the handler raises, the
+        record is added completely or not at all. If it closes the batch or adds another record,
+        this one is not added, and the result is -1.
+        """
         delta = self.count
         if timestamp != self._last_timestamp:
             self._note_time(timestamp)
@@ -143,27 +149,38 @@ class BatchBuilder:
         except IndexError:  # a number is too large for the table
             record = self._encode(timestamp, key, value, headers)
             length = encode_varint(len(record))
-        self.body += length
-        self.body += record
-        self.count = delta + 1
+        size_bytes = len(self.body)
+        # CPython runs handlers only at calls and in loops, so neither may be used from here on.
+        if self.is_closed or self.count != delta:
+            self._last_timestamp = None
+            return -1
+        try:
+            self.body += length
+            self.body += record
+            self.count = delta + 1
+        except BaseException:  # a MemoryError, or an interrupt in a debugger
+            del self.body[size_bytes:]
+            self.count = delta
+            raise
         return delta
 
     def _note_time(self, timestamp: int) -> None:
-        self._last_timestamp = timestamp
         if self.count == 0:
             self.base_timestamp = self.max_timestamp = timestamp
-            return
-        if timestamp > self.max_timestamp:
-            self.max_timestamp = timestamp
-        if not self._times:
-            self._times, self._times_begin = array("q"), array("i")
-        self._times.append(timestamp)
-        self._times_begin.append(self.count)
+        else:
+            if timestamp > self.max_timestamp:
+                self.max_timestamp = timestamp
+            if not self._times:
+                self._times = NO_TIMES[:]
+            self._last_timestamp = None  # in case the next line is the last to run
+            self._times.extend((self.count, timestamp))
+        self._last_timestamp = timestamp
 
     def timestamp_of(self, index: int) -> int:
         """The timestamp of the record with this offset delta."""
-        changes = bisect_right(self._times_begin, index)
-        return self._times[changes - 1] if changes else self.base_timestamp
+        times = self._times
+        changes = bisect_right(range(0, len(times), 2), index, key=times.__getitem__)
+        return times[2 * changes - 1] if changes else self.base_timestamp
 
     def _encode(
         self, timestamp: int, key: bytes | None, value: bytes | None, headers: Sequence[Header]

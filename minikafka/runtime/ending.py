@@ -6,7 +6,8 @@
 
 At exit, Python stops the clients' threads without warning, so `_end` is registered to run first: a
 producer sends its remaining records, and reports on standard error those that it could not deliver.
-This also happens after an exception or Ctrl-C, but not when the process is killed.
+This also happens after an exception, Ctrl-C or `sys.exit()`, but not when the process is killed.
+SIGTERM kills a Python process, unless the program has installed a handler for it.
 
 A forked child has a copy of each client, but not its thread. It shares the connections with its
 parent, and two processes that write to one connection would corrupt it. The copies therefore reject
@@ -77,12 +78,12 @@ def _end() -> None:
         # Start closing all clients first, since one with a dead broker may use the whole timeout.
         for client in list(_clients):
             client.begin_end()
-    except KeyboardInterrupt:
+    except (KeyboardInterrupt, SystemExit):
         deadline = monotonic()
     for client in list(_clients):
         try:
             warning = client.end(max(0.0, deadline - monotonic()) * 1_000)
-        except KeyboardInterrupt:  # a second Ctrl-C: the user does not want to wait
+        except (KeyboardInterrupt, SystemExit):  # a second signal: the user does not want to wait
             deadline = monotonic()
             warning = client.end(0)
         if warning and sys.stderr is not None:

@@ -27,16 +27,17 @@ if TYPE_CHECKING:
 class _Entered:
     """The context manager for `entered`. It runs a turn after the block has changed the node."""
 
-    __slots__ = ("_host",)
+    __slots__ = ("_host", "_turn")
 
-    def __init__(self, host: SimulatedHost) -> None:
+    def __init__(self, host: SimulatedHost, turn: bool) -> None:
         self._host = host
+        self._turn = turn
 
     def __enter__(self) -> int:
         return self._host.lock()
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
-        if kind is None:
+        if kind is None and self._turn:
             self._host.turn()
 
 
@@ -65,7 +66,6 @@ class SimulatedHost:
         self._armed = NEVER  # the earliest poll in the heap
         self._arrived: list[tuple[Message, int]] = []  # messages that arrived while it was busy
         self.channels: dict[Channel, None] = {}  # open channels; a dict preserves order
-        self._entered = _Entered(self)
         self.node: Node
         self.boot()
 
@@ -169,8 +169,8 @@ class SimulatedHost:
         return not self.alive or self.node is not node
 
     # --- Host --------------------------------------------------------------------
-    def entered(self) -> _Entered:
-        return self._entered
+    def entered(self, turn: bool = True) -> _Entered:
+        return _Entered(self, turn)
 
     def lock(self) -> int:
         """Start a new chain of causes in the trace. With one thread, no real lock is needed."""
@@ -184,6 +184,9 @@ class SimulatedHost:
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         return self._sim.run_until(done, timeout_ms)
+
+    def monotonic_us(self) -> int:
+        return self._sim.now
 
     def calling(self) -> bool:
         return self._calling

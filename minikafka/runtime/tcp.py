@@ -79,37 +79,35 @@ MAX_FRAME_BYTES = (1 << 31) - 1
 LOG_INTERVAL_US = 60_000 * MS
 MAX_LOG_KEYS = 100
 
-INTERRUPTED_DEPTH = 8
-"""An upper bound on how deeply a thread nests the lock."""
 
-
-class _Entered:
+class _Entered(Interrupts):
     """The context manager for `entered`: takes the lock, returns `now`, and ends with a turn.
 
-    Ctrl-C is deferred until the end of the block.
+    Signal handlers are deferred until the end of the block.
     """
 
-    __slots__ = ("_driver", "_interrupts")
+    __slots__ = ("_driver", "_turn")
 
-    def __init__(self, driver: Driver) -> None:
+    def __init__(self, driver: Driver, turn: bool) -> None:
+        Interrupts.__init__(self)
         self._driver = driver
-        self._interrupts = Interrupts()
+        self._turn = turn
 
     def __enter__(self) -> int:
-        self._interrupts.hold()
         try:
+            self.hold()
             return self._driver.lock()
         except BaseException:
-            self._interrupts.release()
+            self.release()
             raise
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         try:
-            if kind is None:
+            if kind is None and self._turn:
                 self._driver.turn()
         finally:
             self._driver.unlock()
-            self._interrupts.release()
+            self.release()
 
 
 class Driver:
@@ -119,9 +117,9 @@ class Driver:
     # round reads attributes of this object 35 times.
     __slots__ = (
         "_acceptor", "_backlog", "_by_number", "_calling", "_clock", "_connections", "_connector",
-        "_deferred", "_ended", "_entered", "_files", "_housekeeping_at", "_last_logged", "_lock",
+        "_deferred", "_ended", "_files", "_housekeeping_at", "_last_logged", "_lock",
         "_loop", "_max_idle_us", "_max_request_bytes", "_poller", "_scratch", "_served", "_stop",
-        "_thread", "_touched", "_turned", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
+        "_thread", "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
         "_wakeup_writer", "address", "connection_limit", "failure", "has_started", "meter", "node",
         "trace", "unlock", "wakeup_fd",
     )  # fmt: skip
@@ -150,13 +148,11 @@ class Driver:
         self._housekeeping_at = NEVER
         self._scratch = memoryview(bytearray(SCRATCH_BYTES))
         self._lock = threading.RLock()
-        self._turned = threading.Condition(self._lock)
-        self._waiters = 0
+        self._waiters: list[threading.Lock] = []  # each blocks one `wait` until the next turn
         self._wake = NEVER
         self._stop = False
         self._ended = False
         self.unlock = self._lock.release
-        self._entered = _Entered(self)
         self._wakeup_reader, self._wakeup_writer = socket.socketpair()
         self._wakeup_reader.setblocking(False)
         self._wakeup_writer.setblocking(False)
@@ -240,9 +236,10 @@ class Driver:
 
     def close(self) -> None:
         self.stop()
-        self._release_lock(INTERRUPTED_DEPTH)  # the driver's thread needs the lock to stop
-        if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join()
+        thread = self._thread
+        if thread is not None and thread is not threading.current_thread() and thread.is_alive():
+            self._wait(lambda: self._ended, None)  # unlike `join`, this releases the lock
+            thread.join()
 
     def _run_quietly(self) -> None:
         with suppress(BaseException):  # kept in `failure`, and `wait` raises it
@@ -262,11 +259,11 @@ class Driver:
             self._poller.close()
             self._wakeup_reader.close()
             self._wakeup_writer.close()
-            self._turned.notify_all()
+            self._wake_waiters()
 
     # --- Host --------------------------------------------------------------------
-    def entered(self) -> _Entered:
-        return self._entered
+    def entered(self, turn: bool = True) -> _Entered:
+        return _Entered(self, turn)
 
     def lock(self) -> int:
         """Get exclusive access to the node until `unlock`. Raises WorldStopped."""
@@ -274,23 +271,20 @@ class Driver:
             self._lock.acquire()  # a pending interrupt is raised right after this call
             if self._ended or self._stop:
                 self._require_running()
-            if self.trace is not None and not self.calling():
+            if self.trace is None:
+                return self._clock.now()
+            if not self.calling():
                 self.trace.cause = NO_CAUSE
             return self._now()
         except BaseException:
-            self._release_lock(1)
+            with suppress(RuntimeError):  # the interrupt came before the lock was acquired
+                self._lock.release()
             raise
-
-    def _release_lock(self, times: int) -> None:
-        """Release the lock if an interrupt has prevented this thread from doing so."""
-        while times and self._lock._is_owned():  # type: ignore[attr-defined]
-            self._lock.release()
-            times -= 1
 
     def turn(self) -> None:
         """Run a turn after the caller has changed the node. The caller must hold the lock.
 
-        A node cannot recover from a half-finished turn, so an interrupt here stops the driver,
+        A node cannot recover from a half-finished turn, so an exception here stops the driver,
         as it would in the driver's own thread.
         """
         before = min(self._wake, self._housekeeping_at)
@@ -304,19 +298,47 @@ class Driver:
             self._wake_loop()
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
-        deadline = None if timeout_ms is None else monotonic() + timeout_ms / 1000
-        with self._turned:
-            self._waiters += 1
-            try:
-                while not done():
-                    self._require_running()
-                    left = None if deadline is None else deadline - monotonic()
-                    if left is not None and left <= 0:
-                        return False
-                    self._turned.wait(left)
+        def is_done() -> bool:
+            if done():
                 return True
-            finally:
-                self._waiters -= 1
+            self._require_running()
+            return False
+
+        return self._wait(is_done, timeout_ms)
+
+    def _wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        """Check `done` after each turn. (An interrupt can make a `Condition` lose its lock.)"""
+        deadline = None if timeout_ms is None else monotonic() + timeout_ms / 1000
+        while True:
+            waiter = threading.Lock()
+            waiter.acquire()
+            with self._lock:
+                self._waiters.append(waiter)  # first, because a signal handler may run a turn
+                if done():
+                    return True
+            if deadline is None:
+                self._sleep(waiter, -1)
+            elif (left_s := deadline - monotonic()) > 0:
+                self._sleep(waiter, left_s)
+            else:
+                return False
+
+    def _sleep(self, waiter: threading.Lock, timeout_s: float) -> None:
+        """Block without the lock, which a signal handler may inherit from the interrupted call."""
+        lock: Any = self._lock
+        held = lock._release_save() if lock._is_owned() else None
+        try:
+            waiter.acquire(True, timeout_s)
+        finally:
+            if held is not None:
+                lock._acquire_restore(held)
+
+    def _wake_waiters(self) -> None:
+        while self._waiters:
+            self._waiters.pop().release()
+
+    def monotonic_us(self) -> int:
+        return int(monotonic() * SECOND_US)
 
     def calling(self) -> bool:
         return self._calling == threading.get_ident()
@@ -376,8 +398,7 @@ class Driver:
         finally:
             self._calling = None
         with self._lock:
-            if self._waiters:
-                self._turned.notify_all()
+            self._wake_waiters()
 
     def _poll_timeout(self) -> float | None:
         """How long to wait for sockets, in seconds. None means no limit."""
@@ -401,7 +422,7 @@ class Driver:
         if self._touched:
             self._send_queued()
         if self._waiters:
-            self._turned.notify_all()
+            self._wake_waiters()
 
     def _enqueue(self, message: Message | Unmuted, now: int) -> None:
         """Queue a message on its connection; `_send_queued` then sends once per connection."""

@@ -129,11 +129,10 @@ class Run:
         node, now = self.bench.node, self.bench.now
         for _ in range(count):
             value = b"%d " % len(self.records) + b"x" * size_bytes
-            batch = node.append(now, "t", partition, (now // MS, None, value, ()))
-            if batch is not None:  # else there is no memory: the program would have to wait
-                call = partial(self.hear, len(self.records))
-                node.add_callback(batch, batch.count - 1, call)
-                self.records.append((batch, batch.count - 1, value))
+            placed = node.append(now, "t", partition, (now // MS, None, value, ()))
+            if placed is not None:  # else there is no memory: the program would have to wait
+                node.add_callback(*placed, partial(self.hear, len(self.records)))
+                self.records.append((*placed, value))
 
     def hear(self, number: int) -> None:
         batch, index, _ = self.records[number]

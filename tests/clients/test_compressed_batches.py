@@ -71,8 +71,9 @@ def test_each_topic_has_its_own_expectation() -> None:
         b.append()
         for request in b.requests():
             b.answer(request, produced(request))
-    batch = b.node.append(b.now, "u", 0, (0, None, b"x" * 100, ()))
-    while b.node.append(b.now, "u", 0, (0, None, b"x" * 100, ())) is batch:
+    record = (0, None, b"x" * 100, ())
+    b.node.append(b.now, "u", 0, record)
+    while (placed := b.node.append(b.now, "u", 0, record)) and placed[1] > 0:
         pass
     assert closed(b)[-1] == fits(1.0, 1_000) < closed(b)[-2]
 

@@ -166,31 +166,6 @@ def test_it_arrives_after_ctrl_c_too(broker: Driver) -> None:
     assert records(broker) == 5
 
 
-def test_whatever_ctrl_c_interrupts_each_record_is_delivered_or_counted(broker: Driver) -> None:
-    program = """
-producer, sent = mk.Producer(address, linger_ms=0), 0
-print("ready", flush=True)
-try:
-    while True:
-        producer.send("t", b"x")
-        sent += 1
-finally:
-    print(sent)
-"""
-    before = 0
-    for delay_s in (0.05, 0.1, 0.2, 0.3):
-        child = start(program, broker.address)
-        time.sleep(delay_s)
-        child.send_signal(signal.SIGINT)
-        sent, told = child.communicate(timeout=120)
-        lost = re.search(r"minikafka: producer: (\d+) records? may be lost", told)
-        after = records(broker)
-        accounted = after - before + int(lost[1] if lost else 0)
-        # More where an acknowledgement was not read any more; one may have been just in `send`.
-        assert accounted >= int(sent) - 1, told
-        before = after
-
-
 def test_what_a_broker_that_is_gone_did_not_get_is_told(broker: Driver) -> None:
     program = f"""
 import minikafka.runtime.ending
@@ -229,6 +204,8 @@ with gone as other:
 def test_what_an_interrupted_or_hurried_close_gives_up_is_told(broker: Driver) -> None:
     """The program has already closed its producer, so nothing more is reported at exit."""
     program = f"""
+import minikafka.producer.producer
+minikafka.producer.producer.INTERRUPTED_CLOSE_MS = 100
 with mk.Producer(address) as first:
     first.send("t", b"so that the topic is there")
 hurried = mk.Producer(address, client_id="hurried", linger_ms=2_000)
@@ -292,21 +269,3 @@ def test_what_a_worker_process_has_sent_arrives_too(broker: Driver) -> None:
     """
     done = run(program, broker.address)
     assert (done.returncode, done.stderr, records(broker)) == (0, "", 3)
-
-
-def test_ctrl_c_is_an_interrupt_wherever_it_comes_in_a_wait(broker: Driver) -> None:
-    """Here the interrupt arrives after a lock is released but before the release is recorded."""
-    with Consumer(broker.address or "") as consumer:
-        consumer.assign(T0)
-        turned = consumer._host._turned  # type: ignore[attr-defined]
-        release = turned._release_save
-
-        def interrupted() -> None:
-            turned._release_save = release
-            release()
-            raise KeyboardInterrupt
-
-        turned._release_save = interrupted
-        with pytest.raises(KeyboardInterrupt):
-            consumer.poll(5_000)
-        assert consumer.poll(10) == []

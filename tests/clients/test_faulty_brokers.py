@@ -1,5 +1,9 @@
 """Clients of a broker that responds slowly, or returns a batch with a damaged offset."""
 
+from pathlib import Path
+
+import pytest
+
 import minikafka as mk
 from minikafka.client.connections import SILENCE_US, Connections
 from minikafka.client.metadata import Backoff
@@ -11,11 +15,45 @@ from minikafka.wire.messages.metadata import MetadataRequest, MetadataResponse
 from tests.log.helpers import batch
 
 
-def test_a_damaged_base_offset_does_not_move_the_position_back():
-    data = b"".join(offset.to_bytes(8, "big") + batch()[8:] for offset in (10, 3))
-    fetched = Fetched(mk.TopicPartition("t", 0), 10, data, check_crcs=True)
-    assert [record.offset for record in fetched.take(5)] == [10]
-    assert fetched.position == 11
+@pytest.mark.parametrize(
+    ("offsets", "good"),
+    [
+        ((10, 3), [10]),
+        ((10, 11, 3, 13), [10, 11]),
+        ((10, 11, 11, 13), [10, 11]),
+        ((10, 15, 12, 13), [10]),
+        ((15, 11), []),
+        ((10, 11, 1 << 40), [10, 11]),  # the next fetch would be out of range, and start over
+        ((1 << 40,), []),
+    ],
+)
+def test_a_damaged_base_offset_is_an_error_and_does_not_move_the_position(offsets, good):
+    data = b"".join(offset.to_bytes(8, "big") + batch()[8:] for offset in offsets)
+    fetched = Fetched(mk.TopicPartition("t", 0), 10, data, check_crcs=True, high_watermark=20)
+    if good:
+        assert [record.offset for record in fetched.take(5)] == good
+    with pytest.raises(mk.KafkaError, match="base offset is damaged"):
+        fetched.take(5)
+    assert fetched.position == 10 + len(good)
+
+
+@pytest.mark.parametrize(("damaged", "offset"), [(0, 1 << 40), (1, 0), (3, 0), (3, 1 << 40)])
+def test_a_consumer_does_not_reread_a_log_with_a_damaged_base_offset(damaged, offset):
+    with mk.local_broker() as broker:
+        with mk.Producer(broker.address) as producer:
+            for number in range(4):
+                producer.send("t", b"%d" % number).result()
+        (segment,) = Path(broker.node.files.root).glob("t-0/*.log")
+        with segment.open("r+b") as file:
+            file.seek(segment.stat().st_size // 4 * damaged)
+            file.write(offset.to_bytes(8, "big"))
+        values = []
+        with mk.Consumer(broker.address, auto_offset_reset="earliest") as consumer:
+            consumer.assign(("t", 0))
+            with pytest.raises(mk.KafkaError, match="CORRUPT_MESSAGE"):
+                for _ in range(5):
+                    values += [int(record.value) for record in consumer.poll(5_000)]
+        assert values == list(range(damaged))
 
 
 def test_several_overdue_responses_cause_one_warning():

@@ -274,8 +274,7 @@ def test_poll_waits_its_time_when_the_wall_clock_jumps(monkeypatch: pytest.Monke
     now_ns = time.time_ns
     with local_broker(**PROMPT) as broker:
         group = Group(broker.address or "", None)
-        # Commits keep the consumer busy. Its session must outlast the jump, or it would rejoin.
-        group.member(auto_commit_interval_ms=50, session_timeout_ms=60_000)
+        group.member(auto_commit_interval_ms=50)  # the jump ends its session, so it rejoins
         group.poll(until=lambda: group.shares() == [4])
         monkeypatch.setattr(clock, "time_ns", lambda: now_ns() + 20_000_000_000)
         began = time.monotonic()

@@ -50,9 +50,9 @@ class ProducerBench(Bench):
 
     def append(self, value: bytes = RECORD, partition: int | None = 0) -> ProducerBatch:
         record = (self.now // MS, None, value, ())
-        batch = self.node.append(self.now, "t", partition, record)
-        assert batch is not None
-        return batch
+        placed = self.node.append(self.now, "t", partition, record)
+        assert placed is not None
+        return placed[0]
 
     def fill(self, partition: int = 0) -> ProducerBatch:
         """Append one batch, full but for the record that will close it."""

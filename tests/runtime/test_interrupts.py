@@ -21,20 +21,36 @@ def ctrl_c() -> Iterator[None]:
 
 
 def test_an_interrupt_waits_for_the_outermost_release() -> None:
-    interrupts, steps = Interrupts(), []
+    outer, inner, steps = Interrupts(), Interrupts(), []
     with pytest.raises(KeyboardInterrupt):
-        interrupts.hold()
-        interrupts.hold()
+        outer.hold()
+        inner.hold()
         signal.raise_signal(signal.SIGINT)
         steps.append("inner")
-        interrupts.release()
+        inner.release()
         steps.append("outer")
-        interrupts.release()
+        outer.release()
         steps.append("too late")
     assert steps == ["inner", "outer"]
-    interrupts.hold()
-    interrupts.release()  # the interrupt was raised once, and is forgotten
+    outer.hold()
+    outer.release()  # the interrupt was raised once, and is forgotten
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+
+
+def test_every_handler_runs_even_if_another_raises() -> None:
+    heard: list[int] = []
+    before = signal.signal(signal.SIGTERM, lambda number, frame: heard.append(number))
+    try:
+        interrupts = Interrupts()
+        interrupts.hold()
+        signal.raise_signal(signal.SIGINT)
+        signal.raise_signal(signal.SIGTERM)
+        assert heard == []
+        with pytest.raises(KeyboardInterrupt):
+            interrupts.release()
+        assert heard == [signal.SIGTERM]
+    finally:
+        signal.signal(signal.SIGTERM, before)
 
 
 def test_an_ignored_interrupt_stays_ignored() -> None:
