@@ -21,6 +21,12 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 @click.option("--list", "list_", is_flag=True, help="List the scenarios.")
 @click.option("--seed", type=int, default=7, show_default=True, help="Seed for all random choices.")
 @click.option("--at", metavar="TOKEN", help="Show this moment from a theatre run.")
+@click.option(
+    "--story",
+    metavar="MODULE:FUNCTION",
+    help="Import this story and run it for --at. Without it, a token opens only built-in stories "
+    "and your own modules under the working directory.",
+)
 @click.option("--trace", type=click.File("w"), help="Write all events to this file, as JSON.")
 @as_json
 def sim(
@@ -28,6 +34,7 @@ def sim(
     list_: bool,
     seed: int,
     at: str | None,
+    story: str | None,
     trace: IO[str] | None,
     json_: bool,
 ) -> None:
@@ -38,8 +45,10 @@ def sim(
     from minikafka.lab import scenarios
 
     if at is not None:
-        show_moment(at, trace)
+        show_moment(at, trace, story)
         return
+    if story is not None:
+        raise click.UsageError("--story needs --at TOKEN")
     if list_:
         for name in scenarios.SCENARIOS:
             # A script gets only the names; a terminal also gets the descriptions.
@@ -65,14 +74,17 @@ def sim(
     )
 
 
-def show_moment(token: str, trace: IO[str] | None) -> None:
+def show_moment(token: str, trace: IO[str] | None, story: str | None = None) -> None:
     """Replay a theatre run up to the moment that a token encodes, and print the cluster state."""
+    from minikafka.runtime.simulator import Deadlock
     from minikafka.viz import picture
     from minikafka.viz.replay import Take, replay
+    from minikafka.viz.trust import load
 
     try:
-        worlds = [(side.story, replay(str(side))) for side in Take.parse(token).sides]
-    except ValueError as error:
+        sides, trusted = Take.parse(token).sides, load(story) if story else None
+        worlds = [(side.story, replay(str(side), trusted)) for side in sides]
+    except (ValueError, Deadlock) as error:
         raise click.BadParameter(str(error), param_hint="--at") from None
     for name, world in worlds:
         if trace is not None and world.trace is not None:

@@ -56,8 +56,12 @@ _SCHEDULED_CALL = object()
 """Takes the place of the message in a heap entry for a scheduled call."""
 
 
+MAX_START_MS = 300_000
+"""How long `cluster` waits. A fault that was scheduled earlier can keep a cluster from starting."""
+
+
 class Deadlock(Exception):
-    """A blocking call can never return, because no more events are scheduled."""
+    """A blocking call can never return: no events are scheduled, or a cluster does not start."""
 
 
 class Simulator:
@@ -209,7 +213,10 @@ class Simulator:
             self._hosts |= dict.fromkeys(addresses, host)
             hosts.append(host)
         nodes: list[Any] = [host.node for host in hosts]
-        self.run_until(lambda: all(len(each.image.live_brokers()) == brokers for each in nodes))
+        if not self.run_until(
+            lambda: all(len(each.image.live_brokers()) == brokers for each in nodes), MAX_START_MS
+        ):
+            raise Deadlock(f"the cluster has not started after {MAX_START_MS:,} ms")
         return hosts
 
     def cluster_hosts(self) -> list[SimulatedBroker]:

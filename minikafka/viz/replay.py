@@ -19,17 +19,18 @@ diverges. The theatre forks its runs in this way (viz/forks.py).
 
 A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A TwoTheatres token has two groups
 of them: `shop~acks=1~acks=all.7.5000.4000i3`.
+
+People pass tokens around, so a token is only data. It opens built-in stories and the user's own
+(viz/trust.py), and its size is limited. Its times do not extend a run, which ends with its story.
 """
 
 from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from importlib import import_module
 from inspect import isfunction, signature
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
@@ -39,6 +40,7 @@ from minikafka.runtime.hardware import Link
 from minikafka.runtime.simulator import Simulator
 from minikafka.runtime.timeouts import keep_timeouts, set_timeouts
 from minikafka.viz.scene import Scene, scene
+from minikafka.viz.trust import own_function
 
 Story = Callable[[Simulator], object]
 
@@ -88,7 +90,10 @@ FOR_ALL = ("align", "spread")
 FOR_LINKS = ("cut", "cut-one-way", "slow")
 FOR_MESSAGES = ("lose", "delay", "repeat")
 _WHAT = {letter: what for what, letter in ACTS.items()}
-_ACT = re.compile(r"(\d+)([a-z])(\d*)(?:-(\d+))?")
+_ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
+MAX_TOKEN_LENGTH = 4_000
+MAX_ACTS = 64
+"""The limit for a token. A theatre plays one run for each act."""
 
 
 class Act(NamedTuple):
@@ -165,12 +170,16 @@ class Take(NamedTuple):
     @classmethod
     def parse(cls, token: str) -> Take:
         """Raises ValueError."""
+        if len(token) > MAX_TOKEN_LENGTH:
+            raise ValueError(f"a token has at most {MAX_TOKEN_LENGTH:,} characters")
         # Module names contain dots too.
-        found = re.fullmatch(r"(.+?)\.(-?\d+)\.(\d*)((?:\.\d+[a-z][\d-]*)*)", token.strip())
-        if found is None:
+        found = re.fullmatch(r"(.+?)\.(-?\d+)\.(\d{0,12})((?:\.\d+[a-z][\d-]*)*)", token.strip())
+        if found is None or not found[1].isprintable():
             raise ValueError(f"{token!r} is not a valid token; example: failover.7.12352.11000k3")
         story, seed, at, acts = found.groups()
         parsed = tuple(map(Act.parse, acts.split(".")[1:]))
+        if len(parsed) > MAX_ACTS or story.count("~") > 2:
+            raise ValueError(f"a token has at most {MAX_ACTS} acts and two groups of settings")
         return cls(story, int(seed), parsed, int(at) if at else None)
 
     @property
@@ -200,7 +209,7 @@ def settings_in(name: str) -> list[dict[str, Any]]:
 def _value(text: str) -> Any:
     try:
         return json.loads(text)
-    except ValueError:
+    except (ValueError, RecursionError):
         return text
 
 
@@ -214,29 +223,37 @@ def name_of(story: Story) -> str:
     return name if module == "__main__" and name not in STORIES else f"{module}:{name}"
 
 
-def find(name: str) -> Story:
-    """The story with this name. Raises ValueError."""
-    if groups := settings_in(name):
-        if len(groups) > 1:
-            sides = " or ".join(side.story for side in Take(name).sides)
-            raise ValueError(f"{name} names two runs; use TwoTheatres, or choose {sides}")
-        plain = find(name.partition("~")[0])
-        try:
-            signature(plain).bind(None, **groups[0])
-        except TypeError as error:
-            raise ValueError(f"the settings in {name} do not match the story: {error}") from None
-        return partial(plain, **groups[0])
-    in_notebook = vars(sys.modules["__main__"]).get(name)
-    if name not in STORIES and isfunction(in_notebook) and in_notebook.__module__ == "__main__":
-        return in_notebook
-    module, colon, function = name.partition(":")
+def find(name: str, story: Story | None = None) -> Story:
+    """The story with this name, or `story` instead, with the name's settings. Raises ValueError."""
+    if story is not None and not (isfunction(story) and len(signature(story).parameters) > 1):
+        return story  # it takes no settings, or already has them
+    plain, groups = story or _built_in_or_own(name.partition("~")[0]), settings_in(name)
+    if not groups:
+        return plain
+    if len(groups) > 1:
+        sides = " or ".join(side.story for side in Take(name).sides)
+        raise ValueError(f"{name} names two runs; use TwoTheatres, or choose {sides}")
+    return with_settings(plain, groups[0])
+
+
+def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
+    """Raises ValueError if the story does not take these settings."""
     try:
-        story = getattr(import_module(module), function) if colon else STORIES[name]
-    except (KeyError, ImportError, AttributeError):
+        signature(story).bind(None, **settings)
+    except TypeError as error:
+        raise ValueError(f"the settings do not match the story: {error}") from None
+    return partial(story, **settings)
+
+
+def _built_in_or_own(name: str) -> Story:
+    story: Story | None = STORIES.get(name.removeprefix(f"{__name__}:")) or own_function(name)
+    if story is None:
         raise ValueError(
-            f"no story {name!r}; use {', '.join(STORIES)}, a function in this notebook, or a "
-            "function in a module, such as shop.tests:rush_hour"
-        ) from None
+            f"no story {name!r}; use {', '.join(STORIES)}, a function in this notebook, or one in "
+            "your own module under the working directory, such as shop.tests:rush_hour. To run "
+            "any other story that you trust, pass story=FUNCTION or --story MODULE:FUNCTION, as in "
+            "replay(TOKEN, story=FUNCTION) or Theatre(story=FUNCTION, token=TOKEN)"
+        )
     return story
 
 
@@ -264,7 +281,8 @@ def play(story: Story, seed: int, acts: Iterable[Act] = (), at_ms: int | None = 
 def replay(token: str, story: Story | Simulator | None = None) -> Simulator:
     """Run a token up to its moment.
 
-    `story` replaces the story that the token names. For a token from `Theatre(sim)`, pass `sim`.
+    `story` replaces the story that the token names, and gets the token's settings. For a token from
+    `Theatre(sim)`, pass `sim`.
     """
     from minikafka.viz.forks import Forks  # imported here to avoid a cycle
 
@@ -272,7 +290,7 @@ def replay(token: str, story: Story | Simulator | None = None) -> Simulator:
     if isinstance(story, Simulator):
         sim = Forks(story, story.seed).play(parse_acts(take.acts), take.at_ms)
     else:
-        sim = play(story or find(take.story), take.seed, take.acts, take.at_ms)
+        sim = play(find(take.story, story), take.seed, take.acts, take.at_ms)
     check_acts([act for act in take.acts if take.at_ms is None or act.at_ms < take.at_ms], [sim])
     return sim
 

@@ -36,6 +36,9 @@ class Theatre(Stage, files="theatre"):
     `acts` are faults, such as `["5000k3"]`. The playhead starts at `at_ms`, or just before the
     first fault. `partitions` names one or two partitions to show, such as `["orders-2"]`.
 
+    A token opens only built-in stories and your own. `Theatre(story=function, token=…)` opens it
+    with any other.
+
     The still picture shows `at_ms`. Without it, four small pictures summarise the first fault.
     """
 
@@ -45,6 +48,7 @@ class Theatre(Stage, files="theatre"):
         self,
         story: Story | Simulator | Trace | str,
         *,
+        token: str | None = None,
         seed: int = 7,
         acts: Sequence[str | Act] = (),
         at_ms: int | None = None,
@@ -53,7 +57,12 @@ class Theatre(Stage, files="theatre"):
         settings: str = "",
         caption: str = "",
     ) -> None:
-        if isinstance(story, str):
+        if token is not None:
+            if not callable(story):
+                raise TypeError(f"with token=, the story must be a function, not {story!r}")
+            take, scope = Take.parse(token), "nowhere"
+            story = find(take.story, story)
+        elif isinstance(story, str):
             is_token = "." in story.rpartition(":")[2]
             take = Take.parse(story) if is_token else Take(story, seed)
             story, scope = find(take.story), scope_of(find(take.story.partition("~")[0]))

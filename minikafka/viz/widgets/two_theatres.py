@@ -15,14 +15,22 @@ Not done: a message exists in only one of the runs, so it cannot be dropped, del
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from typing import Any
 
 import traitlets
 
 from minikafka.viz.engine import run, still
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import Act, Take, find, name_of, parse_acts, settings_in, settings_text
+from minikafka.viz.replay import (
+    Act,
+    Take,
+    find,
+    name_of,
+    parse_acts,
+    settings_in,
+    settings_text,
+    with_settings,
+)
 from minikafka.viz.scene import Price
 from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.twins import differences
@@ -37,7 +45,8 @@ class TwoTheatres(Stage, files="two_theatres"):
     such as `["4000k3"]` (viz/replay.py). The playhead starts at `at_ms`, or before the first fault;
     the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.
 
-    `story` may also be a token, which contains the settings.
+    `story` may also be a token, which contains the settings. If its story is neither built in nor
+    your own, use `TwoTheatres(story=function, token=…)`.
     """
 
     names: traitlets.List[str] = traitlets.List().tag(sync=True)
@@ -49,6 +58,7 @@ class TwoTheatres(Stage, files="two_theatres"):
         a: Mapping[str, Any] | None = None,
         b: Mapping[str, Any] | None = None,
         *,
+        token: str | None = None,
         seed: int = 7,
         acts: Sequence[str | Act] = (),
         at_ms: int = 0,
@@ -57,16 +67,18 @@ class TwoTheatres(Stage, files="two_theatres"):
         settings: str = "",
         caption: str = "",
     ) -> None:
-        if isinstance(story, str):
-            take = Take.parse(story)
+        if isinstance(story, str) or token is not None:
+            take = Take.parse(story if isinstance(story, str) else token or "")
             if len(take.sides) != 2 or a is not None or b is not None:
                 raise ValueError("pass only a two-run token, such as shop~acks=1~acks=all.7.0")
-            story, (a, b) = find(take.story.partition("~")[0]), settings_in(take.story)
+            if isinstance(story, str):
+                story = find(take.story.partition("~")[0])
+            a, b = settings_in(take.story)
         elif isinstance(a, Mapping) and isinstance(b, Mapping):
             take = Take(name_of(story) + settings_text(a) + settings_text(b), seed)
         else:
             raise TypeError("two theatres need two dicts of settings, such as {'acks': 1}")
-        sides = [Forks(partial(story, **each), take.seed) for each in (a, b)]
+        sides = [Forks(with_settings(story, each), take.seed) for each in (a, b)]
         super().__init__(
             take._replace(acts=(*take.acts, *parse_acts(acts))),
             sides,
