@@ -92,6 +92,7 @@ EVENTS = {
     "disconnected": (NETWORK, Level.DEBUG),
     "malformed_frame": (NETWORK, Level.WARN),
     "no_more_connections": (NETWORK, Level.WARN),
+    "no_request_memory": (NETWORK, Level.WARN),
     "too_many_connections": (NETWORK, Level.WARN),
     "unsendable": (NETWORK, Level.WARN),
     "failed": (NETWORK, Level.ERROR),

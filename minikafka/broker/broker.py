@@ -137,6 +137,7 @@ class Broker(Node):
         self.served = SERVED
         # The driver reads and enforces these limits:
         self.max_request_bytes = config.socket_request_max_bytes
+        self.max_queued_bytes = config.queued_max_request_bytes
         self.max_idle_ms = config.connections_max_idle_ms  # per connection; negative: no limit
         host, port = config.advertised
         self.advertised = Endpoint(host or self.name, port)

@@ -150,6 +150,11 @@ class BrokerConfig(
     socket_request_max_bytes: int = int_(
         100 << 20, "The maximum request size; a larger request closes the connection.", at_least(1)
     )
+    queued_max_request_bytes: int = long(
+        256 << 20,
+        "The memory for large requests that are half received or wait for their turn. A request "
+        "that does not fit is read later. 0 or less means no limit.",
+    )
     connections_max_idle_ms: int = long(
         600_000, "Close connections that are idle for this long. Negative means never."
     )

@@ -5,6 +5,19 @@
 
 Python never copies the records. Incoming records are appended to the log as views into
 their frame, and outgoing records are slices of a file.
+
+**The memory budget.** A server's large requests share a `Budget`. A frame pays for its buffer as it
+grows, so a length alone costs nothing. It may grow only while all that it still needs is free:
+
+      budget 256 MiB     A has 64 of 99     B has 64 of 99     C has 64 of 99     D needs 99
+      free    64 MiB     may grow           may grow           may grow           is not read
+
+The frame that grew last can always finish, and then frees its memory for the one before it, so
+frames never wait for each other in a circle (the banker's algorithm). Small frames need no budget.
+
+Differs: `queued.max.request.bytes` is 256 MiB by default, not unlimited. It does not count requests
+of up to 64 KiB, and may be less than `socket.request.max.bytes`: a larger request is read alone.
+While a request waits for memory, the broker closes stalled connections that hold some.
 """
 
 from __future__ import annotations
@@ -18,7 +31,7 @@ from itertools import islice
 from typing import Any
 
 from minikafka.log.files import FileSlice
-from minikafka.node import Channel, Response
+from minikafka.node import MS, NEVER, Channel, Response
 from minikafka.runtime.poller import HANG_UP, QUIET, READ, WRITE
 from minikafka.wire.connection import SIZE_BYTES, ClientConnection, frame_size
 
@@ -32,6 +45,11 @@ TRUSTED_FRAME_BYTES = 1 << 20
 After a complete frame, the next frame's buffer starts at twice that frame's size, up to twice
 this limit.
 """
+
+STALL_US = 2_000 * MS
+STALL_PARTS = 16
+"""A frame has stalled if less than a 16th of its buffer arrives in 2 s. At that rate, it would take
+longer than a client's default `request.timeout.ms`."""
 
 PROBE_BYTES = 4096
 """The size of the first read after a large frame."""
@@ -54,6 +72,15 @@ _ROUND_OF_FRAMES = range(MAX_FRAMES)
 _TRY_AGAIN = (errno.EAGAIN, errno.EWOULDBLOCK, errno.EINTR)
 
 
+class Budget:
+    """The memory that frames share. A limit of 0 or less means no limit."""
+
+    __slots__ = ("free_bytes", "limit_bytes")
+
+    def __init__(self, limit_bytes: int = -1) -> None:
+        self.free_bytes = self.limit_bytes = limit_bytes if limit_bytes > 0 else NEVER
+
+
 class FrameReader:
     """Splits a stream into frames: a four-byte length, then that many bytes.
 
@@ -62,10 +89,17 @@ class FrameReader:
     own buffer, and the socket then writes straight into it.
     """
 
-    __slots__ = ("_filled", "_frame", "_limit", "_rest", "_size", "has_more")
+    __slots__ = (
+        "_budget", "_filled", "_frame", "_limit", "_progress", "_rest", "_size", "has_more",
+        "held_bytes", "is_starved",
+    )  # fmt: skip
 
-    def __init__(self, limit_bytes: int) -> None:
+    def __init__(self, limit_bytes: int, budget: Budget | None = None) -> None:
         self._limit = limit_bytes
+        self._budget = budget or Budget()
+        self.held_bytes = 0  # taken from the budget, until `release`
+        self.is_starved = False  # the frame waits for memory; the driver clears this
+        self._progress: tuple[int, int] | None = None  # a time, and `_filled` at that time
         self._rest = _NOTHING  # an incomplete length, or the bytes after MAX_FRAMES frames
         self.has_more = False  # the rest may hold whole frames
         self._frame: bytearray | None = None
@@ -73,13 +107,52 @@ class FrameReader:
         self._filled = 0
 
     def room(self) -> memoryview | None:
-        """The buffer for the rest of an incomplete frame, or None to use the scratch buffer."""
+        """The buffer for the rest of an incomplete frame, or None to use the scratch buffer.
+
+        The buffer is empty if the budget does not allow it to grow.
+        """
         frame = self._frame
         if frame is None:
             return None
         if self._filled == len(frame):
-            frame += bytes(min(self._size, 2 * len(frame)) - len(frame))
+            room = min(self._size, 2 * len(frame))
+            if self._maybe_hold(room):
+                frame += bytes(room - len(frame))
         return memoryview(frame)[self._filled :]
+
+    def fits(self) -> bool:
+        """Whether the budget has all the memory that this frame still needs."""
+        budget = self._budget
+        return min(self._size, budget.limit_bytes) - self.held_bytes <= budget.free_bytes
+
+    def release(self) -> None:
+        """Return the frame's memory to the budget."""
+        self._budget.free_bytes += self.held_bytes
+        self.held_bytes, self._progress = 0, None
+
+    def has_stalled(self, now: int) -> bool:
+        """Whether the frame holds memory and hardly grows. Only repeated calls can tell."""
+        if self.is_starved or not self.held_bytes:
+            self._progress = None
+            return False
+        if not self._progress or self._filled - self._progress[1] > self.held_bytes // STALL_PARTS:
+            self._progress = now, self._filled
+        return now - self._progress[0] >= STALL_US
+
+    def _maybe_hold(self, room: int) -> bool:
+        """Take the memory for a buffer of this size from the budget, or become starved."""
+        if room <= FIRST_FRAME_BYTES:
+            return True
+        self.is_starved = not self.fits()
+        if not self.is_starved:
+            held = min(room, self._budget.limit_bytes)
+            self._budget.free_bytes -= held - self.held_bytes
+            self.held_bytes = held
+        return not self.is_starved
+
+    @property
+    def is_between_frames(self) -> bool:
+        return self._frame is None
 
     def received(self, count: int) -> bytearray | None:
         """Record `count` bytes received into `room()`. Returns the frame if it is complete."""
@@ -124,6 +197,8 @@ class FrameReader:
         """Start a frame that begins with `data`. The rest is received into its buffer."""
         room = max(FIRST_FRAME_BYTES, 4 * len(data), 2 * min(self._size, TRUSTED_FRAME_BYTES))
         self._size, self._filled = size, len(data)
+        if not self._maybe_hold(min(size, room)):
+            room = max(FIRST_FRAME_BYTES, len(data))
         self._frame = frame = bytearray(min(size, room))
         memoryview(frame)[: self._filled] = data  # without the view, this would copy twice
 
@@ -141,11 +216,11 @@ class Connection:
         "peer", "queued_bytes", "reader", "send_notices", "sock", "unsent_bytes",
     )  # fmt: skip
 
-    def __init__(self, sock: socket.socket, channel: Channel, limit_bytes: int) -> None:
+    def __init__(self, sock: socket.socket, channel: Channel, reader: FrameReader) -> None:
         self.sock = sock
         self.number = sock.fileno()
         self.channel = channel
-        self.reader = FrameReader(limit_bytes)
+        self.reader = reader
         self.client: ClientConnection | None = None  # set on the connections that we opened
         self.peer: str | None = None  # the client's host; set on accepted connections
         self.out: deque[Any] = deque()  # bytes-like pieces and FileSlices still to be sent
@@ -168,6 +243,8 @@ class Connection:
         if reader.has_more:
             return reader.feed(scratch[:0])
         room = reader.room()
+        if reader.is_starved:
+            return ()
         if self.had_large_frame:  # another is likely, so keep most of it out of the scratch buffer
             self.had_large_frame, scratch = False, scratch[:PROBE_BYTES]
         try:
@@ -252,14 +329,16 @@ class Connection:
 
     def may_read(self) -> bool:
         """Whether more requests may be read from this connection. False means back-pressure."""
-        return self.unsent_bytes <= MAX_UNSENT_BYTES and not self.channel.waiting
+        return self.unsent_bytes <= MAX_UNSENT_BYTES and not (
+            self.channel.waiting or self.reader.is_starved
+        )
 
     def wants(self) -> int:
         """The events to watch. A peer disconnect is always reported."""
         events = WRITE if self.out else 0
         if not self.ended and self.may_read():
             events |= READ
-        return events or (QUIET if self.channel.muted else HANG_UP)
+        return events or (QUIET if self.channel.muted or self.reader.is_starved else HANG_UP)
 
     def is_idle(self) -> bool:
         """Whether the connection is only waiting for the next frame, which is the usual state."""

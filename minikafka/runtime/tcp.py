@@ -17,7 +17,8 @@ frame is received straight into the buffer that is written to the log.
 queued behind it, or while more than `MAX_UNSENT_BYTES` of responses are unsent. TCP then slows the
 sender down. A round takes at most `MAX_FRAMES` requests from each connection, so a client that
 sends thousands at once cannot hold up the others. A frame is limited to `socket.request.max.bytes`,
-and its buffer grows only as bytes arrive, so a bogus length costs almost nothing.
+and its buffer grows only as bytes arrive, so a bogus length costs almost nothing. Large frames share
+`queued.max.request.bytes` (stream.py); a connection whose frame does not fit is not read either.
 
 **Client threads.** A blocking call on a `Producer` or `Consumer` takes the driver's lock,
 changes its node, and runs the turn itself; the driver's thread is woken only if it has something
@@ -54,7 +55,7 @@ from minikafka.runtime.connecting import Connector
 from minikafka.runtime.interrupts import Interrupts
 from minikafka.runtime.loop import Loop
 from minikafka.runtime.poller import HANG_UP, QUIET, READ, WRITE, Poller
-from minikafka.runtime.stream import Connection
+from minikafka.runtime.stream import FIRST_FRAME_BYTES, STALL_US, Budget, Connection, FrameReader
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import (
     ClientConnection,
@@ -71,6 +72,7 @@ SCRATCH_BYTES = 256 * 1024
 """The maximum size of one read from a connection that is at the start of a frame."""
 
 SECOND_US = 1_000_000
+STALL_CHECK_US = STALL_US // 8
 
 MAX_FRAME_BYTES = (1 << 31) - 1
 """The largest frame that a client accepts. Its fetch sizes already limit the responses."""
@@ -116,10 +118,10 @@ class Driver:
     # Slots are for speed: CPython gives an object with more than 30 attributes its own dict, and a
     # round reads attributes of this object 35 times.
     __slots__ = (
-        "_acceptor", "_backlog", "_by_number", "_calling", "_clock", "_connections", "_connector",
-        "_deferred", "_ended", "_files", "_housekeeping_at", "_last_logged", "_lock",
-        "_loop", "_max_idle_us", "_max_request_bytes", "_poller", "_scratch", "_served", "_stop",
-        "_thread", "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
+        "_acceptor", "_backlog", "_budget", "_by_number", "_calling", "_clock", "_connections",
+        "_connector", "_deferred", "_ended", "_files", "_housekeeping_at", "_last_logged", "_lock",
+        "_loop", "_max_idle_us", "_max_request_bytes", "_poller", "_scratch", "_served", "_starved",
+        "_stop", "_thread", "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
         "_wakeup_writer", "address", "connection_limit", "failure", "has_started", "meter", "node",
         "trace", "unlock", "wakeup_fd",
     )  # fmt: skip
@@ -163,6 +165,8 @@ class Driver:
         self._thread: threading.Thread | None = None
         self._served: Any = getattr(node, "served", {})
         self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
+        self._budget = Budget(getattr(node, "max_queued_bytes", -1))
+        self._starved: dict[Connection, None] = {}  # connections that wait for the budget
         self._max_idle_us: int = getattr(node, "max_idle_ms", 0) * MS
         self.connection_limit = NEVER
         """The process-wide connection limit; a node may set a lower limit."""
@@ -480,7 +484,15 @@ class Driver:
                     self._deferred += (
                         (notice, NO_CAUSE) for notice in connection.pop_send_notices()
                     )
-            if connection.is_idle():
+            reader = connection.reader
+            if reader.held_bytes and reader.is_between_frames and not connection.channel.waiting:
+                self._release_memory(connection)
+            if reader.is_starved and reader.fits():  # memory was released later in this round
+                reader.is_starved = False
+            if reader.is_starved:
+                self._starved[connection] = None
+                self._housekeeping_at = min(self._housekeeping_at, self._now() + STALL_CHECK_US)
+            elif connection.is_idle():
                 continue
             if connection.is_over():
                 self._drop(connection)
@@ -489,8 +501,16 @@ class Driver:
             events = connection.wants()
             if events != connection.events:
                 self._watch(connection, events)
-            if connection.reader.has_more and connection.may_read():
+            if reader.has_more and connection.may_read():
                 self._backlog[connection] = None
+
+    def _release_memory(self, connection: Connection) -> None:
+        """Return a connection's memory to the budget, and read again from those that now fit."""
+        connection.reader.release()
+        for other in [each for each in self._starved if each.reader.fits()]:
+            del self._starved[other]
+            other.reader.is_starved = False
+            self._watch(other, other.wants())
 
     def _watch(self, connection: Connection, events: int) -> None:
         if connection.events == 0:
@@ -521,7 +541,8 @@ class Driver:
                     "too_many_connections", client=host, connections=acceptor.count(host)
                 )
                 continue
-            connection = Connection(sock, Channel(client, server), self._max_request_bytes)
+            reader = FrameReader(self._max_request_bytes, self._budget)
+            connection = Connection(sock, Channel(client, server), reader)
             connection.peer = host
             self._admit(connection, now)
             if "connected" not in self.node.loggers.unwanted:
@@ -544,7 +565,7 @@ class Driver:
             self._connector.poll(now)
         elif (opened := self._connector.answered(number, now)) is not None:
             opening, sock = opened
-            connection = Connection(sock, opening.channel, MAX_FRAME_BYTES)
+            connection = Connection(sock, opening.channel, FrameReader(MAX_FRAME_BYTES))
             connection.client = ClientConnection(opening.channel)
             self._admit(connection, now)
             for request in opening.requests:
@@ -558,10 +579,13 @@ class Driver:
         self._watch(connection, READ)
 
     def _do_housekeeping(self, now: int, arrived: list[tuple[Message, int]]) -> None:
-        """Resume accepting, try remaining addresses, and close idle connections."""
+        """Resume accepting, try remaining addresses, and close idle or stalled connections."""
         self._acceptor.open()
         self._housekeeping_at = NEVER
         self._connect(now)
+        if self._starved:
+            self._housekeeping_at = min(self._housekeeping_at, now + STALL_CHECK_US)
+            self._close_stalled(now, arrived)
         if self._max_idle_us > 0:
             self._housekeeping_at = min(
                 self._housekeeping_at, now + max(self._max_idle_us // 10, MS)
@@ -570,8 +594,21 @@ class Driver:
                 silent_us = now - connection.active_at
                 channel = connection.channel
                 waits = channel.waiting if channel.muted else channel.in_service
-                if silent_us >= self._max_idle_us and not waits:
+                if silent_us >= self._max_idle_us and not waits and connection not in self._starved:
                     self._lost(connection, "idle for too long", arrived)
+
+    def _close_stalled(self, now: int, arrived: list[tuple[Message, int]]) -> None:
+        """Free memory for starved connections. A throttled client is not to blame for waiting."""
+        for connection in list(self._connections.values()):
+            is_exempt = connection.peer is None or connection.channel.muted
+            if not is_exempt and connection.reader.has_stalled(now):
+                self._out_of_memory(connection, "its request has stalled", arrived)
+
+    def _out_of_memory(
+        self, connection: Connection, reason: str, arrived: list[tuple[Message, int]]
+    ) -> None:
+        self._log_rate_limited("no_request_memory", client=connection.channel.client, reason=reason)
+        self._lost(connection, reason, arrived)
 
     def _report_later(self, closed: Closed) -> None:
         """Report a failure that occurred while sending. The node gets it in the next turn."""
@@ -591,7 +628,9 @@ class Driver:
                 connection.send()
                 arrived += ((notice, NO_CAUSE) for notice in connection.pop_send_notices())
             if events & ~WRITE and connection.may_read():
-                for frame in connection.receive(self._scratch):
+                # A read needs no budget, so it is small while memory is short.
+                scratch = self._scratch[:FIRST_FRAME_BYTES] if self._starved else self._scratch
+                for frame in connection.receive(scratch):
                     self._decode_frame(connection, frame, arrived)
         except MalformedFrame as error:
             self._log_rate_limited(
@@ -600,6 +639,8 @@ class Driver:
             self._lost(connection, f"malformed frame: {error}", arrived)
         except OSError as error:
             self._lost(connection, _reason(error), arrived)
+        except MemoryError:
+            self._out_of_memory(connection, "the process is out of memory", arrived)
 
     def _decode_frame(
         self, connection: Connection, frame: bytearray, arrived: list[tuple[Message, int]]
@@ -633,6 +674,9 @@ class Driver:
         connection.channel.link = _ENDED
         del self._connections[connection.channel]
         del self._by_number[connection.number]
+        self._starved.pop(connection, None)
+        if connection.reader.held_bytes:
+            self._release_memory(connection)
         if self.meter is not None:
             self.meter.forget(connection.channel)
         if connection.peer is not None:

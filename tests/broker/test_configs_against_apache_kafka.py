@@ -56,6 +56,10 @@ OURS = {
         ("log.cleaner.threads", odd): "a running Kafka can at most double its threads"
         for odd in (" 5 ", "+5", "\uff11\uff12")
     },
+    **{
+        ("queued.max.request.bytes", odd): "a request that exceeds the budget is read alone"
+        for odd in (" 5 ", "+5", "1", "\uff11\uff12", "3000000")
+    },
 }
 """Where the two differ, and why."""
 
@@ -205,7 +209,9 @@ def test_a_broker_shows_all_that_apache_kafka_shows(judge: Judge) -> None:
         its = kafka[name]
         assert (entry.config_type, entry.is_sensitive) == (its.config_type, its.is_sensitive), name
         assert entry.read_only or not its.read_only, name
-        if entry.config_source == its.config_source == described.Source.DEFAULT:
+        if name == "queued.max.request.bytes":  # Kafka has no limit by default
+            assert (entry.value, its.value) == (str(256 << 20), "-1")
+        elif entry.config_source == its.config_source == described.Source.DEFAULT:
             assert (entry.value, entry.synonyms) == (its.value, its.synonyms), name
 
 
