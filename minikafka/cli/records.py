@@ -252,14 +252,14 @@ def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
     FILE is a .log, .index, .timeindex or .snapshot file, or a checkpoint. A line that begins with
     "!" reports a problem in the file; the exit code is then 1.
     """
-    from minikafka.log.dump import ProblemRow, to_json
+    from minikafka.log.dump import ProblemRow, escaped, to_json
 
     problem_count = 0
     for file in files:
         if len(files) > 1:
             click.echo(f"Dumping {file}")
         for row in rows_of(file, records):
-            click.echo(json.dumps(to_json(row), ensure_ascii=False) if json_ else str(row))
+            click.echo(escaped(json.dumps(to_json(row), ensure_ascii=False)) if json_ else str(row))
             problem_count += isinstance(row, ProblemRow)
     if problem_count:
         raise click.ClickException(f"{problem_count} problems found")

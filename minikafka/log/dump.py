@@ -22,6 +22,7 @@ where they were found, after a `!` or a `~`:
 A dump is often needed for a damaged file, so it continues as long as it can find the next batch.
 The caller passes the bytes, which may be a memory-mapped file.
 
+Differs: control characters in keys, values and header keys are escaped; Kafka prints them raw.
 Not done: decoding the records of internal topics, whose values are shown as bytes.
 Not done: .txnindex files.
 
@@ -30,6 +31,8 @@ See `DumpLogSegments`.
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from struct import Struct
@@ -44,6 +47,8 @@ from minikafka.record.records import Record, decode
 
 TIMESTAMP_TYPES = ("CreateTime", "LogAppendTime")
 LAST_SEQUENCE = 0x7FFFFFFF
+CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
+"""Characters that control a terminal, break a line, reorder text, or are invalid in XML."""
 
 
 class UnknownFile(ValueError):
@@ -125,7 +130,7 @@ class RecordRow(Row):
             f"| offset: {self.offset} {self.timestamp_type}: {self.timestamp}"
             f" keySize: {_size(self.key)} valueSize: {_size(self.value)}"
             f" sequence: {self.sequence}"
-            f" headerKeys: [{','.join(key for key, _ in self.headers)}]"
+            f" headerKeys: [{','.join(escaped(key) for key, _ in self.headers)}]"
         )
         if self.control is not None:
             return f"{line} {self.control}"
@@ -218,7 +223,7 @@ class OffsetRow(Row):
     offset: int
 
     def __str__(self) -> str:
-        return f"topic: {self.topic} partition: {self.partition} offset: {self.offset}"
+        return f"topic: {escaped(self.topic)} partition: {self.partition} offset: {self.offset}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -511,6 +516,11 @@ def _checkpoint_row(position: int, line: str) -> Row:
 # -- text -------------------------------------------------------------------------
 
 
+def escaped(text: str) -> str:
+    """Text that is safe to show. Control characters are written as in JSON."""
+    return CONTROL.sub(lambda found: json.dumps(found[0])[1:-1], text)
+
+
 def _java(value: bool) -> str:
     return "true" if value else "false"
 
@@ -525,7 +535,7 @@ def _size(data: bytes | None) -> int:
 
 def _text(data: bytes) -> str:
     """Decode as Java does: invalid UTF-8 becomes replacement characters."""
-    return data.decode(errors="replace")
+    return escaped(data.decode(errors="replace"))
 
 
 def _plain(value: object) -> object:

@@ -16,6 +16,7 @@ from typing import Any
 
 import quickjs
 
+from minikafka.log.dump import escaped
 from minikafka.viz.shapes import Picture, Shape
 
 WIDGETS = Path(__file__).parent / "widgets"
@@ -50,7 +51,16 @@ def still(widget: str, **arguments: Any) -> Picture:
 
 def run(widget: str, function: str, **arguments: Any) -> Any:
     """Call a function in the widget's module and return its result."""
-    return json.loads(_engine(widget)(function, json.dumps(arguments)))
+    return json.loads(_engine(widget)(function, json.dumps(_escape_all(arguments))))
+
+
+def _escape_all(value: Any) -> Any:
+    """Escape the control characters in keys and ids first, so that the layout has room for them."""
+    if isinstance(value, dict):
+        return {_escape_all(name): _escape_all(each) for name, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [_escape_all(each) for each in value]
+    return escaped(value) if isinstance(value, str) else value
 
 
 @cache

@@ -26,6 +26,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from minikafka.log.dump import escaped
 from minikafka.viz.story import DOWN, PAUSED, UP, Lane, Story, tell
 
 if TYPE_CHECKING:
@@ -98,6 +99,7 @@ class _Row:
 
     def __post_init__(self) -> None:
         self.every = range(self.log_start, self.log_end)
+        self.readers = {escaped(name): at for name, at in self.readers.items()}
 
 
 def _replicas(lanes: list[Lane], moment: int) -> list[_Row]:
@@ -174,7 +176,7 @@ def _drawing(rows: list[_Row]) -> Text:
             lag = "" if row.high_watermark is None else f", lag {max(0, row.high_watermark - at)}"
             lines.append(f"{'  ' + name:<{indent + brokers}}{pointer:<{room}}next {at}{lag}")
     lines.append(" " * (indent + brokers) + _legend(rows))
-    return Text("\n".join(line.rstrip() for line in lines))
+    return Text("\n".join(escaped(line.rstrip()) for line in lines))
 
 
 def _legend(rows: list[_Row]) -> str:

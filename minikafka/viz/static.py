@@ -7,11 +7,12 @@ element is a title that describes the picture. `themed` adds an optional dark th
 
 from __future__ import annotations
 
+import html
 import re
 from collections.abc import Collection, Sequence
-from html import escape
 from typing import Any
 
+from minikafka.log.dump import escaped
 from minikafka.viz.engine import still
 from minikafka.viz.journeys import Journeys
 from minikafka.viz.shapes import Picture, Shape, number
@@ -19,6 +20,11 @@ from minikafka.viz.story import Story
 from minikafka.viz.theme import DARK_OF, LIGHT, SANS, when_dark
 
 MARGIN = 14
+
+
+def escape(text: str) -> str:
+    """Text for an element or an attribute. XML does not allow most control characters."""
+    return html.escape(escaped(text))
 
 
 def still_svg(

@@ -94,7 +94,8 @@ class Piece:
     def lines(self, depth: int = 0) -> Iterator[str]:
         """The piece and its parts, one per line, with position, name and value."""
         label = "  " * depth + self.name
-        yield f"{self.start:04x}  {label:<34} {self.value}".rstrip()
+        value = self.value if self.value.isprintable() else repr(self.value)[1:-1]
+        yield f"{self.start:04x}  {label:<34} {value}".rstrip()
         for piece in self.pieces:
             yield from piece.lines(depth + 1)
 

@@ -145,9 +145,10 @@ def test_a_memory_error_closes_only_its_connection(
     room = FrameReader.room
 
     def failing(reader: FrameReader) -> memoryview | None:
+        buffer = room(reader)
         if reader.held_bytes > 2 * MB:
             raise MemoryError
-        return room(reader)
+        return buffer
 
     monkeypatch.setattr(FrameReader, "room", failing)
     with pytest.raises(ConnectionError):

@@ -18,6 +18,7 @@ from typing import Any
 
 import traitlets
 
+from minikafka.log.dump import escaped
 from minikafka.runtime.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import engine
@@ -130,7 +131,8 @@ class GroupView(Played, files="group_view"):
         self.response = {"id": request.get("id"), "error": error}
 
     def __repr__(self) -> str:
-        return f"GroupView({', '.join(lane['name'] for lane in self.story.get('lanes', ()))})"
+        names = (escaped(lane["name"]) for lane in self.story.get("lanes", ()))
+        return f"GroupView({', '.join(names)})"
 
     def svg(self, width: int = 720) -> str:
         """The whole run with the playhead, as a static SVG."""

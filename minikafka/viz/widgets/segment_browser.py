@@ -18,6 +18,7 @@ from typing import Any
 
 import traitlets
 
+from minikafka.log.dump import escaped
 from minikafka.viz.directory import Directory, ReadableFiles, read
 from minikafka.viz.engine import run
 from minikafka.viz.static import still_svg
@@ -117,7 +118,8 @@ class SegmentBrowser(Played, files="segment_browser"):
             for at, step in enumerate(answer["steps"][: self.moment], start=1)
         ]
         total = self._directory.size_bytes
-        return "\n".join([*lines, f"      {answer['read']:,} bytes read, of {total:,}"])
+        lines.append(f"      {answer['read']:,} bytes read, of {total:,}")
+        return "\n".join(map(escaped, lines))
 
 
 def _question(

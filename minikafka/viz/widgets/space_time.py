@@ -15,6 +15,7 @@ from collections.abc import Collection, Sequence
 
 import traitlets
 
+from minikafka.log.dump import escaped
 from minikafka.trace import Trace
 from minikafka.viz.journeys import LOST, Message, journeys
 from minikafka.viz.static import space_time_svg
@@ -77,7 +78,7 @@ class SpaceTime(Played, files="space_time"):
         shown = self._shown()
         ends = {end for message in shown for end in (message.source, message.target)}
         names = [lane.name for i, lane in enumerate(self._story.lanes) if i in ends]
-        return f"SpaceTime({len(shown)} messages between {', '.join(names) or 'nobody'})"
+        return escaped(f"SpaceTime({len(shown)} messages between {', '.join(names) or 'nobody'})")
 
     def _shown(self) -> list[Message]:
         names, hidden = [lane.name for lane in self._story.lanes], set(self.hidden_nodes)
@@ -101,7 +102,8 @@ class SpaceTime(Played, files="space_time"):
 
     def text(self) -> str:
         """The messages, one per line."""
-        return "\n".join(lines([lane.name for lane in self._story.lanes], self._shown()))
+        names = [escaped(lane.name) for lane in self._story.lanes]
+        return "\n".join(map(escaped, lines(names, self._shown())))
 
 
 def lines(names: list[str], messages: Sequence[Message]) -> list[str]:

@@ -18,6 +18,7 @@ from typing import Any
 
 import traitlets
 
+from minikafka.log.dump import escaped
 from minikafka.node import Request, Response
 from minikafka.runtime.capture import Captured
 from minikafka.runtime.network import message_bytes
@@ -139,7 +140,7 @@ class WireExplorer(Widget, files="wire_explorer"):
         more = [f"… {len(lines) - MAX_LINES} more"] if len(lines) > MAX_LINES else []
         results = self.corruptions.get(str(self.version))
         answers = as_text(results, self.mask) if results else []
-        return "\n".join([*lines[:MAX_LINES], *more, *answers])
+        return "\n".join(map(escaped, [*lines[:MAX_LINES], *more, *answers]))
 
 
 def _version_of(frame: bytes) -> int:
