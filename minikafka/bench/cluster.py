@@ -12,26 +12,42 @@ partitions have three leaders. There are two kinds of load:
 
 The report shows the throughput, and the CPU time per MB that the client sent. CPU time and memory
 are totals for the three brokers. Rounds, order and ratios work as in `broker.py`.
+
+Latency is measured first, after a warm-up, with single records at a steady rate. A cluster
+*sustains* that rate if, in every round, the median record is acknowledged before the next one is
+due. Otherwise its latency is mostly time in a queue, so the report says so and gives no ratio.
 """
 
 from __future__ import annotations
 
 import os
 import tempfile
+import time
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import dataclass
+from math import ceil
 from pathlib import Path
 from typing import Any
 
 from minikafka.admin import Admin, NewTopic
 from minikafka.bench import broker
 from minikafka.bench.apart import apart
-from minikafka.bench.broker import APACHE, OURS, Figures, Plan, take_turns
+from minikafka.bench.broker import APACHE, OURS, Figures, take_turns
 from minikafka.bench.cluster_servers import Cluster, fast_apache_node
-from minikafka.bench.load import CHUNK, LARGE_BATCHES, PRODUCER, Client, copies, latencies
+from minikafka.bench.load import (
+    CHUNK,
+    LARGE_BATCHES,
+    PRODUCER,
+    SINGLE_RECORDS,
+    Client,
+    copies,
+    latencies,
+)
 from minikafka.bench.watch import Watch
 
 PARTITIONS = 3
+LATENCY_TOPIC = "latency"
 MEASURES = {
     "burst_100": "burst, 100 B records, MB/s",
     "burst_100_cpu_ms": "the same, CPU ms/MB",
@@ -39,12 +55,27 @@ MEASURES = {
     "burst_1024_cpu_ms": "the same, CPU ms/MB",
     "disk_1024": "to disk, 1 KB records, MB/s",
     "disk_1024_cpu_ms": "the same, CPU ms/MB",
-    "ack_p50_ms": "acks=all at 1,000/s, p50, ms",
-    "ack_p99_ms": "acks=all at 1,000/s, p99, ms",
+    "ack_p50_ms": "acks=all, p50, ms",
+    "ack_p99_ms": "acks=all, p99, ms",
     "rss_idle_mb": "memory when idle, MB",
     "rss_loaded_mb": "memory after the load, MB",
     "write": "sequential write with fsync, MB/s",
 }
+
+
+@dataclass(frozen=True, slots=True)
+class Plan(broker.Plan):
+    """Adds the latency test: its rate, and the length of each cluster's warm-up and rounds."""
+
+    rate_per_s: int = 200
+    warm_up_s: float = 25
+    round_s: float = 5
+    only_latency: bool = False
+
+    @property
+    def step_count(self) -> int:
+        """How many times `advance` is called."""
+        return (self.rounds + 1) * (1 + self.beside_apache) * (1 if self.only_latency else 2)
 
 
 def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
@@ -56,15 +87,50 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
         for cluster in clusters.values():
             stack.enter_context(cluster)
         once = {name: {"rss_idle_mb": rss_mb(cluster)} for name, cluster in clusters.items()}
-        rounds = take_turns(plan, clusters, one_round, Path(place), advance)
-        for name, cluster in clusters.items():
-            once[name]["rss_loaded_mb"] = rss_mb(cluster)
-    return broker.summary(plan, rounds, once, MEASURES)
+        rounds = latency_rounds(plan, clusters, advance)
+        behind = [
+            name
+            for name in clusters
+            if any(each["ack_p50_ms"] > 1000 / plan.rate_per_s for each in rounds[name])
+        ]
+        if not plan.only_latency:
+            for name, more in take_turns(plan, clusters, one_round, Path(place), advance).items():
+                rounds[name] = [*rounds.get(name, ()), *more]
+            for name, cluster in clusters.items():
+                once[name]["rss_loaded_mb"] = rss_mb(cluster)
+    results = broker.summary(plan, rounds, once, MEASURES) | {"not_sustained": behind}
+    for measure in ("ack_p50_ms", "ack_p99_ms") if behind else ():
+        results["times_better"].pop(measure, None)
+    return results
+
+
+def latency_rounds(
+    plan: Plan, clusters: dict[str, Cluster], advance: Callable[[], object]
+) -> dict[str, list[Figures]]:
+    """Warm up each cluster, and then measure them in turn."""
+    rounds: dict[str, list[Figures]] = {name: [] for name in clusters}
+    for cluster in clusters.values():
+        with Admin(cluster.address) as admin:
+            admin.create_topics([NewTopic(LATENCY_TOPIC, 1, 3)])
+        apart(warm_up, cluster.address, plan.warm_up_s)
+        advance()
+    for number in range(plan.rounds):
+        for name in sorted(clusters, reverse=number % 2 == 0):
+            address = clusters[name].address
+            rounds[name].append(apart(acknowledgements, address, plan.rate_per_s, plan.round_s))
+            advance()
+    return rounds
 
 
 def report(results: dict[str, Any]) -> str:
     """The results as a table: the best round, with the median in parentheses."""
-    return broker.report(results, MEASURES)
+    rate = f"{results['plan']['rate_per_s']:,} records/s"
+    names = {OURS: "minikafka", APACHE: "Apache Kafka"}
+    notes = [
+        f"{names[name]} did not sustain {rate}: its latency is time in a queue; lower --rate"
+        for name in results["not_sustained"]
+    ] or [f"latency at {rate}, which every cluster sustained"]
+    return "\n".join([broker.report(results, MEASURES), *notes])
 
 
 def rss_mb(cluster: Cluster) -> float:
@@ -89,7 +155,6 @@ def one_round(cluster: Cluster, prefix: str, size_bytes: int) -> Figures:
             figures |= {measure: done["mb_s"], f"{measure}_cpu_ms": done["cpu_ms_mb"]}
             for place in directories:
                 flush(place, topic)  # otherwise these writes would slow down the next load
-        figures |= apart(acknowledgements, cluster.address, topic)
         admin.delete_topics(
             [f"{prefix}-{name}" for name in ("burst_100", "burst_1024", "disk_1024")]
         )
@@ -134,7 +199,17 @@ def flush(directory: str, topic: str) -> None:
             os.fsync(file.fileno())
 
 
-def acknowledgements(address: str, topic: str) -> Figures:
+def warm_up(address: str, seconds: float) -> None:
+    """Send single records as fast as they are acknowledged, so that a JVM compiles its hot code."""
+    client, chunk = Client(PRODUCER, address, LATENCY_TOPIC, SINGLE_RECORDS), copies(b"x" * 100, 1)
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        client.enqueue(chunk, 1, 0)
+        client.flush()
+    client.close()
+
+
+def acknowledgements(address: str, rate_per_s: int, seconds: float) -> Figures:
     """The acknowledgement latency of individual records."""
-    times = latencies(address, topic)
+    times = latencies(address, LATENCY_TOPIC, rate_per_s, ceil(rate_per_s * seconds))
     return {"ack_p50_ms": times[len(times) // 2], "ack_p99_ms": times[len(times) * 99 // 100]}

@@ -226,7 +226,9 @@ def consume(address: str, topic: str, count: int) -> float:
     return count / taken
 
 
-def latencies(address: str, topic: str) -> list[float]:
+def latencies(
+    address: str, topic: str, rate_per_s: int = RATE_PER_S, count: int | None = None
+) -> list[float]:
     """Sorted produce-to-ack latencies in ms, for records sent at a steady rate."""
     taken: list[float] = []
     configs = {"bootstrap.servers": address, "acks": "all", "linger.ms": 0}
@@ -247,8 +249,8 @@ def latencies(address: str, topic: str) -> list[float]:
     producer.flush(TIMEOUT_S)
     taken.clear()
     started = clock()
-    for number in range(TIMED_COUNT):
-        due = started + number / RATE_PER_S
+    for number in range(count or TIMED_COUNT):
+        due = started + number / rate_per_s
         while (left := due - clock()) > 0:
             producer.poll(left)  # returns as soon as it has handled an ack
         send()

@@ -233,14 +233,25 @@ def bench_groups(rounds: int, alone: bool, file: IO[str] | None) -> None:
 @bench.command("cluster")
 @rounds(4)
 @size_mb
+@click.option(
+    "--rate",
+    type=click.IntRange(min=1),
+    default=200,
+    show_default=True,
+    help="Records per second in the latency test.",
+)
+@click.option("--only-latency", is_flag=True, help="Skip throughput. This takes two minutes.")
 @alone
 @results_file
-def bench_cluster(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) -> None:
+def bench_cluster(
+    rounds: int, size_mb: int, rate: int, only_latency: bool, alone: bool, file: IO[str] | None
+) -> None:
     """Compare the speed of replicated brokers with Apache Kafka's."""
     require_librdkafka()
-    from minikafka.bench import broker, cluster
+    from minikafka.bench import cluster
 
-    run_benchmark(cluster, broker.Plan(rounds, size_mb * 1_000_000, not alone), file)
+    plan = cluster.Plan(rounds, size_mb * 1_000_000, not alone, rate, only_latency=only_latency)
+    run_benchmark(cluster, plan, file)
 
 
 @bench.command("failover")
