@@ -342,9 +342,10 @@ class Connection:
 
     def is_idle(self) -> bool:
         """Whether the connection is only waiting for the next frame, which is the usual state."""
-        return self.events == READ and not (
-            self.out or self.ended or self.channel.waiting or self.reader.has_more
-        )
+        reader = self.reader
+        if reader.has_more or reader.held_bytes or reader.is_starved:
+            return False
+        return self.events == READ and not (self.out or self.ended or self.channel.waiting)
 
     def is_over(self) -> bool:
         """Whether the peer has sent its last request and has received all immediate responses.

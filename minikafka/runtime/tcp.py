@@ -17,8 +17,8 @@ frame is received straight into the buffer that is written to the log.
 queued behind it, or while more than `MAX_UNSENT_BYTES` of responses are unsent. TCP then slows the
 sender down. A round takes at most `MAX_FRAMES` requests from each connection, so a client that
 sends thousands at once cannot hold up the others. A frame is limited to `socket.request.max.bytes`,
-and its buffer grows only as bytes arrive, so a bogus length costs almost nothing. Large frames share
-`queued.max.request.bytes` (stream.py); a connection whose frame does not fit is not read either.
+and its buffer grows only as bytes arrive, so a bogus length costs almost nothing. Large frames
+share `queued.max.request.bytes` (stream.py); a connection is not read while its frame does not fit.
 
 **Client threads.** A blocking call on a `Producer` or `Consumer` takes the driver's lock,
 changes its node, and runs the turn itself; the driver's thread is woken only if it has something
@@ -484,6 +484,8 @@ class Driver:
                     self._deferred += (
                         (notice, NO_CAUSE) for notice in connection.pop_send_notices()
                     )
+            if connection.is_idle():
+                continue
             reader = connection.reader
             if reader.held_bytes and reader.is_between_frames and not connection.channel.waiting:
                 self._release_memory(connection)
@@ -492,8 +494,6 @@ class Driver:
             if reader.is_starved:
                 self._starved[connection] = None
                 self._housekeeping_at = min(self._housekeeping_at, self._now() + STALL_CHECK_US)
-            elif connection.is_idle():
-                continue
             if connection.is_over():
                 self._drop(connection)
                 self._report_later(Closed(connection.channel, "closed by the peer"))
