@@ -201,10 +201,11 @@ def flush(directory: str, topic: str) -> None:
 
 def warm_up(address: str, seconds: float) -> None:
     """Send single records as fast as they are acknowledged, so that a JVM compiles its hot code."""
-    client, chunk = Client(PRODUCER, address, LATENCY_TOPIC, SINGLE_RECORDS), copies(b"x" * 100, 1)
+    client, value = Client(PRODUCER, address, LATENCY_TOPIC, SINGLE_RECORDS), b"x" * 100
+    chunk = copies(value, 100)
     end = time.monotonic() + seconds
     while time.monotonic() < end:
-        client.enqueue(chunk, 1, 0)
+        client.enqueue(chunk, len(chunk), 0)
         client.flush()
     client.close()
 
