@@ -37,7 +37,7 @@ from minikafka.broker.controller_listener import (
 from minikafka.broker.controller_registration import ControllerRegistration
 from minikafka.broker.decided import DECIDED, refusal
 from minikafka.broker.format import mark_as_member
-from minikafka.broker.forwarding import FORWARDED, Enveloped, Forwarded
+from minikafka.broker.forwarding import FORWARDED, Enveloped, Forwarded, is_from_deposed
 from minikafka.broker.identity import identify
 from minikafka.broker.internal_topics import automatic_topic
 from minikafka.broker.join_problems import JoinProblems
@@ -53,7 +53,7 @@ from minikafka.client.peers import ConnectedPeers
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.peers import Answered, Peers
 from minikafka.quorum.features import bootstrap_records, supported_features
-from minikafka.quorum.image import LOGGER_RESOURCE, MIGRATING, UNASSIGNED
+from minikafka.quorum.image import LOGGER_RESOURCE, MIGRATING, UNASSIGNED, MetadataImage
 from minikafka.quorum.voters import Voter, listeners_of
 from minikafka.record.records import Record
 from minikafka.replica.isr_changes import LANE as ISR_LANE
@@ -77,6 +77,7 @@ from minikafka.wire.messages.metadata_records import (
     METADATA_VERSION,
     NodeListener,
     RegisterBrokerRecord,
+    decode_record,
 )
 
 FORWARD_LANE = "forward"
@@ -118,6 +119,8 @@ class Member(Broker):
         self._is_serving = False
         self._refused_topics: set[str] = set()
         self._enveloped: dict[Channel, Enveloped] = {}
+        self._deciding: dict[Channel, Forwarded] = {}
+        """This controller's own clients' requests. It forwards them if it is deposed meanwhile."""
         self.metadata_offset = -1  # of the last metadata record that this node has applied
 
     def listen(self, name: str, address: str, advertised: Endpoint) -> None:
@@ -358,6 +361,7 @@ class Member(Broker):
             self.quorum_peers.receive(now, message)
             self.broker_peers.receive(now, message)
             self._deferred.pop(message.channel, None)
+            self._deciding.pop(message.channel, None)
             if self.active is not None:
                 self.active.on_closed(message.channel, now)
             if self._is_open:
@@ -402,8 +406,9 @@ class Member(Broker):
         elif key == ALTER_CONFIGS and _is_for_loggers(request.body):
             self.respond(now, request, alter_levels(self, request.body))
         elif self.active is None:
-            self._forward(now, request)
+            self._forward(now, Forwarded(request, self))
         else:
+            self._deciding[request.channel] = Forwarded(request, self)
             super().receive(now, request)
 
     def _describe(self, now: int, request: Request) -> None:
@@ -446,7 +451,11 @@ class Member(Broker):
 
     def respond(self, now: int, request: Request, answer: Any) -> None:
         enveloped = self._enveloped.get(request.channel)
-        if enveloped is None:
+        own = self._deciding.pop(request.channel, None)
+        if own is not None and own.request is request and is_from_deposed(answer):
+            own.is_in_doubt = True
+            self._forward(now, own)
+        elif enveloped is None:
             if self._is_open:
                 super().respond(now, request, answer)
             else:
@@ -464,26 +473,44 @@ class Member(Broker):
             )
         return self.controller_id is not None
 
-    def _forward(self, now: int, request: Request) -> None:
-        forwarded = Forwarded(request)
+    def _forward(self, now: int, forwarded: Forwarded) -> None:
         deadline = now + FORWARD_TIMEOUT_MS * MS
 
         def send(now: int) -> None:
-            if not self._ask_active(now, forwarded.envelope, on_response):
+            if not self._ask_active(now, forwarded.envelope(), on_response):
                 on_response(now, None)
 
         def on_response(now: int, envelope: Any) -> None:
             response = None
             if isinstance(envelope, EnvelopeResponse):
                 response = forwarded.response(envelope)
+                forwarded.is_in_doubt = True
+            elif envelope is not None and envelope.code != ErrorCode.BROKER_NOT_AVAILABLE:
+                forwarded.is_in_doubt = True  # a refused connection has carried nothing
             if response is not None:
                 self.outbox.append(response)
             elif now < deadline:
                 self.timers.at(now + PAUSE_MS * MS, send)
             else:
-                self.outbox.append(Closed(request.channel, "no controller responded in time"))
+                channel = forwarded.request.channel
+                self.outbox.append(Closed(channel, "no controller responded in time"))
 
         send(now)
+
+    def latest_image(self) -> MetadataImage:
+        """The metadata with the records that this node does not know to be committed yet.
+
+        A client may have heard of them already, through another node.
+        """
+        log, delivery = self.quorum.log, self.quorum.delivery
+        if self.active is not None:
+            return self.controller.image
+        if delivery.is_loading or not log.start_offset <= delivery.offset < log.end_offset:
+            return self.image
+        image = self.image.copy()
+        for record in log.read_committed(delivery.offset, log.end_offset)[0]:
+            image.apply(decode_record(record.value or b""), record.offset)
+        return image
 
     def create_topic(self, now: int, name: str) -> None:
         count = len(self.image.brokers)
@@ -506,7 +533,7 @@ class Member(Broker):
         body = CreateTopicsRequest([topic], timeout_ms=FORWARD_TIMEOUT_MS)
         version = CreateTopicsRequest.VERSIONS.max
         request = Request(Channel(self.name, "itself"), body, version, 0, self.name)
-        self._ask_active(now, Forwarded(request).envelope, lambda now, response: None)
+        self._ask_active(now, Forwarded(request, self).envelope(), lambda now, response: None)
 
     def _reserve_producer_ids(self, now: int) -> None:
         registration = self.registration
