@@ -232,7 +232,7 @@ class Broker(Node):
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)
         slots = config.max_incremental_fetch_session_cache_slots
-        self.sessions = SessionCache(slots, self.random)
+        self.sessions = SessionCache(slots, self.random, config.replica_lag_time_max_ms // 30)
         self.groups = GroupCoordinator(
             config, self.timers, self.random, self.emit, self.changed, self.image, self.trace
         )
@@ -405,6 +405,9 @@ class Broker(Node):
     def changed(self, partition: Partition) -> None:
         """Mark a partition as changed. Requests waiting on it are rechecked in this turn."""
         self._changed[partition] = NO_CAUSE if self.trace is None else self.trace.cause
+        if partition.idle_readers:
+            for wanted, session in list(partition.idle_readers.items()):
+                session.activate(wanted)
 
     def respond(self, now: int, request: Request, response: Any) -> None:
         """Send a response. If it has a throttle time, the channel is muted for that long."""
@@ -465,15 +468,15 @@ class Broker(Node):
         """Commit these metadata records atomically, and then respond to the request.
 
         `build_response` receives None if the records were committed, and the error otherwise.
-        The requests with a `timeout_ms` are those that create or delete partitions. Their responses
-        also wait for this broker's directories.
+        The requests with a `timeout_ms` are those that create or delete partitions. A lone
+        controller also waits for its directories, so a stand-alone broker's topics work at once.
         """
 
         def then(now: int, error: KafkaError | None) -> None:
             def respond(now: int) -> None:
                 self.respond(now, request, build_response(error))
 
-            if timeout_ms is None or error is not None:
+            if timeout_ms is None or error is not None or not self.quorum.is_alone:
                 respond(now)
             else:
                 self.replicas.when_settled(now, respond)

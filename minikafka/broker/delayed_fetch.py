@@ -8,6 +8,7 @@ binary search and a few batch headers per partition. A fetch may wait on a thous
 When one changes, only that one is read again, until there may be enough data to respond. The
 response then holds everything that has arrived in the meantime; partitions without new records are
 not read again. Kafka counts bytes while it waits and reads once at the end, with the same outcome.
+A session's idle partitions are neither read nor watched (sessions.py).
 See Kafka's DelayedFetch and ReplicaManager.
 
 A follower fetches in the same way, but reads to the end of the log. Each fetch confirms that the
@@ -161,8 +162,9 @@ class DelayedFetch:
         unknown_reason: Fields = {}
         self.early_reason, self.in_old_segment = {}, None
         results: Results = []
-        for wanted in self.context.wanted:
+        for wanted in self.context.active():
             if self.is_follower and self._is_caught_up(wanted):
+                self._maybe_idle(wanted, wanted.replicated)
                 continue
             known = self.found.get(wanted)
             if known is not None and not known.records:
@@ -192,6 +194,8 @@ class DelayedFetch:
                 self.early_reason = {"reason": "diverged", "partition": self._name(wanted)}
             elif found.preferred_read_replica >= 0:
                 self.early_reason = {"reason": "replica", "partition": self._name(wanted)}
+            elif not self.is_follower and not self.rack:
+                self._maybe_idle(wanted, self.broker.replicas.find(wanted.topic, wanted.index))
         if self.unknown is None:
             self.unknown = unknown
         # A client that keeps fetching a deleted topic must not spin, so respond early only if a
@@ -205,6 +209,15 @@ class DelayedFetch:
             }
         self.size_bytes = size
         return results
+
+    def _maybe_idle(self, wanted: Wanted, partition: Partition | None) -> None:
+        """Skip a partition from now on if the reader has all its records and knows its offsets."""
+        if (
+            partition is not None
+            and partition.high_watermark == wanted.high_watermark <= wanted.offset
+            and partition.log.log_start_offset == wanted.log_start_offset
+        ):
+            self.context.on_idle(wanted, partition)
 
     def is_ready(self, results: Results) -> bool:
         """Whether there is a reason to respond now."""
@@ -235,7 +248,8 @@ class DelayedFetch:
 
     def park(self) -> None:
         broker = self.broker
-        for wanted in self.context.wanted:
+        self.context.on_parked(self)
+        for wanted in self.context.active():
             partition = broker.replicas.find(wanted.topic, wanted.index)
             if partition is not None:
                 self.watched[partition] = wanted
@@ -247,6 +261,11 @@ class DelayedFetch:
                 channel=str(self.channel),
                 reason=f"{self.size_bytes} of {self.min_bytes} bytes",
             )
+
+    def watch(self, partition: Partition, wanted: Wanted) -> None:
+        """Also wait for a partition that was idle."""
+        self.watched[partition] = wanted
+        self.broker.purgatory.watch(self, partition)
 
     def _complete(self, results: Results, now: int, **why: str) -> None:
         self._emit_completed(now, **SESSION if self.context.is_superseded else why)

@@ -44,7 +44,7 @@ class Delayed(Protocol):
 
 class _Parked(NamedTuple):
     operation: Delayed
-    keys: tuple[Hashable, ...]
+    keys: dict[Hashable, None]
     timer: Timer
 
 
@@ -64,11 +64,18 @@ class Purgatory:
 
     def park(self, operation: Delayed, keys: Iterable[Hashable]) -> None:
         """Park `operation` until its deadline, or until a change to one of `keys` completes it."""
-        watched = tuple(dict.fromkeys(keys))
+        watched = dict.fromkeys(keys)
         assert operation.channel not in self._parked, f"{operation.channel} is already waiting"
         timer = self._timers.at(operation.deadline, partial(self._expire, operation))
         self._parked[operation.channel] = _Parked(operation, watched, timer)
         for key in watched:
+            self._watched.setdefault(key, {})[operation] = None
+
+    def watch(self, operation: Delayed, key: Hashable) -> None:
+        """Add a key to an operation, unless it has ended."""
+        parked = self._parked.get(operation.channel)
+        if parked is not None and parked.operation is operation:
+            parked.keys[key] = None
             self._watched.setdefault(key, {})[operation] = None
 
     def watching(self, keys: Iterable[Hashable]) -> dict[Delayed, list[Hashable]]:

@@ -10,6 +10,11 @@ last reported about each (high watermark, log start offset). An incremental requ
 partitions that are new or whose offset has moved. An incremental response leaves out every
 partition that has no records, no error and no other change.
 
+Most partitions of a large session are idle: the client has all their records and knows their
+offsets. A fetch skips those until they change (`Broker.changed`) or the client lists them again, so
+a write costs the same with ten partitions as with ten thousand. Now and then a fetch reads all
+partitions, which keeps an idle follower in sync and reports what retention has deleted.
+
 The epoch numbers the requests in a session. A duplicated or lost request shows up as a wrong epoch,
 and the client falls back to a full fetch, so neither side has to guess what the other knows.
 
@@ -22,9 +27,11 @@ Not done: sharding the cache, which Kafka does to reduce contention between thre
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from itertools import islice
 from operator import attrgetter
 from random import Random
+from typing import TYPE_CHECKING
 
 from minikafka.node import MS
 from minikafka.replica.manager import TopicKey
@@ -39,6 +46,9 @@ from minikafka.wire.messages.fetch import (
     ReplicaState,
 )
 from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.broker.delayed_fetch import DelayedFetch
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -59,14 +69,17 @@ class Wanted:
     """
 
     __slots__ = (
-        "follower_start_offset", "high_watermark", "index", "last_fetched_epoch", "leader_epoch",
-        "log_start_offset", "max_bytes", "name", "offset", "replicated", "topic",
+        "follower_start_offset", "high_watermark", "idle_in", "index", "last_fetched_epoch",
+        "leader_epoch", "log_start_offset", "max_bytes", "name", "offset", "rank", "replicated",
+        "topic",
     )  # fmt: skip
 
     def __init__(self, topic: TopicKey, requested: FetchPartition) -> None:
         self.topic = topic
         self.name: str | None = None
         self.replicated: Partition | None = None  # set once a follower has fetched it
+        self.idle_in: Partition | None = None  # while it is in that partition's `idle_readers`
+        self.rank = 0  # a session reads its partitions in ascending rank
         self.index = requested.partition
         self.high_watermark = self.log_start_offset = -1
         self.update(requested)
@@ -104,19 +117,32 @@ Results = list[tuple[Wanted, PartitionData]]
 
 
 class FetchSession:
-    """A client's fetch state. Invariant: `epoch` is the one its next request must carry."""
+    """A client's fetch state.
 
-    __slots__ = ("by_id", "created", "epoch", "last_used", "privileged", "session_id", "wanted")
+    Invariants: `epoch` is the one that its next request must carry. Each of `wanted` is either in
+    `active` or idle.
+    """
+
+    __slots__ = (
+        "active", "by_id", "created", "epoch", "is_closed", "last_rank", "last_used", "parked",
+        "privileged", "read_all_at", "session_id", "wanted",
+    )  # fmt: skip
 
     def __init__(
-        self, session_id: int, wanted: list[Wanted], *, privileged: bool, by_id: bool
+        self, session_id: int, wanted: Collection[Wanted], *, privileged: bool, by_id: bool
     ) -> None:
         self.session_id = session_id
-        self.wanted = {(each.topic, each.index): each for each in wanted}
+        self.wanted: dict[tuple[TopicKey, int], Wanted] = {}
+        self.active: dict[Wanted, None] = {}
+        self.parked: DelayedFetch | None = None  # its fetch that has no response yet
+        self.is_closed = False  # a fetch may still be waiting
+        self.last_rank = 0
+        for each in wanted:
+            self.put_last(each)
         self.privileged = privileged  # a follower's session outranks any consumer's
         self.by_id = by_id  # identifies topics by id; this cannot change mid-session
         self.epoch = INITIAL_EPOCH + 1
-        self.created = self.last_used = 0
+        self.created = self.last_used = self.read_all_at = 0
 
     @property
     def priority(self) -> tuple[bool, int, int]:
@@ -130,13 +156,35 @@ class FetchSession:
             for requested in topic.partitions:
                 known = self.wanted.get((key, requested.partition))
                 if known is None:
-                    self.wanted[key, requested.partition] = Wanted(key, requested)
+                    self.put_last(Wanted(key, requested))
                 else:
                     known.update(requested)
+                    self.activate(known)
         for forgotten in request.forgotten_topics_data:
             key = forgotten.topic_id if self.by_id else forgotten.topic
             for index in forgotten.partitions:
-                self.wanted.pop((key, index), None)
+                if (known := self.wanted.pop((key, index), None)) is not None:
+                    self.activate(known)  # so that its partition forgets it
+                    del self.active[known]
+
+    def put_last(self, wanted: Wanted) -> None:
+        """Read this partition after all others from now on."""
+        self.wanted[wanted.topic, wanted.index] = wanted
+        self.last_rank = wanted.rank = self.last_rank + 1
+        self.activate(wanted)
+
+    def activate(self, wanted: Wanted) -> None:
+        """Read this partition again."""
+        self.active[wanted] = None
+        if wanted.idle_in is not None:
+            del wanted.idle_in.idle_readers[wanted]
+            if self.parked is not None:
+                self.parked.watch(wanted.idle_in, wanted)
+            wanted.idle_in = None
+
+    def activate_all(self) -> None:
+        for wanted in self.wanted.values():
+            self.activate(wanted)
 
     def __repr__(self) -> str:
         return f"FetchSession({self.session_id}, epoch {self.epoch}, {len(self.wanted)} partitions)"
@@ -150,8 +198,18 @@ class SessionlessFetch:
         """Whether a newer fetch in the same session has replaced this one."""
         return False
 
-    def __init__(self, wanted: list[Wanted]) -> None:
+    def __init__(self, wanted: Collection[Wanted]) -> None:
         self.wanted = wanted
+
+    def active(self) -> Collection[Wanted]:
+        """The partitions to read, in order."""
+        return self.wanted
+
+    def on_idle(self, wanted: Wanted, partition: Partition) -> None:
+        """There is nothing to report about this partition until it changes."""
+
+    def on_parked(self, fetch: DelayedFetch) -> None:
+        """The fetch has begun to wait."""
 
     def build_response(self, results: Results, now: int) -> FetchResponse:
         return response(NO_SESSION, results)
@@ -181,7 +239,7 @@ class IncrementalFetch(SessionlessFetch):
     """A fetch within a session: reads the session's partitions, and reports only changes."""
 
     def __init__(self, session: FetchSession) -> None:
-        super().__init__(list(session.wanted.values()))
+        super().__init__(session.wanted.values())
         self.session = session
         self.epoch = session.epoch
 
@@ -189,15 +247,27 @@ class IncrementalFetch(SessionlessFetch):
     def is_superseded(self) -> bool:
         return self.session.epoch != self.epoch
 
+    def active(self) -> Collection[Wanted]:
+        return sorted(self.session.active, key=attrgetter("rank"))
+
+    def on_idle(self, wanted: Wanted, partition: Partition) -> None:
+        if not self.session.is_closed:
+            del self.session.active[wanted]
+            wanted.idle_in = partition
+            partition.idle_readers[wanted] = self.session
+
+    def on_parked(self, fetch: DelayedFetch) -> None:
+        self.session.parked = fetch
+
     def build_response(self, results: Results, now: int) -> FetchResponse:
         session = self.session
         if self.is_superseded:  # the client gave up on this request and sent another
             return self.refuse()
+        session.parked = None
         changed = [each for each in results if each[0].note_result(each[1])]
         for wanted, partition in changed:
             if partition.records:  # move it to the end, so that no partition starves
-                key = wanted.topic, wanted.index
-                session.wanted[key] = session.wanted.pop(key)
+                session.put_last(wanted)
         return response(session.session_id, changed)
 
     def refuse(self) -> FetchResponse:
@@ -209,7 +279,9 @@ class IncrementalFetch(SessionlessFetch):
 class SessionCache:
     """All of a broker's sessions, least recently used first."""
 
-    def __init__(self, slots: int, random: Random) -> None:
+    def __init__(self, slots: int, random: Random, read_all_ms: int = 1_000) -> None:
+        """A session reads even its idle partitions if it has not done so for `read_all_ms`."""
+        self.read_all_ms = read_all_ms
         self.slots = slots
         self.random = random
         self._sessions: dict[int, FetchSession] = {}
@@ -225,7 +297,7 @@ class SessionCache:
         """
         by_id = version >= TOPIC_ID_VERSION
         if request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH):
-            self._sessions.pop(request.session_id, None)  # a full fetch ends the session it names
+            self._close(request.session_id)  # a full fetch ends the session it names
             wanted = wanted_of(request, by_id)
             if request.session_epoch == FINAL_EPOCH:
                 return SessionlessFetch(wanted)
@@ -240,6 +312,9 @@ class SessionCache:
             raise KafkaError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
         if session.by_id != by_id:
             raise KafkaError(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
+        if session.parked is not None or now - session.read_all_at >= self.read_all_ms * MS:
+            session.activate_all()
+            session.parked, session.read_all_at = None, now
         session.update(request)
         session.epoch = session.epoch + 1 if session.epoch < LARGEST_INT else INITIAL_EPOCH + 1
         session.last_used = now
@@ -249,8 +324,14 @@ class SessionCache:
         self._sessions[session.session_id] = self._sessions.pop(session.session_id)
         return IncrementalFetch(session)
 
+    def _close(self, session_id: int) -> None:
+        session = self._sessions.pop(session_id, None)
+        if session is not None:
+            session.activate_all()  # so that the partitions forget it
+            session.is_closed = True
+
     def maybe_create(
-        self, wanted: list[Wanted], now: int, privileged: bool, by_id: bool
+        self, wanted: Collection[Wanted], now: int, privileged: bool, by_id: bool
     ) -> FetchSession | None:
         """A new session for these partitions, or None when the cache has no room for it."""
         if len(self._sessions) >= self.slots and not self._evict_for(privileged, len(wanted), now):
@@ -283,7 +364,7 @@ class SessionCache:
         victim = min(evictable, key=attrgetter("priority"))
         if not stale and (privileged, size, 0) < victim.priority:
             return False
-        del self._sessions[victim.session_id]
+        self._close(victim.session_id)
         return True
 
 

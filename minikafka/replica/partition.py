@@ -47,6 +47,7 @@ from minikafka.replica.leadership import Leadership
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
+    from minikafka.broker.sessions import FetchSession, Wanted
     from minikafka.log.files import Bytes
 
 ACKS_ALL = -1
@@ -78,8 +79,8 @@ class Partition:
     """
 
     __slots__ = (
-        "emit", "high_watermark", "image", "index", "is_internal", "leader_epoch", "leadership",
-        "log", "topic",
+        "emit", "high_watermark", "idle_readers", "image", "index", "is_internal", "leader_epoch",
+        "leadership", "log", "topic",
     )  # fmt: skip
 
     def __init__(
@@ -103,6 +104,7 @@ class Partition:
         self.log = log
         self.high_watermark = max(log.log_start_offset, min(high_watermark, log.log_end_offset))
         self.leadership: Leadership | None = None
+        self.idle_readers: dict[Wanted, FetchSession] = {}  # they skip it until it changes
         self.emit: Emit = None  # the initial high watermark causes no event
         if image.replicas == (image.leader,):
             self.become_leader(image, 0)

@@ -291,3 +291,14 @@ def test_a_topic_that_a_session_has_found_is_missed_by_its_name(talk: Conversati
 def test_of_a_partition_that_is_named_twice_the_last_mention_counts(talk: Conversation) -> None:
     (partition,) = talk.fetch((0, 99), (0, 0)).responses[0].partitions
     assert values_of(partition) == [b"0"]
+
+
+def test_partitions_forget_the_sessions_that_no_longer_read_them(talk: Conversation) -> None:
+    session = opened(talk, (0, 1), (1, 1), (2, 1))
+    talk.fetch(session_id=session, session_epoch=1)
+    assert [len(each.idle_readers) for each in talk.broker.replicas] == [1, 1, 1]
+    forget = [ForgottenTopic(topic="t", partitions=[0])]
+    talk.fetch(session_id=session, session_epoch=2, forgotten_topics_data=forget)
+    assert [len(each.idle_readers) for each in talk.broker.replicas] == [0, 1, 1]
+    talk.fetch(session_id=session, session_epoch=-1)
+    assert [len(each.idle_readers) for each in talk.broker.replicas] == [0, 0, 0]
