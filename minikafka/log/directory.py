@@ -17,12 +17,14 @@ writes the lower recovery point. For the same reason, a deleted log leaves the c
 its directory is renamed: a new log with the same name can never inherit its offsets.
 
 Not done: `__cluster_metadata-0` is opened by the quorum, not here.
+Not done: checking one log in slices. After a crash, a large unflushed segment takes one long turn.
 Not done: several data directories, and continuing without one whose disk has failed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from typing import NamedTuple
 
 from minikafka.log import checkpoint, names
@@ -30,7 +32,7 @@ from minikafka.log.checkpoint import Emit, TopicPartition
 from minikafka.log.cleaner import Cleaner
 from minikafka.log.config import LogConfig
 from minikafka.log.files import METADATA_TOPIC as METADATA_TOPIC
-from minikafka.log.files import Files, remove_later, rename_all
+from minikafka.log.files import Files, flush_together, remove_later, rename_all
 from minikafka.log.log import Log, LogStatistics
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -288,7 +290,11 @@ class LogDirectory:
     def close(self, now: int, broker_epoch: int = -1) -> None:
         """Close all logs and write the clean-shutdown file. `now` is in µs."""
         for log in self.logs.values():
-            log.close(now)
+            if log.unflushed_ends:  # these marks must stay until the records are on disk
+                log.flush(now)
+        with flush_together(self.files) if len(self.logs) > LOGS_PER_TURN else nullcontext():
+            for log in self.logs.values():
+                log.close(now)
         self.checkpoint(now)
         checkpoint.write_clean_shutdown(self.files, broker_epoch)
 

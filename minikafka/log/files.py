@@ -28,7 +28,8 @@ from __future__ import annotations
 
 import os
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ fdatasync = getattr(os, "fdatasync", os.fsync)
 MAX_PIECES = 1000
 """The maximum number of buffers for one `pwritev`; the kernel's own limit (IOV_MAX) is 1024."""
 
+FLUSH_THREADS = 8
 METADATA_TOPIC = "__cluster_metadata"
 
 
@@ -165,6 +167,27 @@ def flush_later(files: Iterable[File]) -> Callable[[], bool]:
         else:
             file.flush()
     return lambda: all(flush.done() and flush.result() is None for flush in running)
+
+
+@contextmanager
+def flush_together(files: Files) -> Iterator[None]:
+    """Put off the flushes of real files until the block ends, and then run them in parallel.
+
+    Closing a log flushes seven files. One after another, thousands of logs would take minutes.
+    """
+    if not isinstance(files, RealFiles):
+        yield
+        return
+    from concurrent.futures import ThreadPoolExecutor
+
+    paths = files.put_off = {}
+    try:
+        yield
+    finally:
+        files.put_off = None
+    with ThreadPoolExecutor(FLUSH_THREADS) as pool:
+        list(pool.map(lambda path: files.flush_path(path, False), paths))
+        list(pool.map(files.flush_directory, {os.path.dirname(path) for path in paths}))
 
 
 def rename_together(files: Files, paths: Sequence[str], suffix: str, old_suffix: str = "") -> None:
@@ -302,6 +325,9 @@ class RealFile:
 
     def flush(self) -> None:
         self.write_out()
+        if self.files.put_off is not None:
+            self.files.put_off[self.path] = None
+            return
         fdatasync(self._opened().number)
         if self.is_new:
             self.files.flush_directory(os.path.dirname(self.path))
@@ -373,6 +399,7 @@ class RealFiles:
         self.open_limit = open_limit
         self.open_count = 0  # descriptors that files or slices hold
         self.new_directories: set[str] = set()  # their names may not be flushed yet
+        self.put_off: dict[str, None] | None = None  # the paths for `flush_together`
         self.lock_descriptor: Descriptor | None = None
         self._background: dict[str, ThreadPoolExecutor] = {}  # by thread name
         os.makedirs(self.root, exist_ok=True)
@@ -426,6 +453,9 @@ class RealFiles:
             return file.read()
 
     def replace(self, path: str, data: bytes, *, flush: bool = True) -> None:
+        if self.put_off is not None and self.exists(path) and self.read(path) == data:
+            self.put_off[path] = None  # new contents cannot wait, because a crash could lose both
+            return
         temporary = path + ".tmp"
         try:
             with open(self.full(temporary), "wb") as file:

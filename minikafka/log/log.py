@@ -239,14 +239,14 @@ class Log:
             path = f"{self.directory}/{PARTITION_METADATA}"
             write_topic_id(self.files, path, self.topic_id, flush=flush)
 
-    def _begin_epoch(self, epoch: int, offset: int) -> None:
+    def begin_epoch(self, epoch: int, offset: int) -> None:
         """Write the checkpoints that must exist before the first record of an epoch."""
         if self.log_start_offset == self.log_end_offset:
             self._save_topic_id(flush=False)
         self.epochs.assign(epoch, offset)
 
     def _flush_checkpoints(self) -> None:
-        """Flush the checkpoints written by `_begin_epoch` before flushing the records."""
+        """Flush the checkpoints written by `begin_epoch` before flushing the records."""
         if not self.epochs.is_flushed:
             self._save_topic_id()
             self.epochs.save()
@@ -296,7 +296,7 @@ class Log:
         if self.recovery_point == base_offset:
             self.unflushed_since = now
         if leader_epoch != self.epochs.saved:
-            self._begin_epoch(leader_epoch, base_offset)
+            self.begin_epoch(leader_epoch, base_offset)
         size_bytes = 0
         for position, header in batches:
             if not rules.is_create_time:
@@ -336,7 +336,7 @@ class Log:
         for position, header in batches:
             epoch = header.partition_leader_epoch
             if epoch != self.epochs.saved:
-                self._begin_epoch(epoch, header.base_offset)
+                self.begin_epoch(epoch, header.base_offset)
             if header.base_offset != self.log_end_offset:  # the leader has compacted its log
                 self.allow_gaps()
                 self.log_end_offset = header.base_offset

@@ -1,6 +1,6 @@
 """Delivers each committed record to the quorum's listener, once and in order.
 
-      snapshot ─► begin_snapshot, on_snapshot_records, …, end_snapshot     a slice of 1 MB
+      snapshot ─► begin_snapshot, on_snapshot_records, …, end_snapshot     one slice
       log      ─► on_committed, on_committed, …                            per turn
 
 A node that is starting or far behind may have a gigabyte to deliver. In a single turn, that would

@@ -63,7 +63,7 @@ CONFIG = LogConfig(retention_ms=-1, segment_ms=UNLIMITED, max_message_bytes=8 <<
 
 READ_BYTES = 1 << 20
 SLICE_BYTES = 1 << 18
-"""A snapshot is written in batches of about this size, one per turn."""
+"""About this much of a snapshot is written, or of the log is delivered, in one turn."""
 
 REPAIR = (
     "restore it from a backup or, if the other controllers have a leader, remove all files except "
@@ -201,7 +201,7 @@ class ReplicatedLog:
 
     def read_committed(self, offset: int, high_watermark: int) -> tuple[Iterator[Record], int]:
         """A chunk of committed metadata records from `offset` on, and the next offset."""
-        found = self.log.read(offset, READ_BYTES, end=high_watermark).records
+        found = self.log.read(offset, SLICE_BYTES, end=high_watermark).records
         data = found if isinstance(found, bytes) else found.read()
         return _state_records(data, batches(data)), offset_after(data, offset)
 

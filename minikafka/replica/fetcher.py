@@ -26,8 +26,10 @@ Not done: multiple fetchers per leader (num.replica.fetchers).
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from minikafka.log.directory import LOGS_PER_TURN
 from minikafka.node import MS, NEVER
 from minikafka.replica.partition import Partition
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -47,7 +49,7 @@ from minikafka.wire.messages.list_offsets import (
 )
 
 if TYPE_CHECKING:
-    from minikafka.replica.manager import ReplicaManager
+    from minikafka.replica.manager import ReplicaManager, TopicKey
 
 LANE = "replication"
 NOT_SENT = -1
@@ -69,7 +71,7 @@ class Fetcher:
         self._changed: dict[Partition, None] = {}  # to include in the next request
         self._dropped: dict[tuple[str, bytes, int], None] = {}  # to remove from the session
         self._session_id, self._session_epoch = NO_SESSION, FULL
-        self._is_busy = False  # a request is in flight, or is about to be sent
+        self._is_busy = False  # from the decision to send a request until its last result
 
     # --- the partition set ---
     def add(self, partition: Partition, now: int) -> None:
@@ -183,7 +185,6 @@ class Fetcher:
 
     def _on_response(self, now: int, response: Any) -> None:
         """Handle the leader's result for each partition, and fetch again."""
-        self._is_busy = False
         if isinstance(response, KafkaError) or response.error_code != ErrorCode.NONE:
             self._session_epoch = FULL  # the old id is still sent, so the leader can drop it
             is_lost = not isinstance(response, KafkaError) and response.error_code in (
@@ -192,36 +193,49 @@ class Fetcher:
             )
             if not is_lost:
                 self._pause([each for each in self.partitions if each not in self._paused], now)
+            self._is_busy = False
             self._send_soon(now)
             return
         self._session_id = response.session_id
         has_session = response.session_id != NO_SESSION
         self._session_epoch = self._session_epoch % LAST_EPOCH + 1 if has_session else FULL
+        results = [
+            (topic.topic or topic.topic_id, result)
+            for topic in response.responses
+            for result in topic.partitions
+        ]
+        self._handle_results(results, now)
+
+    def _handle_results(self, results: list[tuple[TopicKey, PartitionData]], now: int) -> None:
+        """Handle a slice of the results in each turn. A new epoch writes files in every log."""
         failed: list[Partition] = []
         out_of_range: list[Partition] = []
         was_truncated = False
-        for topic in response.responses:
-            for result in topic.partitions:
-                found = self.replicas.find(topic.topic or topic.topic_id, result.partition_index)
-                if found is None or self.partitions.get(found) != found.leader_epoch:
-                    continue  # the leader or the epoch has changed since the request
-                if found in self._paused:
-                    continue
-                if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
-                    out_of_range.append(found)
-                elif result.error_code != ErrorCode.NONE:
-                    failed.append(found)
-                elif result.diverging_epoch.end_offset >= 0:
-                    end = result.diverging_epoch
-                    was_truncated |= self._truncate(found, end.epoch, end.end_offset, now)
-                elif not self._append(found, result, now):
-                    failed.append(found)
+        for topic, result in results[:LOGS_PER_TURN]:
+            found = self.replicas.find(topic, result.partition_index)
+            if found is None or self.partitions.get(found) != found.leader_epoch:
+                continue  # the leader or the epoch has changed since the request
+            if found in self._paused:
+                continue
+            if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
+                out_of_range.append(found)
+            elif result.error_code != ErrorCode.NONE:
+                failed.append(found)
+            elif result.diverging_epoch.end_offset >= 0:
+                end = result.diverging_epoch
+                was_truncated |= self._truncate(found, end.epoch, end.end_offset, now)
+            elif not self._append(found, result, now):
+                failed.append(found)
         if was_truncated:
             self.replicas.logs.checkpoint_recovery_points(now)  # before any new appends
         self._pause(failed, now)
         if out_of_range:
             self._request_start_offsets(out_of_range, now)
-        self._send_soon(now)
+        if rest := results[LOGS_PER_TURN:]:
+            self.replicas.timers.at(now + 1, partial(self._handle_results, rest))
+        else:
+            self._is_busy = False
+            self._send_soon(now)
 
     def _append(self, partition: Partition, result: PartitionData, now: int) -> bool:
         """Append the records, and update the high watermark. Returns False for invalid batches."""

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.log.files import Bytes, Files, FileSlice, RealFiles, flush_later
+from minikafka.log.files import Bytes, Files, FileSlice, RealFiles, flush_later, flush_together
 from minikafka.runtime.disk import MemoryFiles
 
 from .helpers import data_of
@@ -263,3 +263,37 @@ def test_slices_that_nobody_takes_leave_descriptors_for_others(tmp_path: Path) -
     slices.clear()
     assert isinstance(files.open("f0").slice(0, 10), FileSlice)
     assert files.open_count <= 3
+
+
+def test_the_metadata_log_does_not_wait_for_other_background_work(real: RealFiles) -> None:
+    gate = threading.Event()
+    busy = real.in_background(lambda: gate.wait(60))
+    real.make_directory("__cluster_metadata-0")
+    real.open("__cluster_metadata-0/00000000000000000000.log").begin_flush().result()
+    assert not busy.done()
+    gate.set()
+
+
+def test_flushes_that_were_put_off_have_run_when_the_block_ends(
+    real: RealFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    flushed: list[int] = []
+    for name in "minikafka.log.files.fdatasync", "os.fsync":
+        monkeypatch.setattr(name, lambda number: flushed.append(os.fstat(number).st_ino))
+
+    def inodes(*paths: str) -> list[int]:
+        return sorted(os.stat(real.full(path)).st_ino for path in paths)
+
+    real.make_directory("d")
+    for path in "d/same", "changed":
+        real.replace(path, b"old", flush=False)
+    with flush_together(real):
+        file = real.open("d/f")
+        file.flush()
+        file.flush()
+        real.replace("d/same", b"old")
+        assert flushed == []
+        real.replace("changed", b"new")
+        assert sorted(flushed) == inodes("changed", "")
+        flushed.clear()
+    assert sorted(flushed) == inodes("d/f", "d/same", "d", "")

@@ -18,6 +18,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Any
 
 from minikafka.broker.delayed_produce import DelayedProduce, Waiting
+from minikafka.log.directory import LOGS_PER_TURN
 from minikafka.log.validate import NotOneBatch, RecordsRefused
 from minikafka.node import Closed, Request, Response
 from minikafka.quorum.quotas import PRODUCER_BYTE_RATE
@@ -61,6 +62,9 @@ MAGIC_ATTRIBUTES = Struct(">b4xh")
 def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None:
     body: ProduceRequest = request.body
     version, acks = request.version, body.acks
+    is_narrow = len(body.topic_data) == 1 and len(body.topic_data[0].partition_data) == 1
+    if not is_narrow and maybe_prepare_logs(broker, now, request):
+        return None
     errors = size_bytes = 0
     topics = []
     waiting: list[Waiting] = []
@@ -109,6 +113,33 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
         DelayedProduce(broker, request, response, waiting, now).park()
         return None
     return response
+
+
+def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
+    """Put off a request that begins a leader epoch in many logs, and prepare a slice of them.
+
+    Each of those logs has to write a checkpoint first. After a failover, there may be thousands.
+    """
+    by_id = request.version >= TOPIC_ID_VERSION
+    unprepared = [
+        partition
+        for topic in request.body.topic_data
+        for data in topic.partition_data
+        if (partition := broker.replicas.find(topic.topic_id if by_id else topic.name, data.index))
+        and partition.leadership is not None
+        and partition.log.epochs.saved != partition.leader_epoch
+    ]
+    if len(unprepared) <= LOGS_PER_TURN:
+        return False
+    for partition in unprepared[:LOGS_PER_TURN]:
+        partition.log.begin_epoch(partition.leader_epoch, partition.log.log_end_offset)
+
+    def resume(now: int) -> None:
+        if (response := handle(broker, now, request)) is not None:
+            broker.respond(now, request, response)
+
+    broker.timers.at(now + 1, resume)
+    return True
 
 
 def add_current_leaders(broker: Broker, request: Request, response: ProduceResponse) -> None:

@@ -10,6 +10,7 @@ response waits for the flush, so a topic that was reported as created survives a
 from __future__ import annotations
 
 from collections import Counter
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from minikafka.broker.described import topic_entries
@@ -39,6 +40,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     counts = Counter(topic.name for topic in body.topics)
     results: dict[str, CreatableTopicResult] = {}
     records: list[Any] = []
+    describe = cache(partial(described_configs, broker))  # most topics have the same configs
     for topic in body.topics:
         try:
             if counts[topic.name] > 1:
@@ -51,7 +53,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 name=topic.name, error_code=error.code, error_message=error.message
             )
             continue
-        results[topic.name] = created(broker, new_topic, planned)
+        results[topic.name] = created(new_topic, planned, describe(*new_topic.configs.items()))
         records += planned
     if len(records) > MAX_RECORDS:
         why = f"{len(records)} metadata records in one request: at most {MAX_RECORDS} are allowed"
@@ -87,23 +89,32 @@ def new_topic_of(topic: CreatableTopic) -> NewTopic:
     )
 
 
-def created(broker: Broker, new_topic: NewTopic, planned: list[Any]) -> CreatableTopicResult:
+def created(
+    new_topic: NewTopic, planned: list[Any], configs: list[CreatableTopicConfigs]
+) -> CreatableTopicResult:
     """Describe a new topic from its planned records, even with `validate_only`."""
-    own = {name: value for name, value in new_topic.configs.items() if value is not None}
     return CreatableTopicResult(
         name=new_topic.name,
         topic_id=planned[0].topic_id,
         error_message=None,
         num_partitions=planned[-1].partition_id + 1,
         replication_factor=len(planned[-1].replicas),
-        configs=[
-            CreatableTopicConfigs(
-                name=entry.key.name,
-                value=entry.value,
-                read_only=entry.read_only,
-                config_source=entry.source,
-                is_sensitive=entry.is_sensitive,
-            )
-            for entry in topic_entries(broker.layers, own)
-        ],
+        configs=configs,
     )
+
+
+def described_configs(
+    broker: Broker, *overrides: tuple[str, str | None]
+) -> list[CreatableTopicConfigs]:
+    """All configs of a topic with these overrides."""
+    own = {name: value for name, value in overrides if value is not None}
+    return [
+        CreatableTopicConfigs(
+            name=entry.key.name,
+            value=entry.value,
+            read_only=entry.read_only,
+            config_source=entry.source,
+            is_sensitive=entry.is_sensitive,
+        )
+        for entry in topic_entries(broker.layers, own)
+    ]

@@ -2,9 +2,9 @@
 
 Versions: 1 to 6. KIPs: KIP-4, KIP-322 (deletion may be disabled), KIP-516 (ids).
 
-The response means that the deletion is committed and on disk; the directories are renamed
-immediately and removed after `log.segment.delete.delay.ms`. Pending fetches for a deleted topic
-fail.
+The response means that the deletion is committed and on disk; the directories are renamed in
+slices (replica/manager.py) and removed after `log.segment.delete.delay.ms`. Pending fetches for a
+deleted topic fail.
 """
 
 from __future__ import annotations
