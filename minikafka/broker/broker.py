@@ -53,7 +53,13 @@ from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.peers import NO_PEERS, Peers
 from minikafka.quorum.config import QuorumConfig
 from minikafka.quorum.controller import PRODUCER_ID_BLOCK, Controller, NewTopic
-from minikafka.quorum.image import BROKER_RESOURCE, TOPIC_RESOURCE, MetadataImage, is_active
+from minikafka.quorum.image import (
+    BROKER_RESOURCE,
+    TOPIC_RESOURCE,
+    MetadataImage,
+    TopicImage,
+    is_active,
+)
 from minikafka.quorum.raft import Raft
 from minikafka.quorum.replicated_log import METADATA_LEVEL, ReplicatedLog
 from minikafka.quorum.voters import IN_CONFIG, Quorum, Voter, VoterSet
@@ -302,10 +308,7 @@ class Broker(Node):
         self.image.offset = end_offset - 1  # the snapshot's records have their own offsets
         self._loading = None
         if self._is_open:
-            for topic in before:
-                if topic.topic_id not in self.image.topics_by_id:
-                    self.replicas.remove(topic, now)
-                    self.groups.on_topic_deleted(topic.name, now)
+            self._remove([t for t in before if t.topic_id not in self.image.topics_by_id], now)
             self._configure_all()
             for topic in self.image.topics.values():
                 self.replicas.update(topic, now)
@@ -497,10 +500,8 @@ class Broker(Node):
         ]
         for at, record in enumerate(records, offset):
             self.image.apply(record, at)
+        self._remove(removed, now)
         for topic in removed:
-            self.replicas.remove(topic, now)
-            self._wake(now)  # now, because the topic may be recreated in this turn
-            self.groups.on_topic_deleted(topic.name, now)
             self.emit("topic_deleted", topic=topic.name, topic_id=uuid_text(topic.topic_id))
         self._reconfigure([record for record in records if type(record) is ConfigRecord])
         for record in records:
@@ -527,6 +528,14 @@ class Broker(Node):
                 partitions=len(topic.partitions),
                 leader_epoch=topic.partitions[len(topic.partitions) - 1].leader_epoch,
             )
+
+    def _remove(self, topics: list[TopicImage], now: int) -> None:
+        """Delete the logs and the committed offsets of topics that have left the image."""
+        for topic in topics:
+            self.replicas.remove(topic, now)
+        if topics:
+            self._wake(now)  # now, because a topic may be recreated in this turn
+            self.groups.on_topics_deleted([topic.name for topic in topics], now)
 
     def _follow_groups(self, now: int) -> None:
         """Coordinate the groups whose `__consumer_offsets` partition this broker leads.

@@ -137,15 +137,15 @@ class GroupCoordinator:
         if partition.index in self.shards:
             self.shards[partition.index].decisions.advance(now)
 
-    def on_topic_deleted(self, topic: str, now: int) -> None:
-        """Handle the deletion of a topic, which may be `__consumer_offsets` itself."""
-        if topic == TOPIC:
+    def on_topics_deleted(self, topics: list[str], now: int) -> None:
+        """Handle the deletion of topics, which may include `__consumer_offsets` itself."""
+        if TOPIC in topics:
             self.partition_count = 0
         for index, shard in list(self.shards.items()):
-            if topic == TOPIC:
+            if TOPIC in topics:
                 self.resign(index, now)
             else:
-                shard.delete_topic_offsets(topic, now)
+                shard.delete_topic_offsets(topics, now)
 
     def shard(self, key: str | int) -> Shard:
         """The shard for a group id or a partition number. Raises KafkaError if it is not ready."""

@@ -222,8 +222,7 @@ class Shard:
             self.is_loaded = True
             for group in list(self.groups.values()):
                 group.on_loaded(now)
-            for topic in self._deleted_topics:
-                self.delete_topic_offsets(topic, now)
+            self.delete_topic_offsets(self._deleted_topics, now)
             self.expire(now)
 
     def _load_slice(self) -> None:
@@ -468,17 +467,17 @@ class Shard:
         subscribed = ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
         return [subscribed if topic in in_use else ErrorCode.NONE for topic, _ in wanted]
 
-    def delete_topic_offsets(self, topic: str, now: int) -> None:
-        """Remove a deleted topic's offsets, so that a recreated topic does not inherit them."""
+    def delete_topic_offsets(self, topics: list[str], now: int) -> None:
+        """Remove deleted topics' offsets, so that a recreated topic does not inherit them."""
         if not self.is_loaded:
-            self._deleted_topics.append(topic)
+            self._deleted_topics += topics
             return
-        records = [
-            record
-            for group_id in self.offsets
-            for record in self.offsets.plan_removal(group_id, lambda tp: tp[0] == topic)
-        ]
-        self.maybe_write(records, now)
+        records: dict[str, list[GroupRecord]] = {topic: [] for topic in topics}
+        for group_id in self.offsets if topics else ():
+            for record in self.offsets.plan_removal(group_id, lambda tp: tp[0] in records):
+                records[record.key.topic].append(record)
+        for each in records.values():
+            self.maybe_write(each, now)
 
     def expire(self, now: int) -> None:
         """Delete expired offsets, offsets of deleted topics, and empty groups without offsets."""

@@ -23,7 +23,7 @@ Not done: several data directories, and continuing without one whose disk has fa
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from typing import NamedTuple
 
@@ -39,6 +39,8 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 LOGS_PER_TURN = 100
 """How many logs a broker opens, creates or renames before it handles requests again."""
+RETENTIONS_PER_TURN = 10
+"""From how many logs retention deletes segments in one turn. Each needs several flushes."""
 RECOVERY_BYTES_PER_LOG = 1 << 16
 """Checking this many bytes after a crash counts as opening one more log."""
 
@@ -82,7 +84,7 @@ class LogDirectory:
         }
         self._next_task = now  # never later than the next task
         self.cleaner = Cleaner(self)
-        self._awaiting_retention: list[Log] = []  # until their cleaning ends
+        self._awaiting_retention: list[Log] = []  # until their cleaning ends, or their slice
 
     @classmethod
     def open(
@@ -212,13 +214,13 @@ class LogDirectory:
                 task(now)
                 # With an interval of 0, a task runs only once, as in Kafka.
                 self._tasks[task] = now + interval_ms * MS if interval_ms else NEVER
-        if self._awaiting_retention:
-            self._apply_retention_to(self._awaiting_retention, now)
+        has_more = self._continue_retention(now)
         cleaner_due = self.cleaner.poll(now)
         for path in [path for path, due in self.removals.items() if now >= due]:
             del self.removals[path]
             remove_later(self.files, path)
-        self._next_task = min([cleaner_due, *self._tasks.values(), *self.removals.values()])
+        due = min([cleaner_due, *self._tasks.values(), *self.removals.values()])
+        self._next_task = now + 1 if has_more else due
         return self._next_task
 
     def poll_soon(self) -> None:
@@ -239,16 +241,23 @@ class LogDirectory:
         }
 
     def apply_retention(self, now: int) -> None:
-        self._apply_retention_to(self.logs.values(), now)
+        """Begin a retention check of all logs. `poll` continues it."""
+        self._awaiting_retention = list(self.logs.values())
+        self._continue_retention(now)
 
-    def _apply_retention_to(self, logs: Iterable[Log], now: int) -> None:
-        """Retention waits for the cleaner. Otherwise a long run might never finish."""
-        self._awaiting_retention = []
+    def _continue_retention(self, now: int) -> bool:
+        """Apply retention to a slice of the logs. Returns whether the slice was full.
+
+        Retention waits for the cleaner. Otherwise a long run might never finish.
+        """
+        logs, self._awaiting_retention, count = self._awaiting_retention, [], 0
         for log in logs:
-            if log in self.cleaner.cleanings:
+            if log in self.cleaner.cleanings or count == RETENTIONS_PER_TURN:
                 self._awaiting_retention.append(log)
             elif self.logs.get((log.topic, log.partition)) is log:
-                log.apply_retention(now, self.high_watermark(log), self.clock_lead_us())
+                deleted = log.apply_retention(now, self.high_watermark(log), self.clock_lead_us())
+                count += deleted > 0
+        return count == RETENTIONS_PER_TURN
 
     def flush_due(self, now: int) -> None:
         for log in self.logs.values():

@@ -14,6 +14,7 @@ import minikafka as mk
 from minikafka.broker.broker import Broker
 from minikafka.broker.delayed_fetch import DelayedFetch
 from minikafka.log import checkpoint
+from minikafka.log.directory import RETENTIONS_PER_TURN
 from minikafka.quorum.topics import NewTopic
 from minikafka.runtime.disk import MemoryFiles
 from minikafka.wire.errors import KafkaError
@@ -208,3 +209,28 @@ def test_a_follower_stays_in_sync_when_an_idle_partition_gets_records() -> None:
         sim.run(50)
     assert sim.trace is not None
     assert not [event for event in sim.trace if event.kind == "isr_changed"]
+
+
+def test_retention_deletes_from_many_logs_in_slices() -> None:
+    sim = mk.Simulator(1, trace=False)
+    host: Any = sim.broker(log_retention_check_interval_ms=1_000)
+    sim.admin().create_topics([mk.NewTopic("t", 50, configs={"retention.ms": 1})])
+    with sim.producer() as producer:
+        for index in range(50):
+            producer.send("t", b"x", partition=index)
+    renamed = watch(sim, host.files, "rename")
+    sim.run(1_900)
+    assert [each.log_start_offset for each in host.statistics().partitions] == [1] * 50
+    assert most_per_turn(renamed, ".log") <= 2 * RETENTIONS_PER_TURN
+
+
+def test_deleting_many_topics_reads_the_committed_offsets_once() -> None:
+    sim = mk.Simulator(1, trace=False)
+    host: Any = sim.broker(offsets_topic_num_partitions=1)
+    admin, names = sim.admin(), [f"t{number}" for number in range(10)]
+    admin.create_topics(names)
+    admin.alter_consumer_group_offsets("g", {(name, 0): 0 for name in names})
+    scans = watch(sim, host.node.groups.shards[0].offsets, "plan_removal")
+    admin.delete_topics(names[1:])
+    assert len(scans) == 1
+    assert list(admin.list_consumer_group_offsets("g")) == [("t0", 0)]
