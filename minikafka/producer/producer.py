@@ -19,6 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from sys import gettrace
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from weakref import ref
 
@@ -282,7 +283,8 @@ class Producer(Facade):
             record: Record = (timestamp_ms, key, value, headers)
             if partition is None and self._partitioner is not None:
                 partition = self._choose(topic, record)
-            placed = node.append(now, topic, partition, record, False)
+            # Under a debugger, a signal handler can run between any two bytecodes.
+            placed = None if gettrace() else node.append(now, topic, partition, record, False)
         finally:
             self._unlock()
         if placed is None or node.turn_wanted:

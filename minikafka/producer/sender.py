@@ -143,12 +143,14 @@ class SenderNode(ClientNode):
             if batch is None:
                 return None
             is_near_limit = len(batch.body) + size_bytes > batch.room_bytes
-        before = len(batch.body) or -HEADER_BYTES  # include a new batch's header
-        index = batch.append(timestamp, key, value, headers)
+        if sticky is None:
+            index = batch.append(timestamp, key, value, headers)
+        else:
+            before = len(batch.body) or -HEADER_BYTES  # include a new batch's header
+            index = batch.append(timestamp, key, value, headers)
+            sticky.count((len(batch.body) - before) * batch.expected_ratio)
         if index < 0:
             return None
-        if sticky is not None:
-            sticky.count((len(batch.body) - before) * batch.expected_ratio)
         if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")
             self.turn_wanted = True

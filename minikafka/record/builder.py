@@ -149,19 +149,13 @@ class BatchBuilder:
         except IndexError:  # a number is too large for the table
             record = self._encode(timestamp, key, value, headers)
             length = encode_varint(len(record))
-        size_bytes = len(self.body)
         # CPython runs handlers only at calls and in loops, so neither may be used from here on.
         if self.is_closed or self.count != delta:
             self._last_timestamp = None
             return -1
-        try:
-            self.body += length
-            self.body += record
-            self.count = delta + 1
-        except BaseException:  # a MemoryError, or an interrupt in a debugger
-            del self.body[size_bytes:]
-            self.count = delta
-            raise
+        self.body += length
+        self.body += record
+        self.count = delta + 1
         return delta
 
     def _note_time(self, timestamp: int) -> None:

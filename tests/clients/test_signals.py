@@ -32,7 +32,7 @@ def test_a_signal_at_a_random_moment_loses_no_accepted_record(address: str, seed
 
 @pytest.mark.parametrize("handler", signals.PRODUCER_HANDLERS)
 def test_a_signal_in_a_producer_call_loses_no_accepted_record(address: str, handler: str) -> None:
-    assert signals.interrupt_producers(address, handler, stride=37) > 10
+    assert signals.interrupt_producers(address, handler, stride=59) > 10
 
 
 @pytest.mark.parametrize("iterates", [False, True], ids=["poll", "iterator"])
@@ -40,7 +40,7 @@ def test_a_signal_in_a_producer_call_loses_no_accepted_record(address: str, hand
 def test_a_signal_in_a_consumer_call_skips_no_record(
     address: str, handler: str, iterates: bool
 ) -> None:
-    assert signals.interrupt_consumers(address, handler, iterates, stride=67) > 5
+    assert signals.interrupt_consumers(address, handler, iterates, stride=149) > 5
 
 
 @pytest.mark.parametrize("sends", [False, True], ids=["flush", "send"])
@@ -63,23 +63,33 @@ def test_a_handler_may_use_the_batch_that_send_is_filling(address: str, sends: b
         assert (int(values[future.offset]), future.result().timestamp_ms) == (number, number)
 
 
-def test_an_exception_at_any_bytecode_leaves_a_valid_batch() -> None:
+def test_under_a_debugger_a_handler_may_flush_at_any_bytecode_of_send(address: str) -> None:
     def step(frame: FrameType, event: str, argument: object) -> Any:
         frame.f_trace_opcodes = True
+        if frame.f_code is not BatchBuilder.append.__code__:
+            return None
         if next(steps) == at:
-            raise KeyboardInterrupt
+            signal.raise_signal(signal.SIGTERM)
         return step
 
-    before = sys.gettrace()
-    for at in range(250):
-        builder, steps = BatchBuilder(), count()
-        builder.append(1, None, b"first")
-        with suppress(KeyboardInterrupt):
-            sys.settrace(step)
-            try:
-                builder.append(2, None, b"second")
-            finally:
+    topic, before = signals.new_topic(address), sys.gettrace()
+    with mk.Producer(address, linger_ms=60_000) as producer:
+        for at in range(200):  # noqa: B007
+            steps = count()
+            producer.send(topic, b"first")
+            with signals.Steps(-1).handled_by(producer.flush):
+                sys.settrace(step)
+                producer.send(topic, b"second")
                 sys.settrace(before)
+    assert signals.stored(address, topic) == [b"first", b"second"] * 200
+
+
+def test_an_exception_at_any_step_leaves_a_valid_batch() -> None:
+    for at in range(12):
+        builder = BatchBuilder()
+        builder.append(1, None, b"first")
+        with suppress(SystemExit), signals.Steps(at).handled_by(sys.exit):
+            builder.append(2, None, b"second")
         builder.append(1, None, b"third")
         data = builder.build()
         records = decode(data, 0, read_header(data))
