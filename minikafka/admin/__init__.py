@@ -5,7 +5,7 @@ arguments.py   argument checks
 machine.py     the state machine, which sends requests and retries them
 answers.py     the results, and how they are read from responses
 groups.py      the same for groups
-quorum.py      the same for the quorum, elections and reassignments
+quorum.py      the same for the quorum, features, elections and reassignments
 """
 
 from minikafka.admin.admin import Admin as Admin

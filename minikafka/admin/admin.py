@@ -19,7 +19,7 @@ elapsed. The destination depends on the request:
     topic configs              any broker; likewise group configs and cluster-wide defaults
     broker configs             that broker: only it knows its own file
     log directories, loggers   each broker separately
-    quotas                     any broker
+    quotas, features, voters   any broker
     one group                  its coordinator
     list groups                each broker separately
 
@@ -38,6 +38,7 @@ from functools import partial
 from itertools import starmap
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from minikafka import __version__
 from minikafka.admin import answers, groups, quorum
 from minikafka.admin.answers import (
     ClusterDescription,
@@ -57,8 +58,10 @@ from minikafka.admin.arguments import (
     config_resource,
     config_text,
     creatable,
+    directory_uuid,
     quota_entity,
     quota_value,
+    voter_listeners,
 )
 from minikafka.admin.groups import ConsumerGroupDescription, GroupListing
 from minikafka.admin.machine import (
@@ -86,6 +89,7 @@ from minikafka.client.arguments import (
 )
 from minikafka.client.facade import Facade, given_configs
 from minikafka.node import MS
+from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_client_quotas import (
     AlterClientQuotasRequest,
@@ -152,6 +156,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
+UPGRADE, SAFE_DOWNGRADE = 1, 2  # upgrade types of UpdateFeatures
+INT16_MAX = (1 << 15) - 1
 LAST_DELETE_WITH_NAMES = 5  # DeleteTopics 6 has a different format, for topic ids
 LAST_COMMIT_WITH_NAMES = 9  # OffsetCommit 10 also uses topic ids
 LAST_FETCH_OF_ONE_GROUP = 7  # OffsetFetch 8 takes several groups
@@ -353,6 +359,50 @@ class Admin(Facade):
         """Return the active controller and each node's position in the metadata log."""
         topics = [TopicData(METADATA_TOPIC, [PartitionData(0)])]
         return self._call(ANY_BROKER, DescribeQuorumRequest(topics), quorum.described)
+
+    def add_raft_voter(self, node_id: int, directory_id: str, listeners: Iterable[str]) -> None:
+        """Make a running controller a voter. This needs level 1 of the feature `kraft.version`.
+
+        `describe_quorum` shows its `directory_id`. A listener looks like "CONTROLLER://host:9093".
+        """
+        body = messages.add_raft_voter.AddRaftVoterRequest(
+            cluster_id=None,
+            timeout_ms=self.config.request_timeout_ms,
+            voter_id=whole_number("node_id", node_id, INT32_MAX),
+            voter_directory_id=directory_uuid(directory_id),
+            listeners=voter_listeners(listeners),
+        )
+        self._call(CONTROLLER, body, partial(quorum.succeeded, f"voter {node_id}"))
+
+    def remove_raft_voter(self, node_id: int, directory_id: str) -> None:
+        """Make a voter an observer. This needs level 1 of the feature `kraft.version`."""
+        body = messages.remove_raft_voter.RemoveRaftVoterRequest(
+            None, whole_number("node_id", node_id, INT32_MAX), directory_uuid(directory_id)
+        )
+        self._call(CONTROLLER, body, partial(quorum.succeeded, f"voter {node_id}"))
+
+    def unregister_broker(self, broker_id: int) -> None:
+        """Remove a broker that is gone for good. Its replicas are not moved to other brokers."""
+        request = messages.unregister_broker.UnregisterBrokerRequest
+        body = request(whole_number("broker_id", broker_id, INT32_MAX))
+        self._call(CONTROLLER, body, partial(quorum.succeeded, f"broker {broker_id}"))
+
+    def describe_features(self) -> dict[str, int]:
+        """Return the level of each feature, such as {"kraft.version": 1}. Level 0 means off."""
+        body = messages.api_versions.ApiVersionsRequest("minikafka", __version__)
+        return self._call(ANY_BROKER, body, quorum.features)
+
+    def update_features(self, levels: Mapping[str, int], *, downgrade: bool = False) -> None:
+        """Raise these features to new levels or, with `downgrade`, lower them."""
+        api, updates = messages.update_features, []
+        for name, level in mapping("levels", levels, "{'kraft.version': 1}").items():
+            if not isinstance(name, str):
+                raise TypeError(f"a feature must be a name such as 'kraft.version', not {name!r}")
+            update = api.FeatureUpdateKey(name, whole_number(name, level, INT16_MAX))
+            update.upgrade_type = SAFE_DOWNGRADE if downgrade else UPGRADE
+            updates.append(update)
+        body = api.UpdateFeaturesRequest(self.config.request_timeout_ms, updates)
+        self._call(CONTROLLER, body, quorum.features_updated)
 
     def elect_leaders(
         self, partitions: Iterable[Partition] | None = None, *, unclean: bool = False

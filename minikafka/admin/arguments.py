@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -18,10 +19,12 @@ from minikafka.client.arguments import (
     whole_number,
 )
 from minikafka.wire.compiler import MAX_STRING_BYTES
+from minikafka.wire.messages.add_raft_voter import Listener
 from minikafka.wire.messages.create_topics import (
     CreatableTopic,
     CreatableTopicConfig,
 )
+from minikafka.wire.types import is_uuid, uuid_from_text
 
 INT16_MAX = (1 << 15) - 1
 DEFAULT = -1  # the broker uses its default
@@ -157,3 +160,19 @@ def config_resource(given: object) -> ConfigResource:
     elif name and (not name.isdecimal() or int(name) > INT32_MAX):
         raise ValueError(f"a broker id must be a number, not {name!r}")
     return ConfigResource(kind, name)
+
+
+def directory_uuid(given: object) -> bytes:
+    if not isinstance(given, str) or not is_uuid(given):
+        raise ValueError(f"directory_id must be the directory.id in meta.properties, not {given!r}")
+    return uuid_from_text(given)
+
+
+def voter_listeners(given: object) -> list[Listener]:
+    listeners = []
+    for text in several("listeners", given, str):
+        found = isinstance(text, str) and re.fullmatch(r"(\w+)://\[?(.+?)]?:(\d{1,5})", text)
+        if not found or int(found[3]) >= 1 << 16:
+            raise ValueError(f"a listener must look like 'CONTROLLER://host:9093', not {text!r}")
+        listeners.append(Listener(found[1].upper(), found[2], int(found[3])))
+    return listeners

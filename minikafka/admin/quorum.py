@@ -1,12 +1,13 @@
-"""`Admin` results for the quorum, leader elections and reassignments."""
+"""`Admin` results for the quorum, features, leader elections and reassignments."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from minikafka.client.arguments import TopicPartition
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.types import uuid_text
 
 METADATA_TOPIC = "__cluster_metadata"
 
@@ -18,6 +19,7 @@ class QuorumReplica:
     node_id: int
     is_voter: bool
     log_end_offset: int
+    directory_id: str = field(default="", compare=False)  # as in the node's meta.properties
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,12 +47,33 @@ def check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
+def succeeded(what: str, response: Any) -> None:
+    check(what, response.error_code, response.error_message)
+
+
+def features(response: Any) -> dict[str, int]:
+    check("features", response.error_code)
+    levels = {each.name: 0 for each in response.supported_features}
+    return levels | {each.name: each.max_version_level for each in response.finalized_features}
+
+
+def features_updated(response: Any) -> None:
+    succeeded("features", response)
+    for each in response.results:  # only old brokers report errors per feature
+        succeeded(each.feature, each)
+
+
 def described(response: Any) -> QuorumDescription:
     check("quorum", response.error_code, response.error_message)
     ((found,),) = (topic.partitions for topic in response.topics)
     check("quorum", found.error_code, found.error_message)
     replicas = [
-        QuorumReplica(each.replica_id, each in found.current_voters, each.log_end_offset)
+        QuorumReplica(
+            each.replica_id,
+            each in found.current_voters,
+            each.log_end_offset,
+            uuid_text(each.replica_directory_id),
+        )
         for each in (*found.current_voters, *found.observers)
     ]
     return QuorumDescription(

@@ -9,12 +9,18 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from functools import partial
 from signal import SIG_IGN, SIGINT, signal
-from typing import IO, Any
+from typing import IO, TYPE_CHECKING, Any
 
 import click
 
 from minikafka.cli.common import as_json, in_words, progress
+
+if TYPE_CHECKING:
+    from minikafka.lab.story import Fault, Setup
 
 
 class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
@@ -34,16 +40,26 @@ class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 
         return seeds
 
 
-def play(seed: int) -> tuple[int, str | None]:
+def story_of(seed: int, is_swarm: bool) -> tuple[Setup, list[Fault]]:
+    from minikafka.lab.story import invent, invent_swarm
+
+    return invent_swarm(seed) if is_swarm else ({}, invent(seed).faults)
+
+
+def play(seed: int, is_swarm: bool = False) -> tuple[int, str | None]:
     """Run one seed. Returns the seed, and the failure if there is one."""
     from minikafka.lab.chaos import Chaos
 
-    return seed, Chaos(seed).outcome()
+    setup, faults = story_of(seed, is_swarm)
+    return seed, Chaos(seed, faults, setup=setup).outcome()
 
 
 @click.command()
+@click.option("--seeds", type=Seeds(), help="A seed, or a range of seeds.  [default: 0:100]")
 @click.option(
-    "--seeds", type=Seeds(), default="0:100", show_default=True, help="A seed, or a range of seeds."
+    "--swarm",
+    is_flag=True,
+    help="Give each seed its own features, limits, faults and operator actions.",
 )
 @click.option(
     "--processes",
@@ -53,19 +69,27 @@ def play(seed: int) -> tuple[int, str | None]:
     help="How many seeds to run in parallel.",
 )
 @click.option(
-    "--faults", type=click.File(), help="Read the faults from this file. Requires a single seed."
+    "--faults", type=click.File("rb"), help="Read the faults and settings from this file."
 )
-@click.option("--shrink", is_flag=True, help="Keep only the faults needed to reproduce a failure.")
+@click.option("--shrink", is_flag=True, help="Keep only what is needed to reproduce a failure.")
 @as_json
-def chaos(seeds: range, processes: int, faults: IO[str] | None, shrink: bool, json_: bool) -> None:
+def chaos(
+    seeds: range | None,
+    swarm: bool,
+    processes: int,
+    faults: IO[bytes] | None,
+    shrink: bool,
+    json_: bool,
+) -> None:
     """Test a simulated cluster with random faults.
 
     Brokers crash, lose power or are isolated while clients use them. Each seed gives different
-    faults. With a single seed, the faults are printed.
+    faults. With a single seed, they are printed in the format that --faults reads.
     """
-    if len(seeds) == 1:
-        play_and_print(seeds[0], faults, shrink)
+    if len(seeds) == 1 if seeds else faults is not None:
+        play_and_print(seeds[0] if seeds else None, swarm, faults, shrink)
         return
+    seeds = seeds or range(100)
     if faults is not None or shrink:
         raise click.UsageError("--faults and --shrink need one seed, such as --seeds 17")
     from multiprocessing import get_context
@@ -77,11 +101,12 @@ def chaos(seeds: range, processes: int, faults: IO[str] | None, shrink: bool, js
         ) as pool,  # only this process handles Ctrl-C; it stops the workers
         progress("playing", len(seeds)) as advance,
     ):
-        for seed, failure in pool.imap_unordered(play, seeds):
+        for seed, failure in pool.imap_unordered(partial(play, is_swarm=swarm), seeds):
             if failure is not None:
                 failed += 1
                 click.echo(f"seed {seed}: {failure}", err=True)
-                click.echo(f"  replay with: minikafka chaos --seeds {seed}", err=True)
+                command = "minikafka chaos --swarm" if swarm else "minikafka chaos"
+                click.echo(f"  replay with: {command} --seeds {seed}", err=True)
             advance()
     row = {"seeds": len(seeds), "failed": failed}
     click.echo(json.dumps(row) if json_ else in_words(row))
@@ -89,19 +114,41 @@ def chaos(seeds: range, processes: int, faults: IO[str] | None, shrink: bool, js
         raise click.ClickException(f"{failed} of {len(seeds)} seeds failed")
 
 
-def play_and_print(seed: int, file: IO[str] | None, should_shrink: bool) -> None:
-    """Run one seed, and print its faults."""
-    from minikafka.lab.chaos import Chaos, Fault, invent, shrink
+def play_and_print(
+    seed: int | None, is_swarm: bool, file: IO[bytes] | None, should_shrink: bool
+) -> None:
+    """Run one seed, and print its story as a fault file."""
+    from minikafka.lab.chaos import Chaos
+    from minikafka.lab.story import read_story, shrink, story_text
 
-    if file is None:
-        faults = invent(seed).faults
-    else:
-        faults = [Fault.parse(line) for line in file if line.strip()]
-    failure = Chaos(seed, faults).outcome()
+    try:
+        if file is not None:
+            data = file.read()  # PowerShell redirects output as UTF-16
+            setup, faults = read_story(data.decode(json.detect_encoding(data)))
+            if seed is None and not setup.get("seed", "").isdecimal():
+                raise ValueError("the file names no seed, so pass one, such as --seeds 17")
+        else:
+            setup, faults = story_of(seed or 0, is_swarm)
+        number = int(setup["seed"]) if seed is None else seed
+        if "seed" in setup:
+            setup["seed"] = str(number)
+        failure = Chaos(number, faults, setup=setup).outcome()
+    except ValueError as error:
+        raise click.ClickException(f"{file.name if file else seed}: {error}") from None
     if failure is not None and should_shrink:
-        faults = shrink(faults, lambda fewer: Chaos(seed, fewer).outcome() is not None)
-        failure = Chaos(seed, faults).outcome()
-    for fault in faults:
-        click.echo(str(fault))
+        name = failure.partition(":")[0]
+
+        def fails(faults: Sequence[Fault], settings: Iterable[tuple[str, str]]) -> bool:
+            with suppress(ValueError):  # the remaining settings may not fit together
+                outcome = Chaos(number, faults, setup=dict(settings)).outcome()
+                return outcome is not None and outcome.partition(":")[0] == name
+            return False
+
+        faults = shrink(faults, lambda fewer: fails(fewer, setup.items()))
+        needed = shrink([*setup.items()], lambda fewer: fails(faults, fewer))
+        setup = {"seed": str(number), **dict(needed)} if setup else {}
+        faults = shrink(faults, lambda fewer: fails(fewer, setup.items()))
+        failure = Chaos(number, faults, setup=setup).outcome()
+    click.echo(story_text(setup, faults), nl=False)
     if failure is not None:
         raise click.ClickException(failure)

@@ -13,19 +13,26 @@
 The last four inspect several brokers at once, which no broker can do. The names come from the TLA+
 specification of Kafka replication and from Kafka's Raft simulation test.
 
+The operator can give up a partition's records, by allowing unclean elections, or by weakening the
+cluster until a single data loss hits all complete replicas. Such a partition is *unprotected*, and
+only SingleLeader, MonotonicEpoch and LeaderInIsr apply to it.
+
 Little changes in one turn, so only the differences from a broker's previous state are checked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple, cast
 
 from minikafka.broker.member import Member
+from minikafka.log.checkpoint import META_PROPERTIES
 from minikafka.log.log import Log
-from minikafka.quorum.image import MetadataImage, PartitionImage
+from minikafka.quorum.cluster import Cluster
+from minikafka.quorum.image import MetadataImage, PartitionImage, is_active
 from minikafka.quorum.raft import Raft, Role
-from minikafka.record.batch import batches
+from minikafka.quorum.voters import VoterSet
+from minikafka.record.batch import BatchHeader, batches
 from minikafka.replica.partition import Partition
 from minikafka.runtime.machine import SimulatedBroker
 
@@ -52,46 +59,77 @@ class Invariants:
     """Watches the brokers in one cluster."""
 
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
-        self.hosts = {host.node.static.node_id: host for host in hosts}
+        self.hosts: dict[int, SimulatedBroker] = {}
+        self.members: dict[int, Member] = {}
+        """The latest process of each node that has finished a turn. It may be dead by now."""
         self.unflushed: set[int] = set()
-        """Brokers that have lost power, until they are in every ISR again (see `recovered`)."""
+        """Nodes that may have lost data, until they are in every ISR again (see `recovered`)."""
+        self.is_weakened = False  # whether the operator may have left a single complete replica
+        self.lossy_topics: set[str] = set()  # those that may have unclean elections
+        self.unprotected: set[Key] = set()
+        self.start_offsets: dict[tuple[str, int], int] = {}  # the highest on any replica
         self.committed: dict[Key, int] = {}
-        self._batches: dict[tuple[Key, int], int] = {}  # the checksums of committed batches
+        self._batches: dict[tuple[Key, int], object] = {}  # identifies the committed batches
         self._leaders: dict[tuple[Key, int], str] = {}
         self._quorums: dict[Raft, tuple[Role, int, int]] = {}
-        self._epochs: dict[str, int] = {}  # quorum epochs, by broker
+        self._epochs: dict[bytes, int] = {}  # quorum epochs, by directory id
         self._views: dict[Partition, View] = {}
         self._ends: dict[Partition, int] = {}  # the log end offsets, which grow all the time
         self._newest: Member = hosts[0].node  # type: ignore[assignment]
         self._read_to = -1
         for host in hosts:
-            self._watch(host)
+            self.watch(host)
 
     @property
     def image(self) -> MetadataImage:
         """The newest committed metadata that any broker has read."""
         return self._newest.image
 
-    def _watch(self, host: SimulatedBroker) -> None:
-        turn = host.turn
+    @property
+    def quorum(self) -> Raft:
+        """The quorum as the node with that metadata sees it."""
+        return self._newest.quorum
+
+    def min_isr(self, topic: str) -> int:
+        return Cluster(self.image, self._newest.static).min_isr(topic)
+
+    def intact(self, voters: VoterSet) -> set[int]:
+        """The voters that still have the disk with which they were added."""
+        return {
+            each.node_id
+            for each in voters
+            if each.matches(each.node_id, self.members[each.node_id].identity.directory_uuid)
+            and self.hosts[each.node_id].files.exists(META_PROPERTIES)
+        }
+
+    def distrust(self, node_id: int) -> None:
+        """Note that this node may have lost data."""
+        self.unflushed.add(node_id)
+        self._check_image()
+
+    def watch(self, host: SimulatedBroker) -> None:
+        """Check this machine after each turn. It replaces any other machine with its node id."""
+        turn, node_id = host.turn, host.node.static.node_id
+        self.hosts[node_id], self.members[node_id] = host, cast(Member, host.node)
 
         def watched_turn() -> None:
             turn()
-            self.check(host)
+            if host.alive:
+                self.check(host)
 
         host.turn = watched_turn  # type: ignore[method-assign]
 
     def check(self, host: SimulatedBroker) -> None:
         """Raises Violation."""
         member: Any = host.node
-        quorum = member.quorum
+        quorum, node_id = member.quorum, member.static.node_id
+        if self.hosts[node_id] is host:
+            self.members[node_id] = member
         if (quorum.role, quorum.epoch, quorum.high_watermark) != self._quorums.get(quorum):
             self._check_quorum(host.name, quorum)
         if member.metadata_offset > self._read_to:
             self._newest, self._read_to = member, member.metadata_offset
-            for topic in member.image.topics.values():
-                for index, image in topic.partitions.items():
-                    self._check_isr((topic.name, index, topic.topic_id), image)
+            self._check_image()
         if not is_in_service(member):
             return
         views, ends = self._views, self._ends
@@ -104,14 +142,25 @@ class Invariants:
                 views[partition] = view = View(*seen)
                 self._check_partition(member, partition, view, before)
             ends[partition] = end
+            start_offset, tp = partition.log.log_start_offset, (partition.topic, partition.index)
+            if start_offset and start_offset > self.start_offsets.get(tp, 0):
+                self.start_offsets[tp] = start_offset
+
+    def _check_image(self) -> None:
+        for topic, index, image in self.image.partitions():
+            key = topic.name, index, topic.topic_id
+            is_exposed = self.is_weakened and {*image.complete_replicas} <= self.unflushed
+            if is_exposed or topic.name in self.lossy_topics:
+                self.unprotected.add(key)
+            self._check_isr(key, image)
 
     def _check_quorum(self, name: str, quorum: Raft) -> None:
         role, epoch, high_watermark = quorum.role, quorum.epoch, quorum.high_watermark
         known = self._quorums.get(quorum, (role, epoch, 0))[2]
         self._quorums[quorum] = role, epoch, high_watermark
-        if epoch < self._epochs.get(name, 0):
+        if epoch < self._epochs.get(quorum.me.directory_id, 0):
             raise Violation(f"MonotonicEpoch: {name} went back to epoch {epoch} of the quorum")
-        self._epochs[name] = epoch
+        self._epochs[quorum.me.directory_id] = epoch
         if high_watermark < known:
             raise Violation(
                 f"MonotonicHighWatermark: the quorum's value on {name} fell from {known} to "
@@ -124,16 +173,17 @@ class Invariants:
             self._check_majority(quorum)
 
     def _check_majority(self, quorum: Raft) -> None:
-        logs = {each.node_id: self._member(each.node_id).quorum.log for each in quorum.voters}
-        ends = {node_id: log.flushed_end_offset for node_id, log in logs.items()}
-        if sum(end >= quorum.high_watermark for end in ends.values()) < quorum.voters.majority:
+        """Check the voters that have committed the latest record. A lost disk may have had it."""
+        voters = quorum.log.history.before(quorum.high_watermark).voters
+        ends = {each: self.members[each].quorum.flushed_end_offset for each in self.intact(voters)}
+        if (
+            len(voters) - sum(end < quorum.high_watermark for end in ends.values())
+            < voters.majority
+        ):
             raise Violation(
                 f"MajorityReachedHighWatermark: {quorum} considers {quorum.high_watermark} records "
                 f"committed, but the voters have {ends} on their disks"
             )
-
-    def _member(self, node_id: int) -> Any:
-        return self.hosts[node_id].node
 
     def _check_leader(self, key: Key, epoch: int, name: str) -> None:
         leader = self._leaders.setdefault((key, epoch), name)
@@ -151,6 +201,8 @@ class Invariants:
             raise Violation(
                 f"MonotonicEpoch: {name} went back to epoch {view.epoch} of {partition}"
             )
+        if key in self.unprotected or partition.topic in self.lossy_topics:
+            return
         known = before.high_watermark if before is not None else 0
         if view.high_watermark < known:
             raise Violation(
@@ -169,30 +221,28 @@ class Invariants:
 
     def _check_batches(self, name: str, key: Key, log: Log, offset: int, end: int) -> None:
         """Compare the batches in [offset, end), which this broker now considers committed."""
-        offset = max(offset, log.log_start_offset)
-        while offset < end:
-            records = log.read(offset, READ_BYTES, end=end).records
-            data = records if isinstance(records, bytes) else records.read()
-            for _, header in batches(data):
-                crc = self._batches.setdefault((key, header.base_offset), header.crc)
-                if crc != header.crc:
-                    raise Violation(
-                        f"ConsistentCommittedData: {name} has a different batch at offset "
-                        f"{header.base_offset} of {_text(key)}"
-                    )
-                offset = header.last_offset + 1
+        for _, _, header in read_batches(log, offset, end):
+            batch: object = header.crc
+            if log.config.compact:  # the cleaner changes the checksum
+                batch = header.partition_leader_epoch, header.producer_id, header.base_sequence
+            if self._batches.setdefault((key, header.last_offset), batch) != batch:
+                raise Violation(
+                    f"ConsistentCommittedData: {name} has a different batch at offset "
+                    f"{header.base_offset} of {_text(key)}"
+                )
 
     def _check_isr(self, key: Key, image: PartitionImage) -> None:
         if image.leader >= 0 and image.leader not in image.isr:
             raise Violation(f"LeaderInIsr: {image.leader} leads {_text(key)}, ISR {image.isr}")
-        self._check_has("StrongIsr", key, image.isr, self.committed.get(key, 0))
+        if key not in self.unprotected:
+            self._check_has("StrongIsr", key, image.isr, self.committed.get(key, 0))
 
     def _check_has(self, name: str, key: Key, isr: Sequence[int], offset: int) -> None:
         for node_id in isr:
-            member = self._member(node_id)
+            member = self.members[node_id]
             if not member._is_open:
                 continue
-            if node_id in self.unflushed and (name == "WeakIsr" or not is_in_service(member)):
+            if node_id in self.unflushed and not (name == "StrongIsr" and is_in_service(member)):
                 continue  # the controller or the leader does not know about the loss yet
             partition = member.replicas.find(key[2], key[1])
             if partition is not None and partition.log.log_end_offset < offset:
@@ -202,17 +252,38 @@ class Invariants:
                 )
 
     def recovered(self, node_id: int) -> bool:
-        """Whether a broker is in the ISR of all its partitions."""
+        """Whether a node is in the ISR of all its partitions, and no disk fault is due."""
         host = self.hosts[node_id]
         return (
             host.alive
-            and is_in_service(host.node)
+            and not host.files.fails_flush
+            and (is_in_service(host.node) or not self.members[node_id].membership.is_broker)
             and all(
                 node_id in image.isr
                 for _, _, image in self.image.partitions()
                 if node_id in image.replicas
             )
         )
+
+    def is_current(self, node_id: int) -> bool:
+        """Whether a node has the newest metadata and, if it is a broker, is in service."""
+        member = self.members[node_id]
+        if not self.hosts[node_id].alive or member.metadata_offset < self._read_to:
+            return False
+        if not member.membership.is_broker:
+            return True
+        registered = self.image.brokers.get(node_id)
+        return is_in_service(member) and registered is not None and is_active(registered)
+
+
+def read_batches(log: Log, offset: int, end: int) -> Iterator[tuple[bytes, int, BatchHeader]]:
+    """The batches that a log has in [offset, end), each with its buffer and its position."""
+    offset = max(offset, log.log_start_offset)
+    while offset < end and (records := log.read(offset, READ_BYTES, end=end).records):
+        data = records if isinstance(records, bytes) else records.read()
+        for position, header in batches(data):
+            yield data, position, header
+            offset = header.next_offset
 
 
 def is_in_service(member: Any) -> bool:

@@ -86,6 +86,10 @@ class File(Protocol):
         """Block until everything appended so far would survive a machine crash (fsync)."""
         ...
 
+    def flush_later(self) -> Callable[[], bool]:
+        """Start a flush. See the function `flush_later`."""
+        ...
+
     def close(self) -> None:
         """Write queued appends and close the file. Does not flush."""
         ...
@@ -156,17 +160,12 @@ def flush_later(files: Iterable[File]) -> Callable[[], bool]:
     """Start a flush. Returns a function that reports completion or raises the flush's error.
 
     A full segment may have a gigabyte of unflushed data, which could block the broker for seconds.
-    Real files are therefore flushed in a background thread. Other files are flushed immediately.
+    Real files are therefore flushed in a background thread.
 
     The metadata log has a thread of its own, because every decision in the cluster waits for it.
     """
-    running = []
-    for file in files:
-        if isinstance(file, RealFile):
-            running.append(file.begin_flush())
-        else:
-            file.flush()
-    return lambda: all(flush.done() and flush.result() is None for flush in running)
+    running = [file.flush_later() for file in files]
+    return lambda: all(is_done() for is_done in running)
 
 
 @contextmanager
@@ -333,13 +332,14 @@ class RealFile:
             self.files.flush_directory(os.path.dirname(self.path))
             self.is_new = False
 
-    def begin_flush(self) -> Future[None]:
+    def flush_later(self) -> Callable[[], bool]:
         """Flush in another thread. On completion, all data appended so far is durable."""
         self.write_out()
         is_new, self.is_new = self.is_new, False
         is_metadata = self.path.startswith(f"{METADATA_TOPIC}-0/")
         thread = "metadata" if is_metadata and not self.path.endswith(".part") else "disk"
-        return self.files.in_background(lambda: self.files.flush_path(self.path, is_new), thread)
+        flush = self.files.in_background(lambda: self.files.flush_path(self.path, is_new), thread)
+        return lambda: flush.done() and flush.result() is None
 
     def close(self) -> None:
         self.write_out()

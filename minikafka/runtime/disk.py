@@ -11,6 +11,9 @@ crashes, the cache is lost:
 disks are less tidy: with `torn`, a random part of the unflushed data survives, so a file may end in
 the middle of a batch. `rot` flips one byte, as an ageing disk does.
 
+Three more faults act on a running process: `kill_after` ends it between two file operations,
+`fail_flush` reports an I/O error, and `slow_down` makes flushes take longer.
+
 Not done: losing directory changes in a crash. Creating, renaming and removing a file are durable
 immediately (as on a journaling file system after the directory was synced).
 """
@@ -19,9 +22,19 @@ from __future__ import annotations
 
 import errno
 import os
+from collections.abc import Callable
+from dataclasses import replace
 from random import Random
 
 from minikafka.runtime.hardware import Hardware
+
+
+class Killed(BaseException):
+    """The process was killed in the middle of a turn. Its code cannot catch that."""
+
+
+class FlushFailed(OSError):
+    """The I/O error that `fail_flush` causes."""
 
 
 class _Content:
@@ -60,10 +73,14 @@ class MemoryFile:
         return len(self._content.data)
 
     def append(self, data: bytes | bytearray | memoryview) -> None:
+        if self._disk.operations_left is not None:
+            self._disk.queued.setdefault(self._content, len(self._content.data))
         self._content.data += data
         self._disk.busy_us += len(data) / self._disk.hardware.write_bytes_per_us
 
     def read(self, position: int, count: int) -> bytes:
+        if self._disk.queued:
+            self._disk.queued.pop(self._content, None)
         with memoryview(self._content.data) as data:
             return bytes(data[position : position + count])
 
@@ -72,19 +89,45 @@ class MemoryFile:
 
     def truncate(self, size: int) -> None:
         content = self._content
+        self._disk.begin_operation(content)
         self._remember(size, len(content.data))
         del content.data[size:]
         content.flushed_bytes = min(content.flushed_bytes, size)
 
     def flush(self) -> None:
-        content, hardware = self._content, self._disk.hardware
-        unflushed = len(content.data) - content.flushed_bytes
+        hardware = self._disk.hardware
+        unflushed = self.size_bytes - self._content.flushed_bytes
         self._disk.busy_us += hardware.flush_us + unflushed / hardware.flush_bytes_per_us
-        content.flushed_bytes = len(content.data)
+        self._flush_to(self.size_bytes)
+
+    def flush_later(self) -> Callable[[], bool]:
+        """Flush at once, unless the disk is slow. Returns a function that reports completion."""
+        clock, size_bytes = self._disk.slow_clock, self.size_bytes
+        if clock is None:
+            self.flush()
+            return lambda: True
+        self._disk.begin_operation(self._content)
+        due = clock() + self._disk.hardware.flush_us
+
+        def is_done() -> bool:
+            if clock() >= due and size_bytes > self._content.flushed_bytes:
+                self._flush_to(min(size_bytes, self.size_bytes))
+            return clock() >= due
+
+        return is_done
+
+    def _flush_to(self, size_bytes: int) -> None:
+        content, disk = self._content, self._disk
+        disk.begin_operation(content)
+        if disk.fails_flush:
+            disk.fails_flush = False
+            content.forget(0)
+            raise FlushFailed(errno.EIO, os.strerror(errno.EIO), self.path)
+        content.flushed_bytes = size_bytes
         content.undo.clear()
 
     def close(self) -> None:
-        """Do nothing: a file in memory has no descriptor."""
+        self._disk.queued.pop(self._content, None)
 
     def _remember(self, start: int, end: int) -> None:
         end = min(end, self._content.flushed_bytes)
@@ -103,6 +146,11 @@ class MemoryFiles:
         self.root = "/memory"
         self.hardware = hardware or Hardware()
         self.busy_us = 0.0
+        self.operations_left: int | None = None  # see `kill_after`
+        self.queued: dict[_Content, int] = {}
+        """While a kill is due: the files with appends in this turn, and their sizes before."""
+        self.fails_flush = False
+        self.slow_clock: Callable[[], int] | None = None  # see `slow_down`
         self._crashes = 0
         self._files: dict[str, _Content] = {}
         self._directories: set[str] = {""}
@@ -125,6 +173,7 @@ class MemoryFiles:
 
     def open(self, path: str) -> MemoryFile:
         if path not in self._files:
+            self.begin_operation()
             self._require_directory(path)
             self._files[path] = _Content()
         return MemoryFile(self, path, self._files[path])
@@ -144,10 +193,12 @@ class MemoryFiles:
         return sorted(found - {""})
 
     def make_directory(self, path: str) -> None:
+        self.begin_operation()
         parts = path.split("/")
         self._directories.update("/".join(parts[: i + 1]) for i in range(len(parts)))
 
     def rename(self, old: str, new: str) -> None:
+        self.begin_operation()
         if old in self._files:
             self._require_directory(new)
             self._files[new] = self._files.pop(old)
@@ -167,6 +218,7 @@ class MemoryFiles:
         }
 
     def remove(self, path: str) -> None:
+        self.begin_operation()
         if not self.exists(path):
             raise FileNotFoundError(path)
         inside = path + "/"
@@ -188,14 +240,45 @@ class MemoryFiles:
         self._require_directory(path)
         content = _Content()
         content.data += data
-        self._files[path] = content
         if flush:
             MemoryFile(self, path, content).flush()
+        self.begin_operation()
+        self._files[path] = content
 
     def write_out(self) -> None:
-        """Do nothing: appends are visible immediately. Real files write buffered appends here."""
+        """Appends are visible at once, but they survive a kill only from now on."""
+        self.queued.clear()
 
     # --- faults ----------------------------------------------------------------
+    def kill_after(self, operations: int | None) -> None:
+        """Kill the process after this many more changes other than appends. None cancels that.
+
+        Real files queue their appends until the end of the turn, so the kill loses those.
+        """
+        self.operations_left = operations
+
+    def begin_operation(self, content: _Content | None = None) -> None:
+        """Raises Killed if a kill is due. An operation on a file writes its queued appends."""
+        if self.operations_left == 0:
+            self.operations_left = None
+            while self.queued:
+                lost, size_bytes = self.queued.popitem()
+                del lost.data[size_bytes:]
+            raise Killed
+        if self.operations_left is not None:
+            self.operations_left -= 1
+        if content in self.queued:
+            del self.queued[content]
+
+    def fail_flush(self, fails: bool = True) -> None:
+        """Make the next flush fail. As on Linux, the file's unflushed data is then lost."""
+        self.fails_flush = fails
+
+    def slow_down(self, flush_ms: float, clock: Callable[[], int] | None) -> None:
+        """Make each flush take this long. With a `clock` (µs), `flush_later` does not block."""
+        self.hardware = replace(self.hardware, flush_us=flush_ms * 1000)
+        self.slow_clock = clock
+
     def crash(self, torn: Random | None = None) -> None:
         """Discard unflushed data; with `torn`, keep a random part of each unflushed tail."""
         self._crashes += 1

@@ -12,7 +12,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
-from minikafka.runtime.disk import MemoryFiles
+from minikafka.runtime.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.runtime.loop import Loop
 from minikafka.runtime.network import message_bytes
 from minikafka.runtime.recording import recorded
@@ -89,8 +89,21 @@ class SimulatedHost:
         self.alive = True
         self.busy_until = sim.now
         sim.record(node.name, "started", {})
-        node.start(sim.now)
+        self._call(node.start)
         self.turn()
+
+    def _call(self, method: Callable[[int], None]) -> None:
+        """Call a method of the node outside of a turn."""
+        try:
+            method(self._sim.now)
+        except (Killed, FlushFailed) as fault:
+            self._on_disk_fault(fault)
+        if self.files is not None:
+            self.files.write_out()
+
+    def _on_disk_fault(self, fault: BaseException) -> None:
+        """End the process in the middle of its work. A real one exits on a disk error, too."""
+        self._die("killed", {"error": str(fault)} if isinstance(fault, OSError) else {})
 
     @recorded
     def crash(self, *, torn: bool = False) -> None:
@@ -155,9 +168,10 @@ class SimulatedHost:
         self.turn()
         if node.is_leaving:
             sim.run_until(lambda: self._has_lost(node) or not node.is_leaving)
-            if self._has_lost(node):
-                return
-        node.stop(sim.now)
+        if not self._has_lost(node):
+            self._call(node.stop)
+        if self._has_lost(node):
+            return
         sim.record(self.name, "stopped", {})
         self.alive = False
         self._wake = NEVER
@@ -252,7 +266,11 @@ class SimulatedHost:
         arrived = self._arrived
         if arrived:
             self._arrived = []
-        wake = self._wake = self._loop.turn(now, arrived)
+        try:
+            wake = self._wake = self._loop.turn(now, arrived)
+        except (Killed, FlushFailed) as fault:
+            self._on_disk_fault(fault)
+            return
         # A program may call its client while the client is busy. The new turn then starts later.
         begins = self.busy_until if self.busy_until > now else now
         busy_us = len(arrived) * hardware.request_us
@@ -260,6 +278,8 @@ class SimulatedHost:
         if files is not None:
             busy_us += files.busy_us
             files.busy_us = 0.0
+            if files.queued:
+                files.write_out()
         if node.compressed_bytes != self._compressed_bytes:
             size_bytes = node.compressed_bytes - self._compressed_bytes
             self._compressed_bytes += size_bytes

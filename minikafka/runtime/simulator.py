@@ -48,6 +48,8 @@ from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
     from minikafka.admin import Admin
+    from minikafka.broker.cluster_file import Membership
+    from minikafka.broker.config import BrokerConfig
     from minikafka.consumer.consumer import Consumer
     from minikafka.producer.producer import Producer
 
@@ -165,7 +167,6 @@ class Simulator:
         from minikafka.broker.cluster_file import CONTROLLER, Membership, fixed_voters
         from minikafka.broker.config import BrokerConfig
         from minikafka.broker.listeners import Endpoint, Listener
-        from minikafka.broker.member import Member
         from minikafka.quorum.config import QuorumConfig
         from minikafka.wire.types import random_uuid, uuid_text
 
@@ -188,36 +189,40 @@ class Simulator:
             config = BrokerConfig.of(node_id=number + 1, **rack, **configs)
             at = Endpoint("", 9093)
             own = (Listener(CONTROLLER, at, at),) if number in voting else ()
-            for_clients = config.every_listener if number < brokers else ()
             membership = Membership(
                 voters, own, number < brokers, cluster_id=cluster_id, quorum=quorum
             )
-            addresses = {f"{name}:{each.endpoint.port}": each for each in (*for_clients, *own)}
-
-            def make(
-                config: BrokerConfig = config,
-                membership: Membership = membership,
-                name: str = name,
-                addresses: dict[str, Listener] = addresses,
-            ) -> Member:
-                member = Member(config, membership)
-                for address, listener in addresses.items():
-                    host, port = listener.advertised
-                    member.listen(listener.name, address, Endpoint(host or name, port))
-                return member
-
-            for address in addresses:
-                self._require_free(address)
-            first = next(iter(addresses)) if for_clients else None
-            host = SimulatedBroker(self, make, first, MemoryFiles(self.hardware))
-            self._hosts |= dict.fromkeys(addresses, host)
-            hosts.append(host)
+            hosts.append(self._member(name, config, membership))
         nodes: list[Any] = [host.node for host in hosts]
         if not self.run_until(
             lambda: all(len(each.image.live_brokers()) == brokers for each in nodes), MAX_START_MS
         ):
             raise Deadlock(f"the cluster has not started after {MAX_START_MS:,} ms")
         return hosts
+
+    def _member(self, name: str, config: BrokerConfig, membership: Membership) -> SimulatedBroker:
+        """Start a cluster node on a new machine with an empty disk."""
+        from minikafka.broker.listeners import Endpoint
+        from minikafka.broker.member import Member
+
+        for_clients = config.every_listener if membership.is_broker else ()
+        listeners = (*for_clients, *membership.listeners)
+        addresses = {f"{name}:{each.endpoint.port}": each for each in listeners}
+
+        def make() -> Member:
+            member = Member(config, membership)
+            member.name = name
+            for address, listener in addresses.items():
+                host, port = listener.advertised
+                member.listen(listener.name, address, Endpoint(host or name, port))
+            return member
+
+        for address in addresses:
+            self._require_free(address)
+        first = next(iter(addresses)) if for_clients else None
+        host = SimulatedBroker(self, make, first, MemoryFiles(self.hardware))
+        self._hosts |= dict.fromkeys(addresses, host)
+        return host
 
     def cluster_hosts(self) -> list[SimulatedBroker]:
         """The broker and controller machines, in the order in which they were added."""

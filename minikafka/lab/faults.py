@@ -1,0 +1,235 @@
+"""The faults of machines, disks and links in a chaos story.
+
+Any number of processes may die at any time. But the number of nodes that have lost data and not yet
+caught up stays below min.insync.replicas, because Kafka promises nothing beyond that. A fault that
+would break this rule is skipped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+from minikafka.group.coordinator import TOPIC as GROUP_TOPIC
+from minikafka.group.coordinator import java_hash
+from minikafka.lab.invariants import Invariants, is_in_service
+from minikafka.lab.story import LINK_FAULTS, ROLES, TOPIC, Fault
+from minikafka.lab.workload import GROUP
+from minikafka.runtime.hardware import Link
+from minikafka.runtime.machine import SimulatedBroker
+from minikafka.runtime.simulator import Simulator
+
+MIN_ISR = 2
+LINKS = {
+    "loss": Link(loss=0.1),
+    "duplicate": Link(duplicates=True),
+    "reorder": Link(jitter_us=800_000),  # messages overtake those of other connections
+}
+CHECK_MS = 100
+"""How often a step that waits for something looks again."""
+
+End = Callable[[], None]
+
+
+class Machines:
+    """Begins and ends faults. `hosts` has the machines by the names that the story uses."""
+
+    def __init__(
+        self, sim: Simulator, hosts: Sequence[SimulatedBroker], invariants: Invariants
+    ) -> None:
+        self.sim = sim
+        self.hosts = {host.name: host for host in hosts}
+        self.invariants = invariants
+        self.voters_may_change = False  # whether a request to remove a voter may still arrive
+        self._lasting: list[SimulatedBroker] = []  # the targets of the faults that have not ended
+        self._links: dict[tuple[str, str], None] = {}  # the links that have had a fault
+        self._is_healing = False
+
+    def find(self, name: str) -> SimulatedBroker | None:
+        """The machine with this name or role, if there is one."""
+        if name not in ROLES:
+            return self.hosts.get(name)
+        node_id, topics = self.invariants.quorum.leader_id, self.invariants.image.topics
+        if name == "@leader":
+            node_id = topics[TOPIC].partitions[0].leader if TOPIC in topics else -1
+        elif name == "@coordinator":
+            shards = topics[GROUP_TOPIC].partitions if GROUP_TOPIC in topics else {}
+            node_id = shards[abs(java_hash(GROUP)) % len(shards)].leader if shards else -1
+        return self.invariants.hosts.get(node_id)
+
+    def begin(self, fault: Fault) -> None:
+        """Start a fault and schedule its end. Skip it if it is not possible now."""
+        host, other = self.find(fault.target), self.find(fault.other)
+        if fault.what in LINK_FAULTS:
+            names = host.name if host else fault.target, other.name if other else fault.other
+            end, host = self._disturb(fault.what, *names), host or other
+        else:
+            end = None if host is None else self._harm(host, fault)
+        if end is None or host is None:
+            return
+
+        def finish() -> None:
+            self._lasting.remove(host)
+            if not self._is_healing and (fault.what in LINK_FAULTS or self._is_current(host)):
+                end()
+
+        self._lasting.append(host)
+        self.sim.call_later(fault.for_ms, finish)
+
+    def _disturb(self, what: str, source: str, target: str) -> End | None:
+        if source == target:
+            return None
+        self._links[source, target] = None
+        if what in LINKS:
+            set_link = partial(self.sim.network.set_link, source, target)
+            set_link(LINKS[what])
+            return partial(set_link, Link())
+        self.sim.cut(source, target, both_ways=what == "cut")
+        return partial(self.sim.heal, source, target)
+
+    def _harm(self, host: SimulatedBroker, fault: Fault) -> End | None:
+        """Start a fault of one machine. Returns the function that ends it."""
+        files, sim = host.files, self.sim
+        match fault.what:
+            case "pause":
+                host.pause()
+                return host.resume
+            case "slow-flush":
+                files.slow_down(int(fault.other), lambda: sim.now)
+                return partial(files.slow_down, sim.hardware.flush_us / 1000, None)
+            case "kill-writing":
+                files.kill_after(int(fault.other))
+                return partial(self._repair, host)
+            case "lose-log" if files.exists(fault.other) and self._may_lose(host):
+                self._kill(host)
+                files.operations_left = None
+                files.remove(fault.other)
+            case "lose-disk" if self._may_lose_vote(host) and self._may_lose(host):
+                self._kill(host)
+                files.operations_left = None
+                for name in files.list():
+                    files.remove(name)
+            case _ if not host.alive:
+                return None
+            case "fail-flush" if self._may_lose(host):
+                files.fail_flush()
+                return partial(self._repair, host)
+            case "power" if self._may_lose(host):
+                host.crash(torn=True)
+            case "blackout" if self._may_lose(host):
+                return self._black_out(host)
+            case "kill":
+                host.kill()
+            case "stop":
+                host.close()
+            case "roll":
+                self._roll(host, fault.for_ms)
+                return None
+            case "replace" if not _member(host).membership.listeners and self._may_lose(host):
+                self._replace(host, fault.for_ms)
+                return None
+            case _:
+                return None
+        return partial(self.restart, host)
+
+    def _may_lose(self, host: SimulatedBroker) -> bool:
+        """Whether this node may lose data now. If so, it is noted as one that has."""
+        invariants, node_id = self.invariants, host.node.static.node_id
+        weak = invariants.unflushed
+        weak -= {each for each in weak if invariants.recovered(each)}
+        if len(weak | {node_id}) >= MIN_ISR:
+            return False
+        invariants.distrust(node_id)
+        return True
+
+    def _may_lose_vote(self, host: SimulatedBroker) -> bool:
+        """Whether the quorum survives if this node forgets its votes and its metadata (KIP-853)."""
+        if not _member(host).membership.listeners:
+            return True
+        quorums = [each.quorum for each in self.invariants.members.values()]
+        return not self.voters_may_change and all(
+            each.kraft_version == 1 and len(self.invariants.intact(each.voters)) >= 3
+            for each in quorums
+        )
+
+    def _kill(self, host: SimulatedBroker) -> None:
+        if host.alive:
+            host.kill()
+
+    def _black_out(self, host: SimulatedBroker) -> End:
+        """Lose power, and tell nobody: connections are reset only when the machine is back."""
+        others = [name for name in self.sim.starts if name != host.name]
+        ends = [self._disturb("cut", host.name, name) for name in others]
+        host.crash(torn=True)
+
+        def end() -> None:
+            self.restart(host)
+            for heal in filter(None, ends):
+                heal()
+
+        return end
+
+    def _roll(self, first: SimulatedBroker, wait_ms: int) -> None:
+        """Restart every node in turn, and wait up to `wait_ms` for each one to come back."""
+        names = list(self.hosts)
+        start = [*self.hosts.values()].index(first)
+        for name in names[start:] + names[:start]:
+            host = self.hosts[name]
+            if host.alive:
+                host.close()
+                self.restart(host)
+                self.sim.run_until(partial(is_in_service, host.node), wait_ms)
+
+    def _replace(self, old: SimulatedBroker, asleep_ms: int) -> None:
+        """Hang a broker and start a new machine with its id. Once that has registered, the old
+        one sleeps for `asleep_ms` more."""
+        name = next(name for name, host in self.hosts.items() if host is old)
+        old.pause()
+        member = _member(old)
+        new = self.sim._member(f"{old.name}b", member.static, member.membership)
+        self.hosts[name] = new
+        self.invariants.watch(new)
+
+        def wait() -> None:
+            if is_in_service(new.node):
+                self.sim.call_later(asleep_ms, old.resume)
+            elif self._is_current(new):
+                self.sim.call_later(CHECK_MS, wait)
+
+        wait()
+
+    def _is_current(self, host: SimulatedBroker) -> bool:
+        """False for a machine that has been replaced."""
+        return host in self.hosts.values()
+
+    def restart(self, host: SimulatedBroker) -> None:
+        if not host.alive and self._is_current(host):
+            host.restart()
+
+    def _repair(self, host: SimulatedBroker) -> None:
+        host.files.kill_after(None)
+        host.files.fail_flush(False)
+        self.restart(host)
+
+    @property
+    def last_victim(self) -> SimulatedBroker | None:
+        """The target of the latest fault that has not ended."""
+        return next(filter(self._is_current, reversed(self._lasting)), None)
+
+    def heal(self, but: SimulatedBroker | None = None) -> None:
+        """End all faults. Those of the machine `but` stay until the next call."""
+        self._is_healing = True
+        for ends in self._links:
+            if but is None or but.name not in ends:
+                self.sim.heal(*ends)
+                self.sim.network.set_link(*ends, Link())
+        for host in self.hosts.values():
+            if host is not but:
+                host.files.slow_down(self.sim.hardware.flush_us / 1000, None)
+                host.resume()
+                self._repair(host)
+
+
+def _member(host: SimulatedBroker) -> Any:
+    return host.node

@@ -1,0 +1,310 @@
+"""The stories that `minikafka chaos` plays: how they are invented, written down and shrunk.
+
+A story is a list of steps. Each has a start time, a kind, a target and a duration, so any subset of
+a story is also a story. Settings may come first:
+
+      brokers = 4
+      orders.internal.segment.bytes = 600
+       2150 cut-one-way broker-1 broker-3 for 500      broker-3 does not hear from broker-1
+       2150 kill @controller for 3000                  the active controller ends, and restarts
+       9000 config orders min.insync.replicas=1        an operator changes a config
+
+`invent` draws from twelve kinds of step, and always uses the same settings. `invent_swarm` draws
+only a few kinds for each seed, and its own settings. Rare combinations then happen often, because
+no other step gets in their way (Groce et al., *Swarm Testing*). docs/chaos.md lists the steps.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from random import Random
+from typing import NamedTuple, TypeVar
+
+T = TypeVar("T")
+
+TOPIC, COMPACTED, SCRATCH = "orders", "prices", "scratch"
+"""The topics. Only `scratch` is created again, grown, or given an unclean election."""
+PARTITIONS = 3
+FAULT_PERIOD_MS = 30_000
+"""The maximum length of a story, after which all faults end."""
+ROLES = ("@controller", "@leader", "@coordinator")
+"""Names for the node that leads the quorum, orders-0 or the group when the step begins."""
+
+FAULTS = {
+    "kill": 6,
+    "power": 4,
+    "stop": 2,
+    "pause": 3,
+    "cut": 4,
+    "cut-one-way": 4,
+    "loss": 3,
+    "duplicate": 2,
+    "reorder": 2,
+    "create": 1,
+    "create-delete": 1,
+    "move": 2,
+}
+"""The kinds of step that `invent` uses, with their relative frequencies."""
+
+LINK_FAULTS = ("cut", "cut-one-way", "loss", "duplicate", "reorder")
+MACHINE_STEPS = {
+    **dict.fromkeys(("kill", "power", "stop", "pause", "blackout", "fail-flush"), "node"),
+    **dict.fromkeys(("lose-disk", "replace", "roll"), "node"),
+    **dict.fromkeys(LINK_FAULTS, "end end"),
+    "kill-writing": "node count",
+    "slow-flush": "node ms",
+    "lose-log": "node partition",
+}
+OPERATOR_STEPS = {
+    **dict.fromkeys(("create", "create-delete"), "new-topic"),
+    **dict.fromkeys(("cancel", "elect"), "partition"),
+    **dict.fromkeys(("recreate", "grow", "elect-unclean"), "scratch"),
+    **dict.fromkeys(("add-voter", "remove-voter", "unregister"), "node"),
+    **dict.fromkeys(("inspect", "edit-offsets"), "group"),
+    "move": "partition replicas",
+    "config": "topic setting",
+    "config-cluster": "cluster-setting",
+    "feature": "level",
+    "delete-records": "partition percent",
+}
+CONSUMER_STEPS = {
+    "join": "consumer protocol",
+    "subscribe": "consumer topics",
+    **dict.fromkeys(("leave", "vanish"), "consumer"),
+}
+STEPS = MACHINE_STEPS | OPERATOR_STEPS | CONSUMER_STEPS
+"""All kinds of step, with the kinds of their arguments."""
+
+NODE = r"(broker|controller)-\d+|" + "|".join(ROLES)
+SETTING = r"[\w.]+=\S+"
+PATTERNS = {
+    **dict.fromkeys(("count", "ms", "percent"), r"\d+"),
+    **dict.fromkeys(("setting", "cluster-setting"), SETTING),
+    "node": NODE,
+    "end": NODE + r"|(producer|consumer|admin)-\d+",
+    "partition": r"[\w.-]+-\d+",
+    "replicas": r"\d+(,\d+)*",
+    "level": r"[\w.]+=\d+",
+    "scratch": SCRATCH,
+    "consumer": r"consumer-\d+",
+    "protocol": "classic|consumer",
+}
+"""What an argument must look like. The others may be any word."""
+
+Setup = dict[str, str]
+"""Settings by name. A prefix such as `cluster.` or `orders.` says where a Kafka config goes."""
+
+SWARM_SETUP = """
+    brokers=3 cluster.auto.create.topics.enable=false producer.max.block.ms=500
+    cluster.group.consumer.min.session.timeout.ms=6000
+    cluster.group.consumer.session.timeout.ms=6000
+    cluster.group.consumer.min.heartbeat.interval.ms=1000
+    cluster.group.consumer.heartbeat.interval.ms=1000
+    classic.session.timeout.ms=6000 classic.heartbeat.interval.ms=1000
+    prices.cleanup.policy=compact
+"""
+SWARM_CHOICES = """
+    brokers=3|4|5 controllers=0|1|3
+    kraft.version=1 cluster.controller.quorum.auto.join.enable=false|false|true
+    topics=orders,prices|orders,scratch|orders,prices,scratch
+    protocols=consumer,consumer|classic,consumer|classic|consumer
+    subscription=orders,prices,scratch|.*r.*s
+    burst=3|8
+    tail.ms=300|3000
+    cluster.broker.session.timeout.ms=2000 cluster.broker.heartbeat.interval.ms=500
+    cluster.metadata.log.max.record.bytes.between.snapshots=200|1000
+    cluster.controller.quorum.fetch.snapshot.max.bytes=300
+    cluster.leader.imbalance.check.interval.seconds=2|5
+    cluster.replica.fetch.max.bytes=100|500 cluster.replica.fetch.backoff.ms=100|1000
+    cluster.max.incremental.fetch.session.cache.slots=0|2|1000
+    cluster.replica.high.watermark.checkpoint.interval.ms=300|60000
+    cluster.log.flush.offset.checkpoint.interval.ms=500|3000
+    cluster.log.retention.check.interval.ms=700 cluster.log.segment.delete.delay.ms=0|1000
+    cluster.log.cleaner.backoff.ms=300 cluster.log.roll.ms=1000|3000
+    cluster.group.initial.rebalance.delay.ms=0|500
+    cluster.offsets.retention.minutes=1 cluster.offsets.retention.check.interval.ms=5000
+    orders.internal.segment.bytes=400|1500 orders.index.interval.bytes=100|4096
+    orders.retention.bytes=-1|1000 orders.retention.ms=-1|5000
+    orders.flush.messages=1|5|1000 orders.message.timestamp.type=CreateTime|LogAppendTime
+    orders.compression.type=producer|producer|lz4
+    prices.internal.segment.bytes=400|1500 prices.min.cleanable.dirty.ratio=0.01|0.5
+    prices.segment.ms=1000 prices.delete.retention.ms=0|2000|86400000
+    scratch.internal.segment.bytes=400 scratch.cleanup.policy=delete|compact|compact,delete
+    scratch.unclean.leader.election.enable=true scratch.min.insync.replicas=1|2
+    producer.compression.type=none|gzip|zstd producer.batch.size=100|200
+    reader.max.poll.records=3|20 reader.max.partition.fetch.bytes=300|1048576
+    classic.partition.assignment.strategy=roundrobin|sticky|cooperative-sticky
+    consumer.group.remote.assignor=range|uniform
+    static=true|false
+"""
+"""A seed uses about half of these lines, and picks one value for each setting in them."""
+TOPIC_SETTINGS = """
+    min.insync.replicas=1|2|3 min.insync.replicas=1|2 retention.bytes=-1|800 flush.messages=1|50
+    internal.segment.bytes=400|9000 min.cleanable.dirty.ratio=0|0.9
+    leader.replication.throttled.replicas=* follower.replication.throttled.replicas=*
+"""
+CLUSTER_SETTINGS = """
+    min.insync.replicas=1|2|3 log.cleaner.threads=1|2 log.roll.ms=500|60000
+    leader.replication.throttled.rate=3000 follower.replication.throttled.rate=3000
+"""
+LEVELS = "kraft.version=1 eligible.leader.replicas.version=0|1"
+
+
+class Fault(NamedTuple):
+    """One step of a story."""
+
+    at_ms: int
+    what: str
+    target: str  # the first argument, usually a node
+    other: str = ""  # the second argument, such as the other end of a link
+    for_ms: int = 0
+
+    def __str__(self) -> str:
+        lasts = f" for {self.for_ms}" if self.for_ms else ""
+        return f"{self.at_ms:6} {self.what} {self.target} {self.other}".rstrip() + lasts
+
+    @classmethod
+    def parse(cls, line: str) -> Fault:
+        """Raises ValueError."""
+        found = re.fullmatch(r"\s*(\d+)\s+(\S+)(.*?)(?:\s+for\s+(\d+))?\s*", line)
+        if found is None or found[2] not in STEPS:
+            known = f"a time in ms and one of {', '.join(STEPS)}"
+            raise ValueError(f"not a fault: {line.strip()}; expected {known}")
+        at_ms, what, rest, lasts = found.groups()
+        kinds, words = STEPS[what].split(), rest.split()
+        if len(words) != len(kinds) or not all(
+            re.fullmatch(PATTERNS.get(kind, r"\S+"), word)
+            for kind, word in zip(kinds, words, strict=True)
+        ):
+            expected = f"{what} {STEPS[what].upper()}"
+            hint = ", where a node looks like broker-1" if kinds[0] in ("node", "end") else ""
+            raise ValueError(f"not a fault: {line.strip()}; expected {expected}{hint}")
+        return cls(int(at_ms), what, words[0], "".join(words[1:]), int(lasts or 0))
+
+
+class Story(NamedTuple):
+    """A cluster size and a list of faults."""
+
+    brokers: int
+    faults: list[Fault]
+
+
+def read_story(text: str) -> tuple[Setup, list[Fault]]:
+    """Read a fault file. `#` begins a comment. Raises ValueError with the line's number."""
+    setup, faults = {}, []
+    for number, whole in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
+        line = whole.partition("#")[0].strip()
+        if setting := re.fullmatch(r"([a-z][\w.]*)\s*=\s*(\S+)", line):
+            setup[setting[1]] = setting[2]
+        elif line:
+            try:
+                faults.append(Fault.parse(line))
+            except ValueError as error:
+                raise ValueError(f"line {number}: {error}") from None
+    return setup, faults
+
+
+def story_text(setup: Setup, faults: Iterable[Fault]) -> str:
+    """The inverse of `read_story`."""
+    lines = [f"{name} = {value}" for name, value in setup.items()]
+    return "".join(f"{line}\n" for line in (*lines, *faults))
+
+
+def invent(seed: int) -> Story:
+    """Generate a story from a seed."""
+    random = Random(f"{seed}/story")
+    count = random.choice((3, 3, 4, 5))
+    brokers = [f"broker-{number}" for number in range(1, count + 1)]
+    pauses_ms = random.choice(((0, 1, 20, 300, 3_000, 9_000), (0, 0, 1, 5, 30, 200, 1_000)))
+    faults, at_ms = [], 2_000
+    for number in range(random.randrange(3, 16)):
+        at_ms += random.choice(pauses_ms)
+        what = random.choices(list(FAULTS), list(FAULTS.values()))[0]
+        target, other = random.sample(brokers, 2)
+        for_ms = int(10 ** random.uniform(0.5, 4.3))
+        if what.startswith("create"):
+            target, other, for_ms = f"new-{number}", "", 0
+        elif what == "move":
+            target = f"{TOPIC}-{random.randrange(PARTITIONS)}"
+            other, for_ms = ",".join(each[7:] for each in random.sample(brokers, 3)), 0
+        elif what not in LINK_FAULTS:
+            other = ""
+        faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, other, for_ms))
+    return Story(count, sorted(faults))
+
+
+def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
+    """Generate settings, and a story that uses only a few kinds of step."""
+    random = Random(f"{seed}/swarm")
+    setup = {"seed": str(seed), **_draw(random, SWARM_SETUP)}
+    for line in SWARM_CHOICES.splitlines():
+        if random.random() < 0.6:
+            setup |= _draw(random, line)
+    if "cluster.offsets.retention.minutes" in setup and random.random() < 0.4:
+        setup["idle.ms"] = "66000"
+    kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
+    kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
+    kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
+    kinds += random.sample(list(CONSUMER_STEPS), random.randint(0, 2))
+    pauses_ms = random.choice(((0, 1, 20, 300, 1_000, 3_000), (0, 1, 3, 5, 8, 30, 200, 1_000)))
+    faults, at_ms = [], random.choice((200, 2_000))
+    for _ in range(random.randrange(4, 24)):
+        at_ms += random.choice(pauses_ms)
+        what = random.choice(kinds)
+        target, *other = (_argument(random, kind, setup) for kind in STEPS[what].split())
+        for_ms = int(10 ** random.uniform(1, 4.1)) if what in MACHINE_STEPS else 0
+        faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, "".join(other), for_ms))
+    return setup, sorted(faults)
+
+
+def _draw(random: Random, choices: str) -> Setup:
+    """Pick one value for each word of the form name=a|b|c."""
+    pairs = (word.split("=") for word in choices.split())
+    return {name: random.choice(values.split("|")) for name, values in pairs}
+
+
+def _argument(random: Random, kind: str, setup: Setup) -> str:
+    count, topics = int(setup.get("brokers", 3)), setup.get("topics", TOPIC).split(",")
+    nodes = [f"broker-{number}" for number in range(1, count + 1)]
+    nodes += [f"controller-{count + 1 + n}" for n in range(int(setup.get("controllers", 0)))]
+    settings = {"setting": TOPIC_SETTINGS, "cluster-setting": CLUSTER_SETTINGS, "level": LEVELS}
+    if kind in settings:
+        ((name, value),) = _draw(random, random.choice(settings[kind].split())).items()
+        return f"{name}={value}"
+    if kind == "replicas":
+        size = min(count, random.choice((1, 2, 3, 3, 3, 4)))
+        return ",".join(map(str, random.sample(range(1, count + 1), size)))
+    if kind == "topics":
+        return ",".join(random.sample(topics, random.randint(1, len(topics))))
+    choices: dict[str, Sequence[object]] = {
+        "node": [*nodes, *ROLES],
+        "end": [*nodes, *nodes, *ROLES, "producer-1", "producer-2", "consumer-1", "consumer-2"],
+        "topic": topics,
+        "partition": [f"{name}-{n}" for name in topics for n in range(PARTITIONS)]
+        + ["__consumer_offsets-0", "__consumer_offsets-1"],
+        "new-topic": ("new-1", "new-2", "new-3"),
+        "scratch": (SCRATCH,),
+        "group": ("readers", "auditors"),
+        "consumer": ("consumer-1", "consumer-2", "consumer-3"),
+        "protocol": ("classic", "consumer"),
+        "count": (*range(12), 20, 30, 50),
+        "ms": (5, 50, 400),
+        "percent": (10, 50, 100),
+    }
+    return str(random.choice(choices[kind]))
+
+
+def shrink(faults: Sequence[T], still_fails: Callable[[Sequence[T]], bool]) -> list[T]:
+    """Remove the faults, or the settings, that are not needed to make a story fail."""
+    left = list(faults)
+    size = len(left)
+    while size:
+        for first in range(0, len(left), size):
+            fewer = left[:first] + left[first + size :]
+            if len(fewer) < len(left) and still_fails(fewer):
+                left = fewer
+                break
+        else:
+            size //= 2
+    return left
