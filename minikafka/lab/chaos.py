@@ -51,7 +51,7 @@ __all__ = ["FAULTS", "Chaos", "Fault", "Story", "invent", "invent_swarm", "shrin
 
 LAST_MS = 11_000
 """How long a story runs after its last fault starts. By then a silent broker is fenced (9 s)."""
-RECOVERY_MS = 180_000
+RECOVERY_MS = 120_000
 """How long the cluster may take for each stage of its recovery."""
 LONGEST_MS = 900_000
 """A story that has not finished by then is stuck."""
@@ -257,12 +257,9 @@ class Chaos(Workload):
             self._probes[topic, index] = self.send(self.producers[0], topic, key, index)
         yield f"{topic}-{index} accepts no write"
 
-    def _subscribed(self) -> set[str]:
-        return {topic for each in self.consumers.values() for topic in each.subscription()}
-
     def _unread(self) -> Iterator[str]:
         """Describe the subscribed partitions whose last write is not yet read and committed."""
-        history, subscribed = self.history, self._subscribed()
+        history, subscribed = self.history, self.subscribed()
         for tp, future in self._probes.items():
             assert future is not None
             offset = future.result().offset
@@ -287,7 +284,7 @@ class Chaos(Workload):
         """Add the end state to the history, and raise its first anomaly as a Violation."""
         history, invariants = self.history, self.invariants
         stored = self.admin.list_consumer_group_offsets(GROUP)
-        history.subscribed = self._subscribed()
+        history.subscribed = self.subscribed()
         unprotected = {key[:2] for key in invariants.unprotected}
         history.unprotected = unprotected | {
             tp for tp in (*history.acknowledged, *history.polled) if tp[0] == SCRATCH

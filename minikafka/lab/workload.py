@@ -5,12 +5,14 @@ Everything that they see goes into a `History`.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from minikafka.consumer.consumer import Consumer
+from minikafka.consumer.membership import SubscriptionPattern
 from minikafka.lab.history import History
 from minikafka.lab.story import COMPACTED, TOPIC, Fault, Setup
 from minikafka.producer.producer import DeliveryFuture, Producer
@@ -114,8 +116,18 @@ class Workload:
     def subscribe(self, name: str, topics: str) -> None:
         """`topics` is a list with commas, or a pattern."""
         self.subscriptions[name] = topics
-        wanted: Any = {"pattern": topics} if "*" in topics else {"topics": topics.split(",")}
-        self.consumers[name].subscribe(**wanted, on_assign=partial(self._on_assign, name))
+        consumer, on_assign = self.consumers[name], partial(self._on_assign, name)
+        if "*" not in topics:
+            consumer.subscribe(topics.split(","), on_assign=on_assign)
+        elif consumer.config.group_protocol == "classic":
+            consumer.subscribe(pattern=topics, on_assign=on_assign)
+        else:
+            consumer.subscribe(pattern=SubscriptionPattern(topics), on_assign=on_assign)
+
+    def subscribed(self) -> set[str]:
+        """The topics that some running consumer wants to read."""
+        patterns = [self.subscriptions[name].replace(",", "|") for name in self.consumers]
+        return {topic for topic in self.topics if re.fullmatch("|".join(patterns), topic)}
 
     def _on_assign(self, name: str, partitions: list[Any]) -> None:
         if self.may_have_expired():
