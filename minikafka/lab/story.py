@@ -109,7 +109,7 @@ SWARM_CHOICES = """
     kraft.version=1 cluster.controller.quorum.auto.join.enable=false|false|true
     topics=orders,prices|orders,scratch|orders,prices,scratch
     protocols=consumer,consumer|classic,consumer|classic|consumer
-    subscription=orders,prices,scratch|.*r.*s
+    subscription=orders,prices,scratch|[op].*s
     burst=3|8
     tail.ms=300|3000
     cluster.broker.session.timeout.ms=2000 cluster.broker.heartbeat.interval.ms=500
