@@ -160,6 +160,9 @@ class Node:
     journal: Callable[[str, str, Mapping[str, Any]], None] | None = None
     """Logs an event, given the node's name, the kind and the fields. Set by the world."""
 
+    on_bug: Callable[[Message, Exception], None] | None = None
+    """Closes the connection of a request whose handling has raised. Set by the socket driver."""
+
     compression_type = "none"
     compressed_bytes = 0
     """Reports how many bytes a codec has compressed. The simulator needs it, because no message
@@ -202,6 +205,15 @@ class Node:
 
     def stop(self, now: int) -> None:
         """Called once at a clean shutdown, but not after a crash."""
+
+    def fail(self, request: Request, error: Exception) -> None:
+        """Treat an exception in work that a request has deferred like one in `receive`."""
+        if self.on_bug is None:
+            raise error
+        self.on_bug(request, error)
+
+    def on_disk_error(self) -> None:
+        """Called instead of `stop` when the process ends because of an OSError."""
 
     def emit(self, kind: str, **fields: Any) -> None:
         """Record a significant state change in the trace and in the log."""

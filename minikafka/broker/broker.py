@@ -78,7 +78,6 @@ from minikafka.wire.messages.metadata_records import (
     ClientQuotaRecord,
     ConfigRecord,
     FeatureLevelRecord,
-    PartitionChangeRecord,
     PartitionRecord,
     RemoveTopicRecord,
     TopicRecord,
@@ -498,8 +497,10 @@ class Broker(Node):
             for record in records
             if type(record) is RemoveTopicRecord and record.topic_id in self.image.topics_by_id
         ]
+        self.image.changed_topics.clear()
         for at, record in enumerate(records, offset):
             self.image.apply(record, at)
+        changed = list(self.image.changed_topics)
         self._remove(removed, now)
         for topic in removed:
             self.emit("topic_deleted", topic=topic.name, topic_id=uuid_text(topic.topic_id))
@@ -508,13 +509,8 @@ class Broker(Node):
             if type(record) is ClientQuotaRecord:
                 self._emit_quota_change(record)
         created = [record.topic_id for record in records if type(record) is TopicRecord]
-        expanded = {record.topic_id: None for record in records if type(record) is PartitionRecord}
-        altered = {
-            record.topic_id: None for record in records if type(record) is PartitionChangeRecord
-        }
-        for topic_id in {**expanded, **altered}:
-            if topic_id not in self.image.topics_by_id:
-                continue  # a later record has deleted the topic
+        expanded = {record.topic_id for record in records if type(record) is PartitionRecord}
+        for topic_id in changed:
             topic = self.image.topics_by_id[topic_id]
             self.replicas.update(topic, now)
             if topic.name == GROUP_TOPIC:

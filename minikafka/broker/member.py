@@ -85,6 +85,7 @@ FORWARD_TIMEOUT_MS = 30_000
 PAUSE_MS = 20
 ASSIGN_PAUSE_MS = 500
 ALTER_CONFIGS = 44
+MAX_REFUSED_TOPICS = 1_000
 FIRST_SERVER = -2
 """The placeholder node id of the first of `controller.quorum.bootstrap.servers`, whose real id is
 unknown. The next server gets -3, and so on."""
@@ -345,6 +346,8 @@ class Member(Broker):
         if node_id <= FIRST_SERVER:
             return self.membership.servers[FIRST_SERVER - node_id]
         address = self.quorum.address_of(node_id)
+        if address is None and node_id in self.membership.voters.by_id:  # it has been removed
+            address = self.membership.voters.by_id[node_id].listeners[0][1:]
         return f"{address[0]}:{address[1]}" if address else None
 
     # --- messages ---
@@ -520,6 +523,8 @@ class Member(Broker):
         new_topic = automatic_topic(name, self.config, is_alone=is_alone)
         if new_topic.replication_factor > count:
             if name not in self._refused_topics:  # clients retry repeatedly
+                if len(self._refused_topics) >= MAX_REFUSED_TOPICS:
+                    self._refused_topics.clear()
                 self._refused_topics.add(name)
                 why = (
                     f"it needs {new_topic.replication_factor} replicas; registered brokers: {count}"

@@ -32,6 +32,8 @@ TEMPORARY = (
     ErrorCode.UNKNOWN_TOPIC_ID,
 )
 MAX_REFUSALS = 10_000
+MAX_NAME_LENGTH = 249
+"""No topic has a longer name, so such a refusal is final."""
 RETENTION_MS = 120_000
 """The default `delivery.timeout.ms`. By then, no batch is still in flight behind a refused one."""
 
@@ -42,12 +44,12 @@ class Refusals:
     def __init__(self) -> None:
         self.codes: dict[tuple[object, ...], ErrorCode] = {}
         """Empty in normal operation, so that Produce can skip `check`."""
-        self._expires_at = 0  # all entries expire together, RETENTION_MS after the latest
+        self._expires_at: dict[tuple[object, ...], int] = {}  # in ascending order
 
     def check(self, topic: str | bytes, partition: Partition, records: Bytes, now: int) -> None:
         """Raise KafkaError for a gap that the log cannot detect because the producer is new."""
-        if now >= self._expires_at:
-            self.codes.clear()
+        self._expire(now)
+        if not self.codes:
             return
         try:
             header = read_header(records)
@@ -68,16 +70,26 @@ class Refusals:
             header = read_header(records or b"")
         except RecordError:
             return error
-        if header.producer_id < 0:
+        if header.producer_id < 0 or len(topic) > MAX_NAME_LENGTH:
             return error
         stream = topic, index, header.producer_id, header.producer_epoch
+        self._expire(now)
         before = self.codes.pop((stream, header.base_sequence), None)
+        self._expires_at.pop((stream, header.base_sequence), None)
         if error.code not in TEMPORARY:
             if before is None:
                 return error
             error = KafkaError(before, "the previous batch was refused")
-        self.codes[stream, (header.last_sequence + 1) & LAST_SEQUENCE] = error.code
-        self._expires_at = now + RETENTION_MS * MS
-        if len(self.codes) > MAX_REFUSALS:
-            del self.codes[next(iter(self.codes))]
+        key = stream, (header.last_sequence + 1) & LAST_SEQUENCE
+        self.codes[key] = error.code
+        self._expires_at.pop(key, None)
+        self._expires_at[key] = now + RETENTION_MS * MS
         return error
+
+    def _expire(self, now: int) -> None:
+        """Forget the entries that are too old, and the oldest ones if there are too many."""
+        while self.codes:
+            key, expires_at = next(iter(self._expires_at.items()))
+            if now < expires_at and len(self.codes) < MAX_REFUSALS:
+                return
+            del self.codes[key], self._expires_at[key]

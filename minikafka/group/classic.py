@@ -156,7 +156,7 @@ class ClassicGroup:
         known, self.members = self.members, {}
         for each in value.members:
             member = known.get(each.member_id)
-            if member is None:  # it joined when another broker was the coordinator
+            if member is None or not self.shard.is_loaded:  # only the latest record counts
                 member = Member.from_record(each, value.protocol or "")
             member.assignment = each.assignment
             self.members[each.member_id] = member

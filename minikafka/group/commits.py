@@ -13,6 +13,7 @@ Requests from other connections may overtake a queued commit, as they may on the
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from minikafka.trace import NO_CAUSE
@@ -30,10 +31,11 @@ if TYPE_CHECKING:
 class Commit:
     """An OffsetCommit request and its records. `reply` is called with None or a KafkaError.
 
-    `knows_epochs` is true if the request's version supports the consumer protocol.
+    `knows_epochs` is true if the request's version supports the consumer protocol. `fail` gets an
+    unexpected exception instead of the broker's loop, so that it affects only this request.
     """
 
-    __slots__ = ("cause", "knows_epochs", "records", "reply", "request")
+    __slots__ = ("cause", "fail", "knows_epochs", "records", "reply", "request")
 
     def __init__(
         self,
@@ -41,11 +43,13 @@ class Commit:
         records: list[GroupRecord],
         reply: Reply,
         knows_epochs: bool = True,
+        fail: Callable[[Exception], None] | None = None,
     ) -> None:
         self.request = request
         self.records = records
         self.reply = reply
         self.knows_epochs = knows_epochs
+        self.fail = fail
         self.cause = NO_CAUSE  # the trace event that delivered the request
 
 
@@ -87,14 +91,20 @@ class CommitQueue:
                 shard.check_commit(commit, now)
                 records += commit.records
             shard.write(records, now)
-        except KafkaError as error:
+            self._emit(commits)
+        except OSError:
+            raise  # the disk has failed, which ends the broker
+        except Exception as error:
             if len(commits) > 1:
                 for commit in commits:
                     self._write(shard, [commit], now)
                 return
+            if not isinstance(error, KafkaError):
+                if commits[0].fail is None:
+                    raise
+                commits[0].fail(error)
+                return
             failure = error
-        else:
-            self._emit(commits)
         shard.respond(now, lambda now, result: self._reply(commits, now, result), failure)
 
     def _emit(self, commits: list[Commit]) -> None:

@@ -195,7 +195,7 @@ class ConsumerGroup:
         """Write records, and emit the event that describes them."""
         self.shard.write(records, now)
         self.shard.emit(kind, group=self.group_id, **fields)
-        self._become(self._derive_state())
+        self._become(self.derive_state())
 
     def _epoch_record(self, topics: Iterable[str]) -> GroupRecord:
         """The record for the next group epoch, in which the members subscribe to `topics`."""
@@ -399,7 +399,7 @@ class ConsumerGroup:
         if current.revoking:
             self.start_rebalance_timer(member, now)
 
-    def _derive_state(self) -> State:
+    def derive_state(self) -> State:
         if not self.members:
             return State.EMPTY
         if self.assignment_epoch < self.epoch:
@@ -447,7 +447,7 @@ class ConsumerGroup:
 
     def on_loaded(self, now: int) -> None:
         """Start all members' timers after the group is loaded or converted."""
-        self.state = self._derive_state()
+        self.state = self.derive_state()
         for member in self.members.values():
             self.extend_session(member, now)
             if member.current.revoking:

@@ -49,6 +49,14 @@ def java_hash(text: str) -> int:
     return number - (1 << 32) if number >> 31 else number
 
 
+def attempt(operation: Callable[[Shard], Any], shard: Shard) -> Any:
+    """The result of an operation, or its KafkaError."""
+    try:
+        return operation(shard)
+    except KafkaError as error:
+        return error
+
+
 class GroupCoordinator:
     """All groups that this broker coordinates."""
 
@@ -159,27 +167,35 @@ class GroupCoordinator:
         return shard
 
     def execute(
-        self, now: int, key: str | int, operation: Callable[[Shard], Any], reply: Reply
+        self,
+        now: int,
+        key: str | int,
+        operation: Callable[[Shard], Any],
+        reply: Reply,
+        is_read: Callable[[Shard], bool] | None = None,
     ) -> None:
         """Call `operation` with a shard, and `reply` with its result or its KafkaError.
 
         `key` is a group id or a partition number. An operation that returns None calls
-        `reply` itself later.
+        `reply` itself later. `is_read` says whether the committed state is enough for it.
         """
         try:
             shard = self.shard(key)
         except KafkaError as error:
             reply(now, error)
             return
-        try:
-            result = operation(shard)
-        except KafkaError as error:
-            result = error
-        if result is not None:
+        if is_read is not None and is_read(shard):
+            shard.read(now, operation, reply)
+        elif (result := attempt(operation, shard)) is not None:
             shard.respond(now, reply, result)
 
     def execute_all(
-        self, now: int, keys: Sequence[Any], operation: Callable[[Shard, Any], Any], reply: Reply
+        self,
+        now: int,
+        keys: Sequence[Any],
+        operation: Callable[[Shard, Any], Any],
+        reply: Reply,
+        is_read: Callable[[Shard], bool] | None = None,
     ) -> None:
         """Execute one operation for each key. `reply` gets the results in the order of `keys`."""
         results: dict[int, Any] = {}
@@ -190,7 +206,7 @@ class GroupCoordinator:
                 if len(results) == len(keys):
                     reply(now, [results[index] for index in range(len(keys))])
 
-            self.execute(now, key, lambda shard: operation(shard, key), collect)
+            self.execute(now, key, lambda shard: operation(shard, key), collect, is_read)
 
         if not keys:
             reply(now, [])

@@ -10,19 +10,23 @@
 Groups and offsets are derived from the log alone. Sessions and waiting requests exist only in
 memory and are lost when the leader changes.
 
-An operation sees records that the log's other replicas may not have yet, so every response, even to
-OffsetFetch, waits until those records are replicated. See Kafka's GroupCoordinatorShard.
+An operation sees records that the log's other replicas may not have yet, so its response waits
+until those records are committed. A request that only reads does not wait for long: if replication
+stalls, it is answered from a second shard, loaded from the committed records alone. See Kafka's
+GroupCoordinatorShard, which keeps snapshots of its state for such reads.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from minikafka.group.classic import CONSUMER, ClassicGroup, Client, State
 from minikafka.group.classic_member import Reply
 from minikafka.group.consumer import JOIN, ConsumerGroup, Member, check_heartbeat, group_records
 from minikafka.group.consumer_records import GroupEpochKey
+from minikafka.group.coordinator import attempt
 from minikafka.group.migration import ClassicAdapter, plan_downgrade, plan_upgrade
 from minikafka.group.offsets import Offsets, TopicPartition
 from minikafka.group.records import (
@@ -70,6 +74,9 @@ SLICE_BYTES = 32 << 10
 
 BATCH_RECORDS = 1000
 """The limit per batch for writes that need not be atomic."""
+
+READ_WAIT_MS = 200
+"""How long a read waits for a commit, before it loads the committed state instead."""
 
 Group = ClassicGroup | ConsumerGroup
 
@@ -127,6 +134,7 @@ class Shard:
         self._position = log.partition.log.log_start_offset  # the next offset to load
         self._step = 1  # how far to skip if the log is damaged
         self._deleted_topics: list[str] = []  # topics deleted during loading
+        self._committed: tuple[int, Shard] | None = None  # a high watermark, and the state there
 
     @property
     def config(self) -> BrokerConfig:
@@ -178,6 +186,43 @@ class Shard:
 
         self.decisions.propose([], now, then, now + self.config.offsets_commit_timeout_ms * MS)
 
+    def read(self, now: int, operation: Callable[[Shard], Any], reply: Reply) -> None:
+        """Call `reply` with the result of an operation that writes nothing."""
+        result = attempt(operation, self)
+
+        def then(now: int, error: KafkaError | None) -> None:
+            if error is None or error.code != ErrorCode.REQUEST_TIMED_OUT:
+                self._committed = None
+                reply(now, error or result)
+                return
+            end_offset = self.log.high_watermark
+            if self._committed is None or self._committed[0] != end_offset:
+                self._committed = end_offset, Shard(self.coordinator, self.log)
+            self._committed[1]._read_at(end_offset, operation, reply, now)
+
+        self.decisions.propose([], now, then, now + READ_WAIT_MS * MS)
+
+    def _read_at(
+        self, end_offset: int, operation: Callable[[Shard], Any], reply: Reply, now: int
+    ) -> None:
+        """Load this shard up to `end_offset`, one slice per turn, and then run the operation."""
+        if self.log.partition.leadership is None:
+            reply(now, KafkaError(ErrorCode.NOT_COORDINATOR))
+        elif self._position < end_offset:
+            self._load_next(end_offset)
+            self.timers.at(now + 1, partial(self._read_at, end_offset, operation, reply))
+        else:
+            for group in self.groups.values():
+                if isinstance(group, ConsumerGroup):
+                    group.state = group.derive_state()
+            reply(now, attempt(operation, self))
+
+    @property
+    def knows_committed(self) -> bool:
+        """False while a new leader's high watermark may be below what its predecessor committed."""
+        leadership = self.log.partition.leadership
+        return leadership is not None and self.log.high_watermark >= leadership.epoch_start_offset
+
     def _apply(self, record: GroupRecord, offset: int) -> None:
         """Apply a log record to a group or an offset. Nothing else changes them."""
         key, value, _ = record
@@ -200,24 +245,9 @@ class Shard:
             group.apply(record)
 
     def load(self, now: int) -> None:
-        """Apply the next slice of the log. The shard serves requests after the last slice.
-
-        If the log is damaged, search for the next batch with a doubling step size. This takes few
-        steps, even across a gap of a million offsets.
-        """
-        begin = self._position
-        if begin < self.log.log_end_offset:
-            error: Exception = RecordError("no complete batch was found")
-            try:
-                self._load_slice()
-            except (RecordError, KafkaError) as damage:
-                error = damage
-            if self._position > begin:
-                self._step = 1
-            else:
-                self._skip(begin, error)
-                self._position += self._step
-                self._step *= 2
+        """Apply the next slice of the log. The shard serves requests after the last slice."""
+        if self._position < self.log.log_end_offset:
+            self._load_next(self.log.log_end_offset)
         if self._position >= self.log.log_end_offset:
             self.is_loaded = True
             for group in list(self.groups.values()):
@@ -225,9 +255,26 @@ class Shard:
             self.delete_topic_offsets(self._deleted_topics, now)
             self.expire(now)
 
-    def _load_slice(self) -> None:
+    def _load_next(self, end_offset: int) -> None:
+        """Apply one slice. If the log is damaged, search for the next batch with a doubling step
+        size. This takes few steps, even across a gap of a million offsets.
+        """
+        begin = self._position
+        error: Exception = RecordError("no complete batch was found")
+        try:
+            self._load_slice(end_offset)
+        except (RecordError, KafkaError) as damage:
+            error = damage
+        if self._position > begin:
+            self._step = 1
+        else:
+            self._skip(begin, error)
+            self._position += self._step
+            self._step *= 2
+
+    def _load_slice(self, end_offset: int) -> None:
         """Raises RecordError or KafkaError if a batch header is damaged."""
-        found = self.log.partition.log.read(self._position, SLICE_BYTES).records
+        found = self.log.partition.log.read(self._position, SLICE_BYTES, end=end_offset).records
         data = found if isinstance(found, bytes) else found.read()
         for position, header in batches(data):
             self._position = max(header.next_offset, self._position)

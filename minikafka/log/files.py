@@ -27,6 +27,8 @@ Not done: Windows, where an open file cannot be renamed or deleted.
 from __future__ import annotations
 
 import os
+import struct
+import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -479,11 +481,17 @@ class RealFiles:
         """Claim the directory for this process, as Kafka does, by locking the `.lock` file.
 
         Raises BlockingIOError if another process holds the lock: two brokers must not share a log.
+
+        Java takes a POSIX lock, and earlier releases of minikafka take a `flock`. On Linux the two
+        do not exclude each other, so both are needed there.
         """
         import fcntl  # a browser kernel does not have this module
 
         self.lock_descriptor = Descriptor(self.full(".lock"))
         fcntl.flock(self.lock_descriptor.number, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if sys.platform == "linux":  # unlike `lockf`, this lock belongs to the descriptor
+            whole_file = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
+            fcntl.fcntl(self.lock_descriptor.number, fcntl.F_OFD_SETLK, whole_file)
 
     def in_background(self, work: Callable[[], None], thread: str = "disk") -> Future[None]:
         """Run `work` in the background thread with this name, which starts on first use."""

@@ -121,7 +121,7 @@ class Controller(Cluster):
         if self.image.transaction is not None:
             decide([AbortTransactionRecord("Controller failover")], now)
         self._expire_sessions(now, now)
-        self._balance(now)
+        self._schedule_balance(now)  # not at once: a silent broker is not fenced yet
 
     def resign(self) -> None:
         """Stop the timers, because another controller is active."""
@@ -154,6 +154,9 @@ class Controller(Cluster):
 
     def _balance(self, now: int) -> None:
         self._maybe_decide(partitions.balance(self, MAX_ELECTIONS), now)
+        self._schedule_balance(now)
+
+    def _schedule_balance(self, now: int) -> None:
         seconds = self.config.leader_imbalance_check_interval_seconds
         self._schedule(now + seconds * 1000 * MS, self._balance)
 

@@ -66,11 +66,11 @@ def settle(old: PartitionImage, wanted: PartitionImage, rules: Rules) -> Partiti
     elif leader in new.eligible_leader_replicas:
         rest = tuple(each for each in new.eligible_leader_replicas if each != leader)
         new = new._replace(isr=(leader,), eligible_leader_replicas=rest)
-    elif not new.isr and not rules.has_elr:
+    elif old.isr and not new.isr and not rules.has_elr:
         # Only the last in-sync replicas may lead later.
         last_isr = tuple(each for each in old.isr if each in new.replicas)
         new = new._replace(isr=last_isr or new.replicas[:1])
-    if rules.has_elr and leader >= 0:
+    if leader >= 0:
         new = new._replace(last_known_elr=())
     elif rules.has_elr and old.leader in new.replicas and not old.last_known_elr:
         new = new._replace(last_known_elr=(old.leader,))
@@ -103,8 +103,11 @@ def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
 
 
 def _eligible(old: PartitionImage, new: PartitionImage, rules: Rules) -> tuple[int, ...]:
-    """The replicas outside of the ISR that have every committed record."""
-    if not rules.has_elr or len(new.isr) >= rules.min_isr:
+    """The replicas outside of the ISR that have every committed record.
+
+    If the feature was turned off while the ISR was empty, they stay eligible until one leads.
+    """
+    if (old.isr and not rules.has_elr) or len(new.isr) >= rules.min_isr:
         return ()
     before = {*new.eligible_leader_replicas, *old.isr}
     return tuple(sorted((before & {*new.replicas}) - {*new.isr, rules.unclean}))
@@ -119,7 +122,7 @@ def _elect(old: PartitionImage, new: PartitionImage, rules: Rules) -> tuple[int,
         if replica in (new.isr or new.eligible_leader_replicas) and rules.can_lead(replica):
             return replica, False
     last = old.last_known_elr
-    is_balanced = rules.has_elr and not (new.isr or new.eligible_leader_replicas)
+    is_balanced = not (new.isr or new.eligible_leader_replicas)
     if is_balanced and len(last) == 1 and last[0] in new.replicas and rules.can_lead(last[0]):
         return last[0], True
     if rules.election is Election.UNCLEAN:

@@ -47,7 +47,7 @@ class Follower:
         self.raft = raft
         # Until this time (µs), the leader is presumed alive and pre-votes are rejected.
         self.trusts_until = 0
-        self._doubts_leader = False  # no response: another node may know a newer leader
+        self._doubts_leader = False  # it does not serve fetches: others may know a newer one
         self._has_given_up = False
         self._is_fetching = False
         self._failures = 0  # consecutive failures
@@ -118,8 +118,10 @@ class Follower:
         """Handle a Fetch response. A node other than the leader can only name the leader."""
         raft, log = self.raft, self.raft.log
         has_failed = isinstance(response, KafkaError)
-        # After a disconnect, the next attempt shows whether the process is gone.
-        self._doubts_leader = has_failed and response.code != ErrorCode.NETWORK_EXCEPTION
+        if has_failed:  # after a first disconnect, a retry shows whether the process is gone
+            self._doubts_leader = response.code != ErrorCode.NETWORK_EXCEPTION or self._failures > 0
+        else:
+            self._doubts_leader = node_id == raft.leader_id and response.error_code != 0
         if has_failed and node_id == raft.leader_id and raft.is_voter:
             self._maybe_give_up(response, now)
         if has_failed or response.error_code or node_id != raft.leader_id:

@@ -202,7 +202,11 @@ class MetadataImage:
     Invariant: `topics` and `topics_by_id` hold the same topics.
     """
 
+    __slots__ = ("__dict__", "changed_topics")  # `vars` holds only the cluster's state
+
     def __init__(self) -> None:
+        self.changed_topics: dict[bytes, None] = {}
+        """The ids of the topics with new or changed partitions, until the reader clears them."""
         self.brokers: dict[int, RegisterBrokerRecord] = {}
         self.controllers: dict[int, RegisterControllerRecord] = {}
         self.topics: dict[str, TopicImage] = {}
@@ -270,6 +274,7 @@ class MetadataImage:
             case RemoveTopicRecord():
                 topic = self._topic(record.topic_id)
                 del self.topics[topic.name], self.topics_by_id[topic.topic_id]
+                self.changed_topics.pop(topic.topic_id, None)
                 for broker_id, topics in list(self._hosted.items()):
                     topics.pop(topic.topic_id, None)
                     if not topics:
@@ -435,11 +440,12 @@ class MetadataImage:
     def _put(
         self, record: PartitionRecord | PartitionChangeRecord, partition: PartitionImage
     ) -> None:
-        """Store a new or changed partition."""
+        """Store a new or changed partition. Every change to a partition goes through here."""
         topic_id, index = record.topic_id, record.partition_id
         partitions, hosted = self._topic(topic_id).partitions, self._hosted
         before = partitions[index].replicas if index in partitions else ()
         partitions[index] = partition
+        self.changed_topics[topic_id] = None
         if partition.replicas == before:
             return
         for broker_id in partition.replicas:
@@ -456,8 +462,10 @@ class MetadataImage:
         for topic in [self.topics[name]] if name else self.topics.values():
             for index, partition in topic.partitions.items():
                 if partition.eligible_leader_replicas or partition.last_known_elr:
-                    change = PartitionChangeRecord(eligible_leader_replicas=[], last_known_elr=[])
-                    topic.partitions[index] = partition.merge(change)
+                    change = PartitionChangeRecord(
+                        index, topic.topic_id, eligible_leader_replicas=[], last_known_elr=[]
+                    )
+                    self._put(change, partition.merge(change))
 
     def _set_config(self, record: ConfigRecord) -> None:
         resource = record.resource_type, record.resource_name

@@ -36,7 +36,7 @@ class Loop:
         """`failed` handles exceptions from `receive`. Without it, they reach the caller."""
         self.node = node
         self.trace = trace
-        self._failed = failed
+        self._failed = node.on_bug = failed
         self.leaving: list[tuple[Message | Unmuted, int]] = []
 
     def turn(self, now: int, arrived: list[tuple[Message, int]]) -> int:

@@ -6,6 +6,7 @@ Versions: 2 to 10. KIPs: KIP-211 (the broker sets the retention time), KIP-320 (
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from minikafka.group.commits import Commit
@@ -69,7 +70,8 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
                 entry.error_code = code
         broker.respond(now, request, response)
 
-    broker.groups.commits.add(Commit(body, records, reply, knows_epochs), now)
+    commit = Commit(body, records, reply, knows_epochs, partial(broker.fail, request))
+    broker.groups.commits.add(commit, now)
     return None
 
 

@@ -67,6 +67,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             shard.fetch(group, body.require_stable) for group in wanted[group_id]
         ],
         reply,
+        lambda shard: shard.knows_committed and not body.require_stable,
     )
 
 

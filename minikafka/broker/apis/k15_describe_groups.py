@@ -49,5 +49,9 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         broker.respond(now, request, DescribeGroupsResponse(groups=groups))
 
     broker.groups.execute_all(
-        now, body.groups, lambda shard, group_id: shard.describe(group_id), reply
+        now,
+        body.groups,
+        lambda shard, group_id: shard.describe(group_id),
+        reply,
+        lambda shard: True,
     )

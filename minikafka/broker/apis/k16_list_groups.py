@@ -39,5 +39,5 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         broker.respond(now, request, response)
 
     broker.groups.execute_all(
-        now, list(broker.groups.shards), lambda shard, _: shard.listed(), reply
+        now, list(broker.groups.shards), lambda shard, _: shard.listed(), reply, lambda shard: True
     )

@@ -45,5 +45,9 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         reply(now, [KafkaError(ErrorCode.UNSUPPORTED_VERSION, DISABLED)] * len(body.group_ids))
     else:
         broker.groups.execute_all(
-            now, body.group_ids, lambda shard, id: shard.consumer_group(id).describe(), reply
+            now,
+            body.group_ids,
+            lambda shard, id: shard.consumer_group(id).describe(),
+            reply,
+            lambda shard: True,
         )
