@@ -232,8 +232,9 @@ class Broker(Node):
             self.emit("config_left_out", **each._asdict())
         traced = self.trace is not None
         self.replicas = ReplicaManager(
-            logs, config, self.image, now, self.emit, traced, self.timers, self.changed, lost_power
-        )
+            logs, config, self.image, now, self.emit, traced, self.timers, self.changed, lost_power,
+            self._note_loss,
+        )  # fmt: skip
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)
         slots = config.max_incremental_fetch_session_cache_slots
@@ -244,6 +245,9 @@ class Broker(Node):
         self.groups.is_observed = self.is_observed
         self.groups.clock_lead_us = self.clock_lead_us
         self._is_open = True
+
+    def _note_loss(self) -> None:
+        """Records may be missing. A stand-alone broker has nobody to tell."""
 
     def stop(self, now: int) -> None:
         self.quorum.close(now)
@@ -385,6 +389,11 @@ class Broker(Node):
     def is_controller(self) -> bool:
         """Whether this node is the active controller."""
         return self.quorum.leads
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether another process has taken over this broker's id."""
+        return False
 
     def is_observed(self, kind: str) -> bool:
         """Whether events of this kind are traced or logged."""
@@ -543,7 +552,7 @@ class Broker(Node):
         topic = self.image.topics.get(GROUP_TOPIC)
         if topic is None:
             return
-        me = self.static.node_id
+        me = None if self.is_replaced else self.static.node_id
         led = [index for index, image in topic.partitions.items() if image.leader == me]
         for index in [index for index in self.groups.shards if index not in led]:
             self.groups.resign(index, now)

@@ -81,6 +81,9 @@ class JoinProblems:
             case ErrorCode.DUPLICATE_BROKER_REGISTRATION:
                 other = self.member.broker_address(node_id)
                 why = f"node.id = {node_id}: another broker has this id, at {other}; {OTHER_ID}"
+            case ErrorCode.STALE_BROKER_EPOCH if self.member.is_replaced:
+                other = self.member.broker_address(node_id)
+                why = f"node.id = {node_id}: the broker at {other} has replaced this process"
             case ErrorCode.INCONSISTENT_CLUSTER_ID:
                 why = f"cluster.id = {cluster_id} in meta.properties: the controllers belong to "
                 why += "another cluster; use another directory, or specify different controllers"

@@ -16,6 +16,7 @@ clients. It has only controller listeners; controller_listener.py lists their AP
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from minikafka.broker.active_controller import ActiveController
@@ -43,6 +44,7 @@ from minikafka.broker.internal_topics import automatic_topic
 from minikafka.broker.join_problems import JoinProblems
 from minikafka.broker.listeners import Endpoint
 from minikafka.broker.registration import (
+    BOOT_ID,
     STOPPED,
     Registration,
     choose_incarnation_id,
@@ -162,6 +164,11 @@ class Member(Broker):
             if self.registration is not None and self.registration.previous_epoch >= 0:
                 write_epoch(self.files, STOPPED, self.registration.previous_epoch)
 
+    def on_disk_error(self) -> None:
+        """After a failed flush, the page cache may drop records although the machine stays up."""
+        with suppress(OSError):
+            self.files.remove(BOOT_ID)
+
     def poll(self, now: int) -> int:
         while True:
             due = super().poll(now) if self._is_open else self.timers.fire(now)
@@ -217,6 +224,9 @@ class Member(Broker):
         self.metadata_offset = end_offset - 1
         self._maybe_open(now)
         if self.registration is not None:
+            if self.is_replaced and self.replicas.cluster is not None:
+                self.replicas.assign_all(now)
+                self._follow_groups(now)
             self.registration.on_metadata(now)
             self._maybe_serve(now)
         if self.controller_registration is not None:
@@ -234,10 +244,11 @@ class Member(Broker):
             steps = self._open_partitions(now, lost_power=self._previous_epoch < 0)
             self.quorum.work(steps, self._on_opened, now)
 
+    def _note_loss(self) -> None:
+        self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
+        write_epoch(self.files, STOPPED, -1)
+
     def _on_opened(self, now: int) -> None:
-        if self.replicas.has_lost_records:
-            self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
-            write_epoch(self.files, STOPPED, -1)
         if self.membership.is_broker:
             self._register(now)
         self._retry_deferred(now)
@@ -293,7 +304,7 @@ class Member(Broker):
         for topic, index, partition in self.image.partitions_of(node_id):
             if partition.directory(node_id) not in (directory, MIGRATING, UNASSIGNED):
                 moved.setdefault(topic.topic_id, []).append(PartitionData(index))
-        if not moved or self.registration is None:
+        if not moved or self.registration is None or self.is_replaced:
             return
         topics = [TopicData(topic_id, partitions) for topic_id, partitions in moved.items()]
         body = AssignReplicasToDirsRequest(
@@ -316,6 +327,10 @@ class Member(Broker):
     def controller_id(self) -> int | None:
         leader_id = self.quorum.leader_id
         return leader_id if leader_id >= 0 else None
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.registration is not None and self.registration.is_replaced
 
     def kraft_version(self) -> int:
         return self.quorum.kraft_version
@@ -567,6 +582,10 @@ class _ClusterView:
     def broker_epoch(self) -> int:
         assert self.member.registration is not None
         return self.member.registration.epoch
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.member.is_replaced
 
     @property
     def controller(self) -> int | None:

@@ -2,10 +2,13 @@
 
       has read the metadata ─► BrokerRegistration ─► epoch 7 ─► BrokerHeartbeat ─► in service
                                      ▲                               │ every 2 s
-                                     └──── the controller no longer knows this epoch
+                                     └──── an operator has unregistered it
 
 Its partitions get their roles only after the controller has unfenced it (`is_fenced` is false). See
 Kafka's BrokerLifecycleManager.
+
+A broker that hangs may be replaced by another process with its id. If it wakes up, it keeps its old
+epoch, so that leaders reject its fetches (KIP-903). It gives up all roles, and stays out.
 
 To shut down, a broker asks for permission in its heartbeats (`leave`), and stops once other brokers
 lead its partitions.
@@ -14,7 +17,9 @@ A restarted broker reports its previous epoch if it cannot have lost any records
 eligible as a leader (KIP-966; see quorum/elections.py).
 
 Differs: Kafka assumes that every unclean stop may have lost records. minikafka assumes so only
-after a reboot. If just the process died, the page cache still holds everything that was written.
+after a reboot. If just the process died, the page cache still holds everything that was written,
+unless a disk error has ended the process.
+Differs: a running broker registers again after it was unregistered. Kafka's must be restarted.
 
 Not done: checking flushed segments at startup, which Kafka does not do either. A replica with a
 damaged or missing older segment can lead again. Consumers then get CORRUPT_MESSAGE or miss records.
@@ -127,12 +132,22 @@ class Registration:
         self.on_unfenced = on_unfenced
         self.on_result = on_result
         self.epoch = -1
+        self._must_register = True
+        self._is_replaced = False
         self.is_fenced = True
         self.is_leaving = False  # waiting for permission to stop
         self._was_unfenced = False
         self._is_busy = False  # a request is in flight
         self._gone_since = 0  # µs; when the controller began to refuse connections
         self._next: Timer | None = None
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether another process has registered under this id since this one did."""
+        found = self.metadata.image.brokers.get(self.request.broker_id)
+        if found is not None and found.incarnation_id != self.request.incarnation_id:
+            self._is_replaced |= self._was_unfenced or 0 <= self.epoch < found.broker_epoch
+        return self._is_replaced
 
     def advance(self, now: int) -> None:
         """Send the next registration or heartbeat now."""
@@ -149,9 +164,10 @@ class Registration:
             self._schedule(now, RETRY_MS)
             return
         body: Any = self.request
-        if self.epoch < 0:
+        if self._must_register and not self.is_replaced:
             body.previous_broker_epoch = self.previous_epoch
         else:
+            self._must_register = False
             body = BrokerHeartbeatRequest(
                 broker_id=self.request.broker_id,
                 broker_epoch=self.epoch,
@@ -171,7 +187,7 @@ class Registration:
         if (
             any(each.in_controlled_shutdown and not each.fenced for each in brokers)
             if not self.is_fenced
-            else 0 <= self.epoch <= self.metadata.metadata_offset
+            else 0 <= self.epoch <= self.metadata.metadata_offset and not self.is_replaced
         ):
             self.advance(now)
 
@@ -186,6 +202,12 @@ class Registration:
         """Whether another active broker can take over. False if all are stopping."""
         brokers = self.metadata.image.brokers.values()
         return any(is_active(each) and each.broker_id != self.request.broker_id for each in brokers)
+
+    @property
+    def _is_unregistered(self) -> bool:
+        """Only the metadata shows whether a stale epoch means a removal or a replacement."""
+        is_known = self.request.broker_id in self.metadata.image.brokers
+        return self.metadata.metadata_offset >= self.epoch and not is_known
 
     def _leave_now(self, now: int) -> None:
         self.is_leaving = False
@@ -207,9 +229,11 @@ class Registration:
                 ErrorCode.STALE_BROKER_EPOCH,
                 ErrorCode.BROKER_ID_NOT_REGISTERED,
             ):
-                self.epoch, self.is_fenced = -1, True
-            self._schedule(now, RETRY_MS)
-        elif self.epoch < 0:
+                self.is_fenced = True
+                self._must_register |= self._is_unregistered
+            self._schedule(now, self.heartbeat_ms if self.is_replaced else RETRY_MS)
+        elif self._must_register:
+            self._must_register = False
             self.epoch = self.previous_epoch = response.broker_epoch
             write_epoch(self.files, self.files.boot_id, self.epoch)
             if self.files.exists(INCARNATION_ID):

@@ -42,6 +42,7 @@ class Machines:
         self.hosts = {host.name: host for host in hosts}
         self.invariants = invariants
         self.voters_may_change = False  # whether a request to remove a voter may still arrive
+        self.unregistered: set[int] = set()
         self._lasting: list[SimulatedBroker] = []  # the targets of the faults that have not ended
         self._links: dict[tuple[str, str], None] = {}  # the links that have had a fault
         self._is_healing = False
@@ -126,7 +127,7 @@ class Machines:
             case "roll":
                 self._roll(host, fault.for_ms)
                 return None
-            case "replace" if not _member(host).membership.listeners and self._may_lose(host):
+            case "replace" if self._is_replaceable(host) and self._may_lose(host):
                 self._replace(host, fault.for_ms)
                 return None
             case _:
@@ -152,6 +153,11 @@ class Machines:
             each.kraft_version == 1 and len(self.invariants.intact(each.voters)) >= 3
             for each in quorums
         )
+
+    def _is_replaceable(self, host: SimulatedBroker) -> bool:
+        """A controller's address is fixed. And two processes would race for an unregistered id."""
+        node_id = host.node.static.node_id
+        return not _member(host).membership.listeners and node_id not in self.unregistered
 
     def _kill(self, host: SimulatedBroker) -> None:
         if host.alive:

@@ -96,7 +96,8 @@ class Operator:
         node_id, invariants = host.node.static.node_id, self.invariants
         member, voters = invariants.members[node_id], invariants.quorum.voters
         match step.what:
-            case "unregister":
+            case "unregister" if host.name in self.machines.hosts:  # not a replacement
+                self.machines.unregistered.add(node_id)
                 invariants.is_weakened = True  # the controller forgets which records it has
                 invariants.distrust(node_id)
                 admin.unregister_broker(node_id)

@@ -29,6 +29,11 @@ class Cluster(Protocol):
         ...
 
     @property
+    def is_replaced(self) -> bool:
+        """Whether another process has taken over this broker's id, and with it all its roles."""
+        ...
+
+    @property
     def controller(self) -> int | None:
         """The node id of the active controller, if it is known."""
         ...

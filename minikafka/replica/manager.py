@@ -80,7 +80,9 @@ class ReplicaManager:
         timers: Timers,
         changed: Callable[[Partition], None],
         lost_power: bool = False,
+        on_loss: Callable[[], None] = lambda: None,
     ) -> None:
+        """`on_loss` must record `has_lost_records` durably, because the evidence goes away."""
         self.logs = logs
         self.config = config
         self.image = image
@@ -97,7 +99,7 @@ class ReplicaManager:
         self.sending = Throttle(config.node_id, *windows)  # as a leader
         self.copying = Throttle(config.node_id, *windows)  # as a follower
         self._throttle()
-        self._checkpointed: dict[TopicPartition, int] = {}
+        self._checkpointed: dict[TopicPartition, int] | None = None
         self._uncreated: dict[tuple[bytes, int], None] = {}  # topic id and index, in order
         self._has_stale_checkpoints = False  # they still list discarded logs
         self._slice_at, self._slice_left = now, LOGS_PER_TURN
@@ -117,11 +119,11 @@ class ReplicaManager:
             for key in [(topic.name, index)]
         )
         """Whether a log was damaged, too short or missing when the broker started."""
+        if self.has_lost_records:
+            on_loss()
         if {*checkpointed, *found} - logs.logs.keys():  # new logs must not inherit their offsets
             logs.checkpoint(now)
-            # The old high watermarks are the only evidence of a loss until the broker records it.
-            if not self.has_lost_records:
-                self._write_high_watermarks()
+            self._write_high_watermarks()
         for topic in image.topics.values():
             self.update(topic, now)
         self._work(now)
@@ -209,12 +211,15 @@ class ReplicaManager:
             partition = Partition(topic.name, index, image, log, emit, restored)
             self._topics[topic.name][index] = partition
             if self.cluster is not None:
+                self.logs.note_new(log)
                 self._assign(partition, image, now)
                 if len(image.replicas) == 1:
                     self._emit_leadership(partition, image)
 
     def _assign(self, partition: Partition, image: PartitionImage, now: int) -> None:
         """Give a partition the role that the image assigns to it."""
+        if self.joined.is_replaced:
+            image = image._replace(leader=NO_LEADER)
         partition.log.is_replicated = len(image.replicas) > 1
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
@@ -326,11 +331,14 @@ class ReplicaManager:
         self.isr_changes = IsrChanges(
             self.node_id, cluster, self.timers, timeout_ms, self._on_isr_result
         )
+        self.assign_all(now)
+        self._shrink_isrs(now)
+        self._checkpoint(now)
+
+    def assign_all(self, now: int) -> None:
         for topic in self.image.topics.values():
             for index, partition in self._topics[topic.name].items():
                 self._assign(partition, topic.partitions[index], now)
-        self._shrink_isrs(now)
-        self._checkpoint(now)
 
     def may_join(self, node_id: int, broker_epoch: int) -> bool:
         """Whether the controller would accept this broker, with this epoch, in an ISR."""
@@ -476,6 +484,8 @@ class ReplicaManager:
             self._throttle_topic(name, changed)
             for partition in self._topics.get(name, {}).values():
                 partition.log.configure(changed)
+                if partition.maybe_advance_high_watermark():  # min.insync.replicas may be lower
+                    self.changed(partition)
 
     def _throttle(self) -> None:
         """Set the replication rate limits from the broker's config."""

@@ -103,6 +103,9 @@ class SimulatedHost:
 
     def _on_disk_fault(self, fault: BaseException) -> None:
         """End the process in the middle of its work. A real one exits on a disk error, too."""
+        if isinstance(fault, OSError) and self.files is not None:
+            self.files.kill_after(None)
+            self.node.on_disk_error()
         self._die("killed", {"error": str(fault)} if isinstance(fault, OSError) else {})
 
     @recorded

@@ -221,6 +221,8 @@ class Driver:
                 self._record("stopped")
         except BaseException as failure:
             self.failure = failure
+            if isinstance(failure, OSError):
+                self.node.on_disk_error()
             raise
         finally:
             self._release()
