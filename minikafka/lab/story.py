@@ -102,14 +102,13 @@ SWARM_SETUP = """
     cluster.group.consumer.min.heartbeat.interval.ms=1000
     cluster.group.consumer.heartbeat.interval.ms=1000
     classic.session.timeout.ms=6000 classic.heartbeat.interval.ms=1000
-    prices.cleanup.policy=compact
+    topics=orders|orders,prices|orders,scratch|orders,prices,scratch prices.cleanup.policy=compact
 """
 SWARM_CHOICES = """
     brokers=3|4|5 controllers=0|1|3
     kraft.version=1 cluster.controller.quorum.auto.join.enable=false|false|true
-    topics=orders,prices|orders,scratch|orders,prices,scratch
     protocols=consumer,consumer|classic,consumer|classic|consumer
-    subscription=orders,prices,scratch|[op].*s
+    subscription=orders|orders,prices,scratch|[op].*s
     burst=3|8
     tail.ms=300|3000
     cluster.broker.session.timeout.ms=2000 cluster.broker.heartbeat.interval.ms=500
@@ -241,18 +240,21 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
     for line in SWARM_CHOICES.splitlines():
         if random.random() < 0.6:
             setup |= _draw(random, line)
-    if "cluster.offsets.retention.minutes" in setup and random.random() < 0.4:
-        setup["idle.ms"] = "66000"
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
-    kinds += random.sample(list(CONSUMER_STEPS), random.randint(0, 2))
+    if random.random() < 0.5:
+        kinds += random.sample(list(CONSUMER_STEPS), random.randint(1, 4))
+        if "cluster.offsets.retention.minutes" in setup and random.random() < 0.6:
+            setup["idle.ms"] = "66000"  # long enough for offsets to expire
     pauses_ms = random.choice(((0, 1, 20, 300, 1_000, 3_000), (0, 1, 3, 5, 8, 30, 200, 1_000)))
     faults, at_ms = [], random.choice((200, 2_000))
     for _ in range(random.randrange(4, 24)):
         at_ms += random.choice(pauses_ms)
         what = random.choice(kinds)
         target, *other = (_argument(random, kind, setup) for kind in STEPS[what].split())
+        if what in LINK_FAULTS:  # at least one end is a node
+            target, *other = random.sample((target, _argument(random, "node", setup)), 2)
         for_ms = int(10 ** random.uniform(1, 4.1)) if what in MACHINE_STEPS else 0
         faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, "".join(other), for_ms))
     return setup, sorted(faults)
@@ -279,7 +281,7 @@ def _argument(random: Random, kind: str, setup: Setup) -> str:
         return ",".join(random.sample(topics, random.randint(1, len(topics))))
     choices: dict[str, Sequence[object]] = {
         "node": [*nodes, *ROLES],
-        "end": [*nodes, *nodes, *ROLES, "producer-1", "producer-2", "consumer-1", "consumer-2"],
+        "end": [*nodes, "producer-1", "producer-2", "consumer-1", "consumer-2"],
         "topic": topics,
         "partition": [f"{name}-{n}" for name in topics for n in range(PARTITIONS)]
         + ["__consumer_offsets-0", "__consumer_offsets-1"],
