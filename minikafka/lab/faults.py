@@ -45,7 +45,7 @@ class Machines:
         self.unregistered: set[int] = set()
         self._lasting: list[SimulatedBroker] = []  # the targets of the faults that have not ended
         self._links: dict[tuple[str, str], None] = {}  # the links that have had a fault
-        self._is_healing = False
+        self._is_healing = self._is_rolling = False
 
     def find(self, name: str) -> SimulatedBroker | None:
         """The machine with this name or role, if there is one."""
@@ -124,7 +124,7 @@ class Machines:
                 host.kill()
             case "stop":
                 host.close()
-            case "roll":
+            case "roll" if not self._is_rolling:
                 self._roll(host, fault.for_ms)
                 return None
             case "replace" if self._is_replaceable(host) and self._may_lose(host):
@@ -178,14 +178,16 @@ class Machines:
 
     def _roll(self, first: SimulatedBroker, wait_ms: int) -> None:
         """Restart every node in turn, and wait up to `wait_ms` for each one to come back."""
-        names = list(self.hosts)
+        self._is_rolling, names = True, list(self.hosts)
         start = [*self.hosts.values()].index(first)
         for name in names[start:] + names[:start]:
             host = self.hosts[name]
             if host.alive:
                 host.close()
                 self.restart(host)
-                self.sim.run_until(partial(is_in_service, host.node), wait_ms)
+                is_back = partial(self.invariants.is_current, host.node.static.node_id)
+                self.sim.run_until(is_back, wait_ms)
+        self._is_rolling = False
 
     def _replace(self, old: SimulatedBroker, asleep_ms: int) -> None:
         """Hang a broker and start a new machine with its id. Once that has registered, the old

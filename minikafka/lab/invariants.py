@@ -173,17 +173,18 @@ class Invariants:
             self._check_majority(quorum)
 
     def _check_majority(self, quorum: Raft) -> None:
-        """Check the voters that have committed the latest record. A lost disk may have had it."""
-        voters = quorum.log.history.before(quorum.high_watermark).voters
-        ends = {each: self.members[each].quorum.flushed_end_offset for each in self.intact(voters)}
-        if (
-            len(voters) - sum(end < quorum.high_watermark for end in ends.values())
-            < voters.majority
-        ):
-            raise Violation(
-                f"MajorityReachedHighWatermark: {quorum} considers {quorum.high_watermark} records "
-                f"committed, but the voters have {ends} on their disks"
-            )
+        """During a voter change, either set may have committed. A lost disk may have had it."""
+        offset = quorum.high_watermark
+        for voters in quorum.log.history.before(offset).voters, quorum.voters:
+            ends = {
+                each: self.members[each].quorum.flushed_end_offset for each in self.intact(voters)
+            }
+            if len(voters) - sum(end < offset for end in ends.values()) >= voters.majority:
+                return
+        raise Violation(
+            f"MajorityReachedHighWatermark: {quorum} considers {offset} records committed, but "
+            f"the voters have {ends} on their disks"
+        )
 
     def _check_leader(self, key: Key, epoch: int, name: str) -> None:
         leader = self._leaders.setdefault((key, epoch), name)
