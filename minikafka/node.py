@@ -206,7 +206,7 @@ class Node:
     def stop(self, now: int) -> None:
         """Called once at a clean shutdown, but not after a crash."""
 
-    def fail(self, request: Request, error: Exception) -> None:
+    def report_bug(self, request: Request, error: Exception) -> None:
         """Treat an exception in work that a request has deferred like one in `receive`."""
         if self.on_bug is None:
             raise error

@@ -76,7 +76,8 @@ class Operator:
                 self.invariants.is_weakened |= len(replicas) != 3
                 admin.reassign_partitions({tp: replicas})
             case "cancel":
-                admin.reassign_partitions(dict.fromkeys([*admin.list_reassignments()] or [tp]))
+                moving: list[tuple[str, int]] = [*admin.list_reassignments()]
+                admin.reassign_partitions(dict.fromkeys(moving or [tp]))
             case "elect":
                 admin.elect_leaders([tp])
             case "elect-unclean":

@@ -169,10 +169,8 @@ CUT_OFF = """
     5000 cut broker-1 broker-3 for 24000
 """
 ONE_AFTER_ANOTHER = """
-    5000 cut broker-1 broker-2 for 12000
-    5000 cut broker-1 broker-3 for 12000
-    18000 cut broker-2 broker-1 for 12000
-    18000 cut broker-2 broker-3 for 12000
+    5000 stop broker-1 for 100
+    5020 stop broker-2 for 100
 """
 ANSWERS_ARE_LOST = """
     3000 loss broker-1 producer-1 for 9000
@@ -199,15 +197,15 @@ ANSWERS_ARE_LOST = """
             KILL,
         ),
         (
-            "AcknowledgedIsReadable",
+            "lost-write",
             "broker.delayed_produce.Waiting.outcome",
             answer_at_once,
             1,
             CUT_OFF,
         ),
-        ("NothingTwice", "log.log.Producers", KnowsNoProducers, 2, ANSWERS_ARE_LOST),
-        ("OrderPerKey", "producer.sender.partition_of_key", take_turns, 2, KILL),
-        ("CommittedOffsetsAreKept", "group.shard.Offsets", KeepsTheFirst, 2, KILL),
+        ("duplicate", "log.log.Producers", KnowsNoProducers, 2, ANSWERS_ARE_LOST),
+        ("nonmonotonic-send", "producer.sender.partition_of_key", take_turns, 2, KILL),
+        ("lost-commit", "group.shard.Offsets", KeepsTheFirst, 2, KILL),
     ],
 )
 def test_an_invariant_catches(

@@ -64,6 +64,7 @@ class Machine:
         self.files = MemoryFiles()
         self.broker: Broker | None = None
         self.broker_epoch = -1
+        self.is_replaced = False
         self.applied = 0  # changes of the metadata
         self.controller = CONTROLLER
         self.peers = self

@@ -70,7 +70,7 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
                 entry.error_code = code
         broker.respond(now, request, response)
 
-    commit = Commit(body, records, reply, knows_epochs, partial(broker.fail, request))
+    commit = Commit(body, records, reply, knows_epochs, partial(broker.report_bug, request))
     broker.groups.commits.add(commit, now)
     return None
 

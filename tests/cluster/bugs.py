@@ -1,0 +1,77 @@
+"""Bugs that minikafka once had. Each function puts one back, so that the search can find it."""
+
+from __future__ import annotations
+
+from minikafka.broker.member import Member
+from minikafka.broker.registration import Registration
+from minikafka.group.classic import ClassicGroup
+from minikafka.log.directory import LogDirectory
+from minikafka.quorum.follower import Follower
+from minikafka.quorum.image import MetadataImage
+from minikafka.wire.errors import ErrorCode, KafkaError
+
+
+def frozen_isr(patch):
+    """A leader does not learn that ClearElrRecord has raised the partition epoch."""
+
+    def clear_elr(self, name, clear=MetadataImage._clear_elr):
+        before = dict(self.changed_topics)
+        clear(self, name)
+        self.changed_topics = before
+
+    patch.setattr(MetadataImage, "_clear_elr", clear_elr)
+
+
+def replaced_broker(patch):
+    """A replaced broker goes on fetching, with an epoch that matches every epoch."""
+
+    def on_response(self, now, response, handle=Registration._on_response):
+        handle(self, now, response)
+        if getattr(response, "error_code", 0) == ErrorCode.STALE_BROKER_EPOCH:
+            self.epoch, self._must_register = -1, True
+
+    patch.setattr(Registration, "_on_response", on_response)
+    patch.setattr(Registration, "is_replaced", False)
+
+
+def removed_voter(patch):
+    """A node keeps asking a leader whose address it does not know."""
+
+    def on_fetched(self, now, node_id, response, handle=Follower._on_fetched):
+        handle(self, now, node_id, response)
+        has_failed = isinstance(response, KafkaError)
+        self._doubts_leader = has_failed and response.code != ErrorCode.NETWORK_EXCEPTION
+
+    def controller_address(self, node_id):
+        address = self.quorum.address_of(node_id)
+        return address and f"{address[0]}:{address[1]}"
+
+    patch.setattr(Follower, "_on_fetched", on_fetched)
+    patch.setattr(Member, "controller_address", controller_address)
+
+
+def old_subscription(patch):
+    """A loaded group keeps each member as its first record describes it."""
+
+    def apply(self, value, apply=ClassicGroup.apply):
+        is_loaded, self.shard.is_loaded = self.shard.is_loaded, True
+        apply(self, value)
+        self.shard.is_loaded = is_loaded
+
+    patch.setattr(ClassicGroup, "apply", apply)
+
+
+def missing_log(patch):
+    """Only the periodic checkpoint shows that a log has existed."""
+    patch.setattr(LogDirectory, "note_new", lambda self, log: None)
+
+
+def trusted_after_failed_flush(patch):
+    """A broker that has exited on a disk error claims to have all its records."""
+    patch.setattr(Member, "on_disk_error", lambda self: None)
+
+
+BUGS = {
+    each.__name__: each
+    for each in (frozen_isr, replaced_broker, removed_voter, old_subscription, missing_log)
+}
