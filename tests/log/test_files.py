@@ -269,7 +269,9 @@ def test_the_metadata_log_does_not_wait_for_other_background_work(real: RealFile
     gate = threading.Event()
     busy = real.in_background(lambda: gate.wait(60))
     real.make_directory("__cluster_metadata-0")
-    real.open("__cluster_metadata-0/00000000000000000000.log").begin_flush().result()
+    is_flushed = real.open("__cluster_metadata-0/00000000000000000000.log").flush_later()
+    while not is_flushed():
+        assert not busy.done()
     assert not busy.done()
     gate.set()
 
