@@ -200,7 +200,7 @@ class DelayedFetch:
             self.unknown = unknown
         # A client that keeps fetching a deleted topic must not spin, so respond early only if a
         # partition has just disappeared, or if all are unknown.
-        if len(unknown) > len(self.unknown) or len(unknown) == len(self.context.wanted):
+        if len(unknown) > len(self.unknown) or len(unknown) == self.context.count:
             self.early_reason = self.early_reason or unknown_reason
         if self.in_old_segment is not None and size < self.min_bytes:
             self.early_reason = self.early_reason or {
@@ -224,7 +224,7 @@ class DelayedFetch:
         return (
             self.size_bytes >= self.min_bytes
             or bool(self.early_reason)
-            or not self.context.wanted
+            or not self.context.count
             or self.deadline <= self.since
         )
 

@@ -200,6 +200,7 @@ class SessionlessFetch:
 
     def __init__(self, wanted: Collection[Wanted]) -> None:
         self.wanted = wanted
+        self.count = len(wanted)  # with the idle partitions of a session
 
     def active(self) -> Collection[Wanted]:
         """The partitions to read, in order."""
@@ -239,7 +240,8 @@ class IncrementalFetch(SessionlessFetch):
     """A fetch within a session: reads the session's partitions, and reports only changes."""
 
     def __init__(self, session: FetchSession) -> None:
-        super().__init__(session.wanted.values())
+        super().__init__(())
+        self.count = len(session.wanted)
         self.session = session
         self.epoch = session.epoch
 
