@@ -200,7 +200,11 @@ class SessionlessFetch:
 
     def __init__(self, wanted: Collection[Wanted]) -> None:
         self.wanted = wanted
-        self.count = len(wanted)  # with the idle partitions of a session
+
+    @property
+    def count(self) -> int:
+        """The number of partitions, including the idle ones of a session."""
+        return len(self.wanted)
 
     def active(self) -> Collection[Wanted]:
         """The partitions to read, in order."""
@@ -241,13 +245,16 @@ class IncrementalFetch(SessionlessFetch):
 
     def __init__(self, session: FetchSession) -> None:
         super().__init__(())
-        self.count = len(session.wanted)
         self.session = session
         self.epoch = session.epoch
 
     @property
     def is_superseded(self) -> bool:
         return self.session.epoch != self.epoch
+
+    @property
+    def count(self) -> int:
+        return len(self.session.wanted)
 
     def active(self) -> Collection[Wanted]:
         return sorted(self.session.active, key=attrgetter("rank"))
