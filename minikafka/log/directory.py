@@ -39,6 +39,8 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 LOGS_PER_TURN = 100
 """How many logs a broker opens, creates or renames before it handles requests again."""
+EPOCHS_PER_TURN = 25
+"""In how many logs a request or response begins or truncates a leader epoch in one turn."""
 RETENTIONS_PER_TURN = 10
 """From how many logs retention deletes segments in one turn. Each needs several flushes."""
 RECOVERY_BYTES_PER_LOG = 1 << 16

@@ -25,11 +25,12 @@ Not done: multiple fetchers per leader (num.replica.fetchers).
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from minikafka.log.directory import LOGS_PER_TURN
+from minikafka.log.directory import EPOCHS_PER_TURN
 from minikafka.node import MS, NEVER
 from minikafka.replica.partition import Partition
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -199,24 +200,26 @@ class Fetcher:
         self._session_id = response.session_id
         has_session = response.session_id != NO_SESSION
         self._session_epoch = self._session_epoch % LAST_EPOCH + 1 if has_session else FULL
-        results = [
+        results = deque(
             (topic.topic or topic.topic_id, result)
             for topic in response.responses
             for result in topic.partitions
-        ]
+        )
         self._handle_results(results, now)
 
-    def _handle_results(self, results: list[tuple[TopicKey, PartitionData]], now: int) -> None:
-        """Handle a slice of the results in each turn. A new epoch writes files in every log."""
+    def _handle_results(self, results: deque[tuple[TopicKey, PartitionData]], now: int) -> None:
+        """Handle the results, in several turns if many logs have to rewrite their epochs."""
         failed: list[Partition] = []
         out_of_range: list[Partition] = []
-        was_truncated = False
-        for topic, result in results[:LOGS_PER_TURN]:
+        was_truncated, rewritten = False, 0
+        while results and rewritten < EPOCHS_PER_TURN:
+            topic, result = results.popleft()
             found = self.replicas.find(topic, result.partition_index)
             if found is None or self.partitions.get(found) != found.leader_epoch:
                 continue  # the leader or the epoch has changed since the request
             if found in self._paused:
                 continue
+            saved_epoch = found.log.epochs.saved
             if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
                 out_of_range.append(found)
             elif result.error_code != ErrorCode.NONE:
@@ -226,13 +229,14 @@ class Fetcher:
                 was_truncated |= self._truncate(found, end.epoch, end.end_offset, now)
             elif not self._append(found, result, now):
                 failed.append(found)
+            rewritten += found.log.epochs.saved != saved_epoch
         if was_truncated:
             self.replicas.logs.checkpoint_recovery_points(now)  # before any new appends
         self._pause(failed, now)
         if out_of_range:
             self._request_start_offsets(out_of_range, now)
-        if rest := results[LOGS_PER_TURN:]:
-            self.replicas.timers.at(now + 1, partial(self._handle_results, rest))
+        if results:
+            self.replicas.timers.at(now + 1, partial(self._handle_results, results))
         else:
             self._is_busy = False
             self._send_soon(now)

@@ -25,8 +25,10 @@ SLICE = 4
 
 @pytest.fixture
 def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in "log.directory", "replica.manager", "replica.fetcher", "broker.apis.k00_produce":
+    for module in "log.directory", "replica.manager":
         monkeypatch.setattr(f"minikafka.{module}.LOGS_PER_TURN", SLICE)
+    for module in "replica.fetcher", "broker.apis.k00_produce":
+        monkeypatch.setattr(f"minikafka.{module}.EPOCHS_PER_TURN", SLICE)
 
 
 def watch(sim: mk.Simulator, files: Any, method: str) -> list[tuple[int, str]]:

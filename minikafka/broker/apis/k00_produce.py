@@ -18,7 +18,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Any
 
 from minikafka.broker.delayed_produce import DelayedProduce, Waiting
-from minikafka.log.directory import LOGS_PER_TURN
+from minikafka.log.directory import EPOCHS_PER_TURN
 from minikafka.log.validate import NotOneBatch, RecordsRefused
 from minikafka.node import Closed, Request, Response
 from minikafka.quorum.quotas import PRODUCER_BYTE_RATE
@@ -129,9 +129,9 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
         and partition.leadership is not None
         and partition.log.epochs.saved != partition.leader_epoch
     ]
-    if len(unprepared) <= LOGS_PER_TURN:
+    if len(unprepared) <= EPOCHS_PER_TURN:
         return False
-    for partition in unprepared[:LOGS_PER_TURN]:
+    for partition in unprepared[:EPOCHS_PER_TURN]:
         partition.log.begin_epoch(partition.leader_epoch, partition.log.log_end_offset)
 
     def resume(now: int) -> None:
