@@ -1,6 +1,7 @@
 # make lab         set up, then open the course's contents page in JupyterLab
 # make check       for while you work: linters, types, the machines, one notebook (a minute)
 # make test        everything: real clients, browsers and Apache Kafka too, where they are present
+# make soak        the long runs: 2,000 fault seeds, kill rounds, many partitions (about an hour)
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make notebooks   execute the notebooks again and keep their outputs
@@ -25,7 +26,7 @@ BIN := $(VENV)/bin
 VERSIONS := $(if $(NEWEST),newest)
 SEED ?= 7
 
-.PHONY: setup ready lock lab check test newest test-lowest notebooks site figures fidelity size \
+.PHONY: setup ready lock lab check test soak newest test-lowest notebooks site figures fidelity size \
 	bench sim apache-kafka
 
 setup:
@@ -69,6 +70,10 @@ check: ready
 
 test: ready
 	$(PYTEST) $(ARGS)
+
+# One test at a time, because some of them measure how long a broker is silent.
+soak: ready
+	$(BIN)/pytest -s --timeout 7200 $(wildcard tests/soak/test_*.py) $(ARGS)
 
 notebooks: ready
 	$(BIN)/python tools/notebooks.py $(ARGS)

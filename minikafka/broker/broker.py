@@ -149,7 +149,7 @@ class Broker(Node):
         self.advertised_at: dict[str, Endpoint] = {}
         """Advertised endpoints by listener address (a channel's `server`). The driver sets them."""
         self.timers = Timers()
-        self.purgatory = Purgatory(self.timers)
+        self.purgatory = Purgatory(self.timers, self.report_bug)
         self.refusals = Refusals()
         self.mutes = Mutes(self.timers, self.outbox)
         self._changed: dict[Partition, int] = {}  # this turn's changes and their causes

@@ -87,7 +87,6 @@ FORWARD_TIMEOUT_MS = 30_000
 PAUSE_MS = 20
 ASSIGN_PAUSE_MS = 500
 ALTER_CONFIGS = 44
-MAX_REFUSED_TOPICS = 1_000
 FIRST_SERVER = -2
 """The placeholder node id of the first of `controller.quorum.bootstrap.servers`, whose real id is
 unknown. The next server gets -3, and so on."""
@@ -120,7 +119,7 @@ class Member(Broker):
         """Requests that arrived before the node was ready. A channel delivers one at a time."""
         self._has_caught_up = False
         self._is_serving = False
-        self._refused_topics: set[str] = set()
+        self._refused_topics: set[str] = set()  # only internal topics, so at most three
         self._enveloped: dict[Channel, Enveloped] = {}
         self._deciding: dict[Channel, Forwarded] = {}
         """This controller's own clients' requests. It forwards them if it is deposed meanwhile."""
@@ -538,8 +537,6 @@ class Member(Broker):
         new_topic = automatic_topic(name, self.config, is_alone=is_alone)
         if new_topic.replication_factor > count:
             if name not in self._refused_topics:  # clients retry repeatedly
-                if len(self._refused_topics) >= MAX_REFUSED_TOPICS:
-                    self._refused_topics.clear()
                 self._refused_topics.add(name)
                 why = (
                     f"it needs {new_topic.replication_factor} replicas; registered brokers: {count}"

@@ -15,17 +15,18 @@ DelayedOperationPurgatory.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from typing import Any, NamedTuple, Protocol
 
-from minikafka.node import Channel
+from minikafka.node import Channel, Request
 from minikafka.timers import Timer, Timers
 
 
 class Delayed(Protocol):
     """A request that waits (Kafka's DelayedOperation). It sends its own response."""
 
+    request: Request
     channel: Channel
     deadline: int
 
@@ -54,8 +55,12 @@ class Purgatory:
     A channel has at most one: its next request is not served until this one completes.
     """
 
-    def __init__(self, timers: Timers) -> None:
+    def __init__(
+        self, timers: Timers, on_bug: Callable[[Request, Exception], None] | None = None
+    ) -> None:
+        """`on_bug` gets an operation's unexpected exception, so that only its request fails."""
         self._timers = timers
+        self._on_bug = on_bug
         self._watched: dict[Hashable, dict[Delayed, None]] = {}  # dicts as ordered sets
         self._parked: dict[Channel, _Parked] = {}
 
@@ -88,8 +93,12 @@ class Purgatory:
 
     def wake(self, operation: Delayed, keys: list[Hashable], now: int) -> None:
         """Try to complete an operation whose watched keys have changed."""
-        if operation.try_complete(now, keys):
-            self._remove(operation)
+        try:
+            if not operation.try_complete(now, keys):
+                return
+        except Exception as error:
+            self._fail(operation, error)
+        self._remove(operation)
 
     def forget(self, channel: Channel, now: int) -> None:
         """Drop a closed channel's operation."""
@@ -99,8 +108,16 @@ class Purgatory:
             self._remove(operation)
 
     def _expire(self, operation: Delayed, now: int) -> None:
-        operation.expire(now)
+        try:
+            operation.expire(now)
+        except Exception as error:
+            self._fail(operation, error)
         self._remove(operation)
+
+    def _fail(self, operation: Delayed, error: Exception) -> None:
+        if self._on_bug is None:
+            raise error
+        self._on_bug(operation.request, error)
 
     def _remove(self, operation: Delayed) -> None:
         _, keys, timer = self._parked.pop(operation.channel)

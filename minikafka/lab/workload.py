@@ -25,6 +25,8 @@ WRITES_PER_MS = 0.005
 """The send rate of each of the two producers."""
 READ_MS = 250
 """How often each consumer polls and commits."""
+BACKLOG_MS = 20
+"""The same while more records are waiting."""
 ID_IN_USE = (ErrorCode.UNRELEASED_INSTANCE_ID, ErrorCode.FENCED_INSTANCE_ID)
 """A static member gets these while the group still counts its previous process."""
 
@@ -166,7 +168,8 @@ class Workload:
         if records or name in self._uncommitted:
             self._uncommitted.discard(name)
             consumer.commit_async(callback=noted)
-        self.sim.call_later(READ_MS, lambda: self.read(consumer))
+        is_behind = len(records) == consumer.config.max_poll_records
+        self.sim.call_later(BACKLOG_MS if is_behind else READ_MS, lambda: self.read(consumer))
 
     def change_group(self, step: Fault) -> None:
         """Carry out a consumer's step. Skip it if it is not possible now."""

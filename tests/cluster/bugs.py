@@ -71,7 +71,11 @@ def trusted_after_failed_flush(patch):
     patch.setattr(Member, "on_disk_error", lambda self: None)
 
 
-BUGS = {
-    each.__name__: each
-    for each in (frozen_isr, replaced_broker, removed_voter, old_subscription, missing_log)
+FOUND_AS = {
+    "frozen_isr": "Recovery",
+    "replaced_broker": "StrongIsr",
+    "removed_voter": "Recovery",
+    "old_subscription": "lost-commit",
+    "missing_log": "StrongIsr",
 }
+"""The check that fails in each bug's story, in tests/scenarios/chaos/."""

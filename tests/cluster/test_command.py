@@ -37,3 +37,31 @@ def test_wrong_seeds_are_refused(seeds: str) -> None:
     done = CliRunner().invoke(chaos, ["--seeds", seeds])
     assert done.exit_code == 2
     assert "Invalid value for '--seeds'" in done.output
+
+
+def test_a_swarm_story_is_a_fault_file_that_replays_alone(tmp_path, monkeypatch):
+    runs = []
+    monkeypatch.setattr(Chaos, "outcome", lambda self: runs.append((self.setup, self.faults)))
+    printed = CliRunner().invoke(chaos, ["--swarm", "--seeds", "17"]).output
+    assert printed.startswith("seed = 17\n")
+    for encoding in "utf-8", "utf-8-sig", "utf-16":
+        (tmp_path / "faults").write_text(f"# mine\n{printed}\n", encoding, newline="\r\n")
+        done = CliRunner().invoke(chaos, ["--faults", str(tmp_path / "faults")])
+        assert (done.exit_code, done.output, runs[-1]) == (0, printed, runs[0])
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("\n5 kill broker1 for 9", "line 2: not a fault: 5 kill broker1 for 9; expected kill NODE"),
+        ("5 kill broker-9", "5 kill broker-9: the nodes are broker-1, broker-2, broker-3"),
+        ("soon kill broker-1", "expected a time in ms and one of kill, power"),
+        ("brokerz = 3", "unknown setting brokerz"),
+        ("cluster.num.partitions = many", "num.partitions"),
+    ],
+)
+def test_a_wrong_fault_file_is_explained(tmp_path, text, message):
+    (tmp_path / "faults").write_text(text)
+    done = CliRunner().invoke(chaos, ["--seeds", "3", "--faults", str(tmp_path / "faults")])
+    assert done.exit_code == 1
+    assert message in done.output

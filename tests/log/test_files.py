@@ -234,6 +234,19 @@ def test_the_lock_keeps_other_processes_out(real: RealFiles) -> None:
     subprocess.run([sys.executable, "-c", claim], check=True)
 
 
+def test_the_lock_and_javas_exclude_each_other(real: RealFiles) -> None:
+    path = f"{real.root}/.lock"
+    java = f"import fcntl; f = open({path!r}, 'w'); fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)"
+    command = [sys.executable, "-c", f"{java}; print(flush=True); input()"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        holder.stdout.readline()
+        with pytest.raises(BlockingIOError):
+            real.lock()
+        holder.communicate(b"\n")
+    real.lock()
+    assert b"BlockingIOError" in subprocess.run(command, input=b"\n", capture_output=True).stderr
+
+
 def test_a_full_disk_is_reported_with_the_name_of_the_file(
     real: RealFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.runtime.disk import MemoryFiles
+from minikafka.runtime.disk import Killed, MemoryFiles
 
 
 def test_a_crash_forgets_what_was_not_flushed() -> None:
@@ -125,3 +125,42 @@ def test_rot_changes_a_flushed_byte() -> None:
     file.flush()
     disk.rot("a", 1)
     assert disk.read("a") == bytes([ord("a"), ord("b") ^ 0xFF, ord("c")])
+
+
+def test_a_kill_between_operations_loses_the_appends_of_its_turn() -> None:
+    files = MemoryFiles()
+    files.kill_after(2)
+    log = files.open("log")
+    log.append(b"written")
+    files.write_out()
+    log.append(b" queued")
+    files.make_directory("done")
+    with pytest.raises(Killed):
+        files.make_directory("not done")
+    assert (files.list(), files.read("log")) == (["done", "log"], b"written")
+
+
+def test_a_failed_flush_loses_the_unflushed_data() -> None:
+    files = MemoryFiles()
+    log = files.open("log")
+    log.append(b"safe")
+    log.flush()
+    log.append(b" dirty")
+    files.fail_flush()
+    with pytest.raises(OSError, match="Errno 5"):
+        log.flush()
+    assert files.read("log") == b"safe"
+
+
+@pytest.mark.parametrize(("now", "kept"), [(4_999, b""), (5_000, b"before")])
+def test_a_slow_flush_covers_what_was_written_when_it_began(now: int, kept: bytes) -> None:
+    files, clock = MemoryFiles(), [0]
+    files.slow_down(5, lambda: clock[0])
+    log = files.open("log")
+    log.append(b"before")
+    is_done = log.flush_later()
+    log.append(b" after")
+    clock[0] = now
+    assert is_done() == bool(kept)
+    files.crash()
+    assert files.read("log") == kept

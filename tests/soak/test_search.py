@@ -1,0 +1,47 @@
+"""The whole fault search: it passes, it reaches the code, and it finds the bugs of the past."""
+
+import json
+import subprocess
+import sys
+from multiprocessing import get_context
+
+import pytest
+
+from minikafka.cli.chaos import play
+from tests.cluster import bugs
+
+COVERED = {"quorum": 85, "replica": 85, "group": 80, "log": 80}
+HUNDRED_SEEDS = "from minikafka.cli.chaos import play\nfor seed in range(100): play(seed, True)"
+
+
+@pytest.mark.parametrize("options", ["--swarm --seeds 0:2000", "--seeds 0:1000"])
+def test_all_seeds_pass(options):
+    subprocess.run([sys.executable, "-m", "minikafka", "chaos", *options.split()], check=True)
+
+
+def test_a_hundred_seeds_reach_most_lines(tmp_path):
+    (tmp_path / "seeds.py").write_text(HUNDRED_SEEDS)
+    coverage = [sys.executable, "-m", "coverage"]
+    subprocess.run([*coverage, "run", "--source=minikafka", "seeds.py"], cwd=tmp_path, check=True)
+    for folder, least in COVERED.items():
+        files = [f"--include=*/minikafka/{folder}/*", "--omit=*/dump.py,*/regex.py"]
+        report = subprocess.check_output([*coverage, "json", "-qo-", *files], cwd=tmp_path)
+        percent = json.loads(report)["totals"]["percent_covered"]
+        print(f"{folder}/: {percent:.1f} % of the lines")
+        assert percent >= least
+
+
+def play_with(name, seed):
+    with pytest.MonkeyPatch.context() as patch:
+        getattr(bugs, name)(patch)
+        return play(seed, True)
+
+
+@pytest.mark.parametrize("name", bugs.FOUND_AS)
+def test_the_search_finds(name):
+    with get_context("fork").Pool() as pool:
+        runs = [pool.apply_async(play_with, (name, seed)) for seed in range(2_000)]
+        seed, failure = next((each for run in runs if (each := run.get())[1]), (None, None))
+    print(f"{name}: seed {seed}: {failure}")
+    assert failure is not None
+    assert play(seed, True) == (seed, None)
