@@ -310,3 +310,4 @@ class Chaos(Workload):
                     history.compacted.add(topic.name)
         for anomaly in history.anomalies():
             raise Violation(anomaly)
+        invariants.check_groups()

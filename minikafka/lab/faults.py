@@ -103,14 +103,12 @@ class Machines:
                 files.kill_after(int(fault.other))
                 return partial(self._repair, host)
             case "lose-log" if files.exists(fault.other) and self._may_lose(host):
-                self._kill(host)
-                files.operations_left = None
-                files.remove(fault.other)
+                self._lose(host, [fault.other])
+            case "lose-segment" if files.exists(fault.other) and self._may_lose(host):
+                segments = [name for name in files.list(fault.other) if name.endswith(".log")]
+                self._lose(host, [f"{fault.other}/{name}" for name in segments[-1:]])
             case "lose-disk" if self._may_lose_vote(host) and self._may_lose(host):
-                self._kill(host)
-                files.operations_left = None
-                for name in files.list():
-                    files.remove(name)
+                self._lose(host, files.list())
             case _ if not host.alive:
                 return None
             case "fail-flush" if self._may_lose(host):
@@ -159,9 +157,12 @@ class Machines:
         node_id = host.node.static.node_id
         return not _member(host).membership.listeners and node_id not in self.unregistered
 
-    def _kill(self, host: SimulatedBroker) -> None:
+    def _lose(self, host: SimulatedBroker, paths: list[str]) -> None:
         if host.alive:
             host.kill()
+        host.files.kill_after(None)
+        for path in paths:
+            host.files.remove(path)
 
     def _black_out(self, host: SimulatedBroker) -> End:
         """Lose power, and tell nobody: connections are reset only when the machine is back."""

@@ -9,8 +9,10 @@
       LeaderInIsr              the leader of a partition is in its ISR
       WeakIsr                  a leader's ISR has all records that this leader has committed
       StrongIsr                the controller's ISR has all records that any leader has committed
+      LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
-The last four inspect several brokers at once, which no broker can do. The names come from the TLA+
+The last one is checked only at the end. The four before it inspect several brokers at once, which
+no broker can do. The other names come from the TLA+
 specification of Kafka replication and from Kafka's Raft simulation test.
 
 The operator can give up a partition's records, by allowing unclean elections, or by weakening the
@@ -26,6 +28,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple, cast
 
 from minikafka.broker.member import Member
+from minikafka.group.classic import ClassicGroup, State
+from minikafka.group.shard import Shard
 from minikafka.log.checkpoint import META_PROPERTIES
 from minikafka.log.log import Log
 from minikafka.quorum.cluster import Cluster
@@ -252,6 +256,23 @@ class Invariants:
                     f"{partition.log.log_end_offset} of {offset} committed records"
                 )
 
+    def check_groups(self) -> None:
+        """Load each shard again. A classic rebalance in progress is only in memory."""
+        for member in self.members.values():
+            for live in member.groups.shards.values() if member._is_open else ():
+                loaded = Shard(member.groups, live.log)
+                while loaded._position < live.log.log_end_offset:
+                    loaded._load_next(live.log.log_end_offset)
+                for name, group in live.groups.items() if live.is_loaded else ():
+                    if group.state in (State.PREPARING, State.COMPLETING):
+                        continue
+                    before, after = _stored(live, name), _stored(loaded, name)
+                    if before != after:
+                        raise Violation(
+                            f"LoadedGroupsAreEqual: {member.name} has {before} for group {name}, "
+                            f"but its log has {after}"
+                        )
+
     def recovered(self, node_id: int) -> bool:
         """Whether a node is in the ISR of all its partitions, and no disk fault is due."""
         host = self.hosts[node_id]
@@ -275,6 +296,15 @@ class Invariants:
             return True
         registered = self.image.brokers.get(node_id)
         return is_in_service(member) and registered is not None and is_active(registered)
+
+
+def _stored(shard: Shard, name: str) -> object:
+    """A group's members and offsets."""
+    group, members = shard.groups.get(name), list[Any]()
+    if group is not None:
+        described = shard.describe(name) if isinstance(group, ClassicGroup) else group.describe()
+        members = sorted(described.members, key=lambda each: each.member_id)
+    return members, {tp: each.value for tp, each in shard.offsets.of(name).items()}
 
 
 def read_batches(log: Log, offset: int, end: int) -> Iterator[tuple[bytes, int, BatchHeader]]:

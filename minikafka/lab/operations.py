@@ -12,6 +12,7 @@ from minikafka.admin import Admin, NewTopic
 from minikafka.lab.faults import Machines
 from minikafka.lab.story import PARTITIONS, SCRATCH, TOPIC, Fault
 from minikafka.lab.workload import GROUP, Workload
+from minikafka.log.directory import LOGS_PER_TURN
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.types import uuid_text
 
@@ -51,6 +52,10 @@ class Operator:
                 admin.create_topics([NewTopic(step.target, partitions=2, replication_factor=3)])
                 if step.what == "create-delete":
                     admin.delete_topics([step.target])
+            case "toggle-wide" if step.target in self.invariants.image.topics:
+                admin.delete_topics([step.target])
+            case "toggle-wide":  # so many partitions that a broker needs several turns
+                admin.create_topics([NewTopic(step.target, LOGS_PER_TURN + 5, 3)])
             case "recreate":
                 with suppress(KafkaError):
                     admin.delete_topics([SCRATCH])

@@ -54,10 +54,10 @@ MACHINE_STEPS = {
     **dict.fromkeys(LINK_FAULTS, "end end"),
     "kill-writing": "node count",
     "slow-flush": "node ms",
-    "lose-log": "node partition",
+    **dict.fromkeys(("lose-log", "lose-segment"), "node partition"),
 }
 OPERATOR_STEPS = {
-    **dict.fromkeys(("create", "create-delete"), "new-topic"),
+    **dict.fromkeys(("create", "create-delete", "toggle-wide"), "new-topic"),
     **dict.fromkeys(("cancel", "elect"), "partition"),
     **dict.fromkeys(("recreate", "grow", "elect-unclean"), "scratch"),
     **dict.fromkeys(("add-voter", "remove-voter", "unregister"), "node"),

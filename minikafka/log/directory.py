@@ -31,8 +31,9 @@ from minikafka.log import checkpoint, names
 from minikafka.log.checkpoint import Emit, TopicPartition
 from minikafka.log.cleaner import Cleaner
 from minikafka.log.config import LogConfig
+from minikafka.log.end_offsets import EndOffsets
 from minikafka.log.files import METADATA_TOPIC as METADATA_TOPIC
-from minikafka.log.files import File, Files, flush_together, remove_later, rename_all
+from minikafka.log.files import Files, flush_together, remove_later, rename_all
 from minikafka.log.log import Log, LogStatistics
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -45,10 +46,6 @@ RETENTIONS_PER_TURN = 10
 """From how many logs retention deletes segments in one turn. Each needs several flushes."""
 RECOVERY_BYTES_PER_LOG = 1 << 16
 """Checking this many bytes after a crash counts as opening one more log."""
-
-
-NEW_LOGS = "new-logs"
-"""The file that lists the logs created since the high watermarks were last written."""
 
 
 class Intervals(NamedTuple):
@@ -77,7 +74,7 @@ class LogDirectory:
         self.intervals = intervals
         self.logs: dict[TopicPartition, Log] = {}
         self.had_clean_shutdown = False
-        self._new_logs: File | None = None
+        self.ends = EndOffsets(files)
         self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
         self.high_watermark: Callable[[Log], int] = lambda log: log.log_end_offset
         self.removals: dict[str, int] = {}
@@ -177,6 +174,7 @@ class LogDirectory:
         Call `checkpoint` in between, once for any number of logs.
         """
         del self.logs[log.topic, log.partition]
+        self.ends.grown.pop(log, None)
         log.abandon()
         name = self.discarded[log.directory] = names.aside(self.files, log.directory, now, suffix)
         return name
@@ -296,26 +294,18 @@ class LogDirectory:
         This happens every 5 s and does not flush, because that could block a busy broker for a
         second. A broker that loses the file learns the high watermarks from the other replicas.
         """
+        self.files.write_out()  # so that the checkpoint is not ahead of the logs
         path = checkpoint.HIGH_WATERMARKS
         checkpoint.write_offsets(self.files, path, high_watermarks, flush=False)
-        if self._new_logs is not None:
-            self._new_logs.close()
-            self._new_logs = None
-        if self.files.exists(NEW_LOGS):
-            self.files.remove(NEW_LOGS)
-
-    def note_new(self, log: Log) -> None:
-        """List a new log until the next checkpoint does, so that a restart notices its loss."""
-        if self._new_logs is None:
-            self._new_logs = self.files.open(NEW_LOGS)
-        self._new_logs.append(f"{log.directory}\n".encode())
+        self.ends.reset(
+            log
+            for key, log in self.logs.items()
+            if log.log_end_offset > high_watermarks.get(key, 0)
+        )
 
     def high_watermarks(self) -> dict[TopicPartition, int]:
-        """The stored high watermark of each log that has existed. It is 0 for a new log."""
-        new = self.files.read(NEW_LOGS) if self.files.exists(NEW_LOGS) else b""
-        keys = filter(None, map(names.parse_partition, new.decode(errors="replace").split()))
-        stored = checkpoint.read_offsets(self.files, checkpoint.HIGH_WATERMARKS, self.emit)
-        return dict.fromkeys(keys, 0) | stored
+        """The stored high watermarks. A partition without one uses its log start offset."""
+        return checkpoint.read_offsets(self.files, checkpoint.HIGH_WATERMARKS, self.emit)
 
     def close(self, now: int, broker_epoch: int = -1) -> None:
         """Close all logs and write the clean-shutdown file. `now` is in µs."""

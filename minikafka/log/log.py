@@ -62,6 +62,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.log.cleaner import Cleaner
+    from minikafka.log.end_offsets import EndOffsets
 
 
 class Appended(NamedTuple):
@@ -123,7 +124,7 @@ class Log:
     ) -> None:
         self.files = files
         self.unflushed_ends: list[int] = []  # offsets of `.unflushed` files: see recovery.py
-        self.is_replicated = False  # set by `ReplicaManager`
+        self.ends: EndOffsets | None = None  # set by `ReplicaManager` if the log is replicated
         self.was_damaged = False  # whether recovery had to truncate it
         self.directory = directory
         self.emit = emit
@@ -363,6 +364,8 @@ class Log:
         data = view[position : position + size_bytes]
         is_indexed = segment.append(data, offset, last_offset, timestamp)
         self.log_end_offset = last_offset + 1
+        if self.ends is not None:
+            self.ends.grown[self] = None
         if self.emits_appends:
             self.emit_event(
                 "append",
@@ -390,7 +393,7 @@ class Log:
         self.begin_flush()
         self.settle(now_ms * MS)
         may_have_gaps = self.config.compact or self.cleaned_to is not None
-        if self.flushing and (may_have_gaps or self.is_replicated):
+        if self.flushing and (may_have_gaps or self.ends is not None):
             end = self.active.load_tail()  # a follower's next batch may begin later
             if end not in self.unflushed_ends:
                 self.files.open(self._unflushed_path(end)).close()
@@ -544,6 +547,8 @@ class Log:
 
     def _prepare_truncation(self, offset: int) -> None:
         """Records from `offset` on may be replaced, and the new ones will be dirty."""
+        if self.ends is not None:
+            self.ends.lower(self, offset)
         self.flushing.clear()
         self.abort_cleaning("truncation")
         if self.cleaned_to is not None and self.cleaned_to > offset:

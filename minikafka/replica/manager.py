@@ -108,7 +108,7 @@ class ReplicaManager:
         self._restored = self.logs.high_watermarks()
         self.logs.high_watermark = self._replicated_to
         self.logs.cleaner.configure(config)
-        checkpointed, found = dict(self._restored), dict(self.logs.logs)
+        checkpointed, found = self._restored | logs.ends.read(), dict(logs.logs)
         for log in found.values():
             reason = self._why_stray(log)
             if reason is not None:
@@ -129,9 +129,12 @@ class ReplicaManager:
         self._work(now)
 
     def _lacks_records(self, image: PartitionImage, found: Log | None, stored: int | None) -> bool:
-        """Compare the log that was `found` on disk with the `stored` high watermark."""
+        """Compare the log that was `found` on disk with the `stored` offset that it has reached."""
         if found is None:
-            return stored is not None
+            has_evidence = self.logs.files.exists(HIGH_WATERMARKS)  # written at each `join`
+            return stored is not None or (
+                self.node_id in image.complete_replicas and not has_evidence
+            )
         if found.directory in self.logs.discarded:  # the topic was recreated, or its id is damaged
             return bool(stored) and self.node_id in image.complete_replicas
         return found.was_damaged or found.log_end_offset < (stored or 0)
@@ -211,7 +214,6 @@ class ReplicaManager:
             partition = Partition(topic.name, index, image, log, emit, restored)
             self._topics[topic.name][index] = partition
             if self.cluster is not None:
-                self.logs.note_new(log)
                 self._assign(partition, image, now)
                 if len(image.replicas) == 1:
                     self._emit_leadership(partition, image)
@@ -220,7 +222,7 @@ class ReplicaManager:
         """Give a partition the role that the image assigns to it."""
         if self.joined.is_replaced:
             image = image._replace(leader=NO_LEADER)
-        partition.log.is_replicated = len(image.replicas) > 1
+        partition.log.ends = self.logs.ends if len(image.replicas) > 1 else None
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
@@ -451,7 +453,9 @@ class ReplicaManager:
     def _replicated_to(self, log: Log) -> int:
         """The high watermark of a log, for retention and compaction."""
         partition = self.find(log.topic, log.partition)
-        return log.log_end_offset if partition is None else partition.high_watermark
+        if partition is None:  # the broker is starting
+            return min(self._restored.get((log.topic, log.partition), 0), log.log_end_offset)
+        return partition.high_watermark
 
     def _checkpoint(self, now: int) -> None:
         """Write the high watermarks if any has moved, and set the next timer.
@@ -463,7 +467,7 @@ class ReplicaManager:
             for each in self
             if len(each.image.replicas) > 1
         }
-        if offsets != self._checkpointed:
+        if offsets != self._checkpointed or self.logs.ends.has_new_lines:
             self._checkpointed = offsets
             self._write_high_watermarks()
         interval_ms = self.config.replica_high_watermark_checkpoint_interval_ms
@@ -499,7 +503,10 @@ class ReplicaManager:
 
     def poll(self, now: int) -> int:
         """Run the logs' periodic tasks. Returns the time of the next call."""
-        return self.logs.poll(now)
+        due = self.logs.poll(now)
+        if self.logs.ends.grown:
+            self.logs.ends.write()
+        return due
 
     def close(self, now: int) -> None:
         """Flush and close all logs, and write the clean-shutdown file."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from minikafka.broker.member import Member
 from minikafka.broker.registration import Registration
 from minikafka.group.classic import ClassicGroup
-from minikafka.log.directory import LogDirectory
+from minikafka.log.end_offsets import EndOffsets
 from minikafka.quorum.follower import Follower
 from minikafka.quorum.image import MetadataImage
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -63,7 +63,7 @@ def old_subscription(patch):
 
 def missing_log(patch):
     """Only the periodic checkpoint shows that a log has existed."""
-    patch.setattr(LogDirectory, "note_new", lambda self, log: None)
+    patch.setattr(EndOffsets, "read", lambda self: {})
 
 
 def trusted_after_failed_flush(patch):

@@ -81,17 +81,36 @@ def test_a_new_controller_leaves_healthy_leaders_alone():
     assert sim.run_until(lambda: image.topics["t"].partitions[0].leader == hung, 25_000)
 
 
-@pytest.mark.parametrize("loss", ["log", "failed flush"])
-def test_a_replica_that_lost_a_young_log_does_not_lead(loss):
+def segments(files):
+    return [f"t-0/{name}" for name in files.list("t-0") if name.endswith(".log")]
+
+
+LOSSES = {
+    "the directory": lambda files: files.remove("t-0"),
+    "all segments": lambda files: [files.remove(each) for each in segments(files)],
+    "the last segment": lambda files: files.remove(segments(files)[-1]),
+    "the last records": lambda files: files.open(segments(files)[-1]).truncate(0),
+    "the evidence, too": lambda files: [
+        files.remove(each) for each in ("t-0", "replication-offset-checkpoint", "log-end-offsets")
+    ],
+    "a failed flush": None,
+}
+
+
+@pytest.mark.parametrize("age_ms", [0, 6_000])
+@pytest.mark.parametrize("loss", LOSSES)
+def test_a_replica_that_lost_its_latest_records_does_not_lead(loss, age_ms):
     sim, (leader, second, third, _), admin = cluster()
+    admin.alter_configs({("topic", "t"): {"internal.segment.bytes": 500}})
     producer = sim.producer()
     for number in range(20):
+        sim.run(age_ms if number == 10 else 0)
         producer.send("t", b"%d" % number).result()
     third.kill()
     sim.run(50)
-    if loss == "log":
+    if LOSSES[loss]:
         second.kill()
-        second.files.remove("t-0")
+        LOSSES[loss](second.files)
     else:
         second.files.fail_flush()
         second.node.timers.at(sim.now, second.node.replicas.find("t", 0).log.flush)
@@ -123,6 +142,21 @@ def test_a_kill_during_the_next_start_does_not_hide_a_lost_log(operations):
             host.restart()
         sim.run(2_000)
     assert values(sim) == [b"kept"]
+
+
+@pytest.mark.parametrize("operations", range(0, 20, 3))
+def test_a_kill_during_a_start_commits_nothing(operations):
+    sim, (leader, second, _, _), admin = cluster()
+    admin.create_topics([mk.NewTopic("deleted", 1, 3)])
+    sim.run(6_000)
+    second.pause()
+    sim.producer(acks=1, enable_idempotence=False).send("t", b"uncommitted").result()
+    leader.kill()
+    mk.Admin("broker-3:9092", world=sim).delete_topics(["deleted"])
+    leader.files.kill_after(operations)
+    leader.restart()
+    sim.run_until(lambda: not leader.alive or leader.node._is_open)
+    assert b"t 0 1" not in leader.files.read("replication-offset-checkpoint")
 
 
 def test_a_replaced_broker_neither_acknowledges_nor_leads_nor_returns():

@@ -41,7 +41,9 @@ def test_each_refusal_expires_on_its_own_and_their_memory_is_bounded():
 
 def test_a_broker_remembers_only_internal_topics_that_it_could_not_create():
     sim = mk.Simulator(1, trace=False)
-    member = sim.cluster(1, 1, default_replication_factor=3, offsets_topic_replication_factor=3)[0].node
+    member = sim.cluster(1, 1, default_replication_factor=3, offsets_topic_replication_factor=3)[
+        0
+    ].node
     for name in ("__consumer_offsets", *(f"t{number}" for number in range(100))):
         member.create_topic(sim.now, name)
     sim.run(1_000)
