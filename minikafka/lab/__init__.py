@@ -2,6 +2,7 @@
 
 from minikafka.lab import check, predict, reveal      what a chapter needs
 from minikafka.lab import Progress, contents          what the contents page needs
+from minikafka.lab.chaos import Chaos                 the fault search
 """
 
 from __future__ import annotations

@@ -12,8 +12,8 @@
       LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
 The last one is checked only at the end. The four before it inspect several brokers at once, which
-no broker can do. The other names come from the TLA+
-specification of Kafka replication and from Kafka's Raft simulation test.
+no broker can do. The other names come from the TLA+ specification of Kafka replication and from
+Kafka's Raft simulation test.
 
 The operator can give up a partition's records, by allowing unclean elections, or by weakening the
 cluster until a single data loss hits all complete replicas. Such a partition is *unprotected*, and

@@ -15,6 +15,7 @@ Read in this order:
     recovery.py     opens a log and recovers it after a crash
     retention.py    deletes old segments
     log.py          a partition's log, which combines all of the above
+    end_offsets.py  where each replicated log ends, as evidence for the next start
     directory.py    all of a broker's logs
     dump.py         prints the files
 
