@@ -90,7 +90,7 @@ def document(picture: Picture, elements: Sequence[str], tokens: dict[str, str]) 
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
         f'viewBox="{-MARGIN} {-MARGIN} {width} {height}" role="img" '
         f'font-family="{escape(SANS.replace(chr(34), chr(39)))}">',
-        f"<title>{escape(picture.label)}</title>",
+        "<title>" + "\n".join(map(escape, picture.label.split("\n"))) + "</title>",
         f'<rect x="{-MARGIN}" y="{-MARGIN}" width="{width}" height="{height}" '
         f'fill="{tokens["surface"]}"/>',
         *elements,
