@@ -5,6 +5,7 @@ import pytest
 import minikafka as mk
 from minikafka.broker.delayed_fetch import DelayedFetch
 from minikafka.group.shard import Shard
+from minikafka.replica.partition import Partition
 
 
 def once(monkeypatch, owner, name):
@@ -47,6 +48,17 @@ def test_the_client_retries_and_succeeds(monkeypatch, owner, name):
             producer.send("t", b"tea").result()
             assert [each.value for each in consumer.poll(60_000)] == [b"tea"]
         assert (failed, broker.failure) == ([name], None)
+
+
+def test_a_produce_request_that_was_put_off_is_guarded_too(monkeypatch):
+    failed = once(monkeypatch, Partition, "append")
+    with mk.local_broker() as broker:
+        with mk.Admin(broker.address) as admin:
+            admin.create_topics([mk.NewTopic("t", 30)])
+        with mk.Producer(broker.address, linger_ms=60_000) as producer:
+            sent = [producer.send("t", b"tea", partition=index) for index in range(30)]
+        assert [each.result().offset for each in sent] == [0] * 30
+        assert (failed, broker.failure) == (["append"], None)
 
 
 def test_the_simulator_shows_the_exception(monkeypatch):

@@ -109,6 +109,19 @@ def test_a_new_leader_epoch_begins_in_slices(small_slices: None) -> None:
     assert most_per_turn(replaced, checkpoint.LEADER_EPOCHS) <= 2 * SLICE  # leading and following
 
 
+def test_a_request_without_a_response_is_not_put_off(small_slices: None) -> None:
+    """Its producer may disconnect at once, and the requests behind it would be dropped."""
+    sim = mk.Simulator(1, trace=False)
+    host = sim.broker()
+    sim.admin().create_topics([mk.NewTopic("t", 40)])
+    replaced = watch(sim, host.files, "replace")
+    with sim.producer(acks=0, enable_idempotence=False, linger_ms=100) as producer:
+        for index in range(40):
+            producer.send("t", b"x", partition=index)
+    sim.run(100)
+    assert most_per_turn(replaced, checkpoint.LEADER_EPOCHS) == 40
+
+
 def test_a_restart_opens_the_logs_in_slices_while_the_metadata_changes(small_slices: None) -> None:
     sim = mk.Simulator(1, trace=False)
     host: Any = sim.cluster(3)[0]

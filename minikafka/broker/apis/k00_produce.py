@@ -63,7 +63,7 @@ def handle(broker: Broker, now: int, request: Request) -> ProduceResponse | None
     body: ProduceRequest = request.body
     version, acks = request.version, body.acks
     is_narrow = len(body.topic_data) == 1 and len(body.topic_data[0].partition_data) == 1
-    if not is_narrow and maybe_prepare_logs(broker, now, request):
+    if acks != 0 and not is_narrow and maybe_prepare_logs(broker, now, request):
         return None
     errors = size_bytes = 0
     topics = []
@@ -119,6 +119,7 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
     """Put off a request that begins a leader epoch in many logs, and prepare a slice of them.
 
     Each of those logs has to write a checkpoint first. After a failover, there may be thousands.
+    With acks=0 a request cannot wait: its sender may disconnect, which drops those behind it.
     """
     by_id = request.version >= TOPIC_ID_VERSION
     unprepared = [
@@ -135,8 +136,11 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
         partition.log.begin_epoch(partition.leader_epoch, partition.log.log_end_offset)
 
     def resume(now: int) -> None:
-        if (response := handle(broker, now, request)) is not None:
-            broker.respond(now, request, response)
+        try:
+            if (response := handle(broker, now, request)) is not None:
+                broker.respond(now, request, response)
+        except Exception as error:
+            broker.report_bug(request, error)
 
     broker.timers.at(now + 1, resume)
     return True
