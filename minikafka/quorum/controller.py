@@ -31,7 +31,7 @@ from minikafka.quorum.brokers import Session, State
 from minikafka.quorum.cluster import Cluster, Decided
 from minikafka.quorum.configs import elr_records
 from minikafka.quorum.controller_config import ControllerConfig
-from minikafka.quorum.elections import Plan
+from minikafka.quorum.elections import Plan, keep_eligible
 from minikafka.quorum.image import MetadataImage
 from minikafka.quorum.topics import INTERNAL_TOPICS, MAX_RECORDS, NewTopic, check_topic_name
 from minikafka.timers import Timer, Timers
@@ -271,7 +271,9 @@ class Controller(Cluster):
 
     def plan_after_configs(self, records: Sequence[ConfigRecord]) -> list[Any]:
         """The records that have to follow these. Raises KafkaError INVALID_CONFIG."""
-        return list(elr_records(records)) if self.has_elr else []
+        cleared = elr_records(records) if self.has_elr else []
+        kept = (record for each in cleared for record in keep_eligible(self.image, each.topic_name))
+        return [*cleared, *kept]
 
     # --- partitions -------------------------------------------------------------------------
     def alter_partition(self, body: AlterPartitionRequest, now: int) -> Decided:

@@ -20,6 +20,8 @@ replicas are removed. See Kafka's PartitionChangeBuilder, which produces the sam
 
 Differs: in Kafka a broker can stay eligible, or lead as the last leader, after it has stopped being
 a replica.
+Differs: a change of min.insync.replicas leaves the eligible replicas of a partition without a
+leader as they are. Kafka clears them, and then only an unclean election brings the partition back.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.quorum.image import PartitionImage, TopicImage, has_online, is_active
+from minikafka.quorum.image import MetadataImage, PartitionImage, TopicImage, has_online, is_active
 from minikafka.wire.messages.metadata_records import NO_LEADER, RECOVERING
 
 if TYPE_CHECKING:
@@ -65,7 +67,8 @@ def settle(old: PartitionImage, wanted: PartitionImage, rules: Rules) -> Partiti
         )
     elif leader in new.eligible_leader_replicas:
         rest = tuple(each for each in new.eligible_leader_replicas if each != leader)
-        new = new._replace(isr=(leader,), eligible_leader_replicas=rest)
+        waits = rules.has_elr and rules.min_isr > 1  # or else the leader commits without the rest
+        new = new._replace(isr=(leader,), eligible_leader_replicas=rest if waits else ())
     elif old.isr and not new.isr and not rules.has_elr:
         # Only the last in-sync replicas may lead later.
         last_isr = tuple(each for each in old.isr if each in new.replicas)
@@ -111,6 +114,18 @@ def _eligible(old: PartitionImage, new: PartitionImage, rules: Rules) -> tuple[i
         return ()
     before = {*new.eligible_leader_replicas, *old.isr}
     return tuple(sorted((before & {*new.replicas}) - {*new.isr, rules.unclean}))
+
+
+def keep_eligible(image: MetadataImage, topic_name: str) -> Iterator[Any]:
+    """The records that undo a ClearElrRecord for the partitions with an empty ISR.
+
+    Those commit nothing, so their eligible replicas stay complete. An empty name means all topics.
+    """
+    for topic in [image.topics[topic_name]] if topic_name else image.topics.values():
+        for index, partition in topic.partitions.items():
+            cleared = partition._replace(eligible_leader_replicas=(), last_known_elr=())
+            if not partition.isr and cleared != partition:
+                yield cleared.change(topic.topic_id, index, partition)
 
 
 def _elect(old: PartitionImage, new: PartitionImage, rules: Rules) -> tuple[int, bool]:

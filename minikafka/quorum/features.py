@@ -20,6 +20,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from minikafka.quorum.cluster import ELR_VERSION, MIN_ISR, Cluster, Decided
+from minikafka.quorum.elections import keep_eligible
 from minikafka.quorum.image import BROKER_RESOURCE, MetadataImage
 from minikafka.quorum.reconfiguration import KRAFT_VERSION
 from minikafka.wire import messages
@@ -27,6 +28,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import (
     METADATA_VERSION,
     BeginTransactionRecord,
+    ClearElrRecord,
     ConfigRecord,
     EndTransactionRecord,
     FeatureLevelRecord,
@@ -109,7 +111,21 @@ def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
             records.append(NoOpRecord())  # delays the response until the voters are committed
         else:
             records.append(FeatureLevelRecord(each.feature, each.max_version_level))
+        if each.feature == ELR_VERSION and each.max_version_level:
+            records += _prepare_elr(cluster)
     return records, response
+
+
+def _prepare_elr(cluster: Cluster) -> Iterator[Any]:
+    """While the feature was off, min.insync.replicas could change, and differ between brokers."""
+    image = cluster.image
+    for (kind, name), configs in image.configs.items():
+        if kind == BROKER_RESOURCE and name and MIN_ISR in configs:
+            yield ConfigRecord(kind, name, MIN_ISR, None)
+    if MIN_ISR not in image.configs.get((BROKER_RESOURCE, ""), ()):
+        yield ConfigRecord(BROKER_RESOURCE, "", MIN_ISR, str(cluster.min_isr("")))
+    if any(each.eligible_leader_replicas for _, _, each in image.partitions()):
+        yield from (ClearElrRecord(""), *keep_eligible(image, ""))
 
 
 def _current_level(cluster: Cluster, name: str) -> int:

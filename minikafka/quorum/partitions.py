@@ -272,7 +272,8 @@ def _cancel(plan: Plan, topic: TopicImage, index: int) -> None:
         raise KafkaError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
     replicas = tuple(each for each in old.replicas if each not in old.adding_replicas)
     isr = tuple(each for each in old.isr if each in replicas)
-    is_unclean = bool(old.isr) and not (isr or old.eligible_leader_replicas)
+    candidates = old.complete_replicas or old.last_known_elr
+    is_unclean = bool(candidates) and {*candidates}.isdisjoint(replicas)
     if is_unclean and not plan.cluster.allows_unclean_election(topic.name):
         raise KafkaError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,

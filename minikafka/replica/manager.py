@@ -222,7 +222,10 @@ class ReplicaManager:
         """Give a partition the role that the image assigns to it."""
         if self.joined.is_replaced:
             image = image._replace(leader=NO_LEADER)
-        partition.log.ends = self.logs.ends if len(image.replicas) > 1 else None
+        log = partition.log
+        if log.ends is None and len(image.replicas) > 1 and log.log_end_offset:
+            self.logs.ends.grown[log] = None  # no checkpoint covers the records of a sole replica
+        log.ends = self.logs.ends if len(image.replicas) > 1 else None
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
@@ -486,9 +489,12 @@ class ReplicaManager:
         for name in topics:
             changed = config.topic(self.image.topic_configs(name))
             self._throttle_topic(name, changed)
-            for partition in self._topics.get(name, {}).values():
+            for index, partition in self._topics.get(name, {}).items():
                 partition.log.configure(changed)
-                if partition.maybe_advance_high_watermark():  # min.insync.replicas may be lower
+                # min.insync.replicas may be lower. But a leader that is about to be deposed by the
+                # same metadata must not commit; if it stays, `update` does so.
+                is_current = partition.image is self.image.topics[name].partitions[index]
+                if is_current and partition.maybe_advance_high_watermark():
                     self.changed(partition)
 
     def _throttle(self) -> None:

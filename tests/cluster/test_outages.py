@@ -13,6 +13,8 @@ def cluster(brokers=3, controllers=1, **configs):
     admin = sim.admin()
     admin.create_topics([mk.NewTopic("t", 1, 3)])
     admin.reassign_partitions({("t", 0): [1, 2, 3]})
+    while admin.list_reassignments():
+        sim.run(100)
     admin.elect_leaders()
     return sim, hosts, admin
 
@@ -38,6 +40,90 @@ def test_brokers_rejoin_after_min_isr_has_changed_without_them(resource, min_isr
         host.restart()
     sim.run(3_000)
     assert sorted(partition(admin).in_sync_replicas) == [1, 2, 3]
+
+
+@pytest.mark.parametrize(("resource", "min_isr"), [(("topic", "t"), 1), (("broker", ""), 3)])
+def test_a_partition_without_a_leader_survives_a_change_of_min_isr(resource, min_isr):
+    sim, hosts, admin = cluster(brokers=4)
+    sim.producer().send("t", b"kept").result()
+    for host in reversed(hosts[:3]):
+        host.close()
+    admin.alter_configs({resource: {"min.insync.replicas": min_isr}})
+    for host in reversed(hosts[:3]):
+        host.restart()
+    sim.run(3_000)
+    assert (sorted(partition(admin).in_sync_replicas), values(sim)) == ([1, 2, 3], [b"kept"])
+
+
+def test_a_leader_that_may_commit_alone_leaves_no_replica_eligible():
+    sim, hosts, admin = cluster(brokers=4)
+    for host in reversed(hosts[:3]):
+        host.close()
+    admin.alter_configs({("topic", "t"): {"min.insync.replicas": 1}})
+    hosts[0].restart()
+    sim.producer().send("t", b"kept").result()
+    hosts[0].close()
+    for host in hosts[1], hosts[0]:
+        host.restart()
+        sim.run(2_000)
+    assert values(sim) == [b"kept"]
+
+
+@pytest.mark.parametrize("resource", [("topic", "t"), ("broker", "1")])
+def test_turning_eligible_replicas_on_again_trusts_no_outdated_replica(resource):
+    sim, hosts, admin = cluster(brokers=4)
+    for host in hosts[2], hosts[1]:
+        host.close()
+    admin.update_features({"eligible.leader.replicas.version": 0}, downgrade=True)
+    admin.alter_configs({resource: {"min.insync.replicas": 1}})
+    sim.producer().send("t", b"kept").result()
+    admin.update_features({"eligible.leader.replicas.version": 1})
+    sim.run(100)
+    assert hosts[0].node.config.min_insync_replicas == 2
+    hosts[0].close()
+    for host in hosts[1], hosts[0]:
+        host.restart()
+        sim.run(2_000)
+    assert values(sim) == [b"kept"]
+
+
+@pytest.mark.parametrize("snapshot_bytes", [200, 1 << 20])
+def test_a_deposed_leader_commits_nothing_when_it_learns_of_a_lower_min_isr(snapshot_bytes):
+    sim, (old, second, third, _), _ = cluster(
+        metadata_log_max_record_bytes_between_snapshots=snapshot_bytes
+    )
+    third.close()
+    second.close()
+    sim.producer(acks=1, enable_idempotence=False).send("t", b"uncommitted").result()
+    sim.cut("broker-1", "controller-4")
+    sim.cut("broker-1", "broker-2")
+    second.restart()
+    sim.run(12_000)
+    mk.Admin("broker-2:9092", world=sim).alter_configs({("topic", "t"): {"min.insync.replicas": 1}})
+    mk.Producer("broker-2:9092", world=sim).send("t", b"committed").result()
+    sim.heal("broker-1", "controller-4")
+    sim.run(5_000)
+    replica = old.node.replicas.find("t", 0)
+    assert (replica.leadership, replica.high_watermark) == (None, 0)
+
+
+@pytest.mark.parametrize("down", [[5], [5, 4]])
+def test_a_move_cannot_be_cancelled_if_only_new_replicas_have_all_records(down):
+    sim, hosts, admin = cluster(brokers=7)
+    hosts[5].close()  # so that the move cannot finish
+    admin.reassign_partitions({("t", 0): [4, 5, 6]})
+    sim.run(3_000)
+    for host in hosts[:3]:
+        host.close()
+    sim.producer().send("t", b"kept").result()
+    for node_id in down:
+        hosts[node_id - 1].close()
+    with pytest.raises(KafkaError, match="would require an unclean leader election"):
+        admin.reassign_partitions({("t", 0): None})
+    for node_id in down:
+        hosts[node_id - 1].restart()
+    sim.run(3_000)
+    assert values(sim) == [b"kept"]
 
 
 def test_lowering_min_isr_commits_at_once():
@@ -123,6 +209,23 @@ def test_a_replica_that_lost_its_latest_records_does_not_lead(loss, age_ms):
         sim.run(2_000)
     assert values(sim) == [b"%d" % number for number in range(20)]
     assert len(partition(admin).in_sync_replicas) == 3
+
+
+def test_a_sole_replica_that_has_just_been_copied_notices_the_loss_of_its_log():
+    sim, (leader, second, third, _), admin = cluster()
+    admin.reassign_partitions({("t", 0): [1]})
+    sim.run(6_000)
+    sim.producer().send("t", b"kept").result()
+    admin.reassign_partitions({("t", 0): [1, 2, 3]})
+    sim.run(1_500)
+    for host in third, second, leader:
+        host.kill()
+        sim.run(50)
+    leader.files.remove("t-0")
+    for host in leader, second, third:
+        host.restart()
+        sim.run(2_000)
+    assert values(sim) == [b"kept"]
 
 
 @pytest.mark.parametrize("operations", range(12))
