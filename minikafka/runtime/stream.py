@@ -13,11 +13,14 @@ grows, so a length alone costs nothing. It may grow only while all that it still
       free    64 MiB     may grow           may grow           may grow           is not read
 
 The frame that grew last can always finish, and then frees its memory for the one before it, so
-frames never wait for each other in a circle (the banker's algorithm). Small frames need no budget.
+frames never wait for each other in a circle (the banker's algorithm). A frame of ordinary size pays
+for all its bytes at once, because many of them would otherwise fill the budget half read.
+Small frames need no budget, but the number of half-sent frames is limited.
 
 Differs: `queued.max.request.bytes` is 256 MiB by default, not unlimited. It does not count requests
 of up to 64 KiB, and may be less than `socket.request.max.bytes`: a larger request is read alone.
-While a request waits for memory, the broker closes stalled connections that hold some.
+While a request waits for memory, the broker closes stalled connections that hold some. It keeps at
+most 2,048 connections with half-sent requests.
 """
 
 from __future__ import annotations
@@ -45,6 +48,12 @@ TRUSTED_FRAME_BYTES = 1 << 20
 After a complete frame, the next frame's buffer starts at twice that frame's size, up to twice
 this limit.
 """
+
+ORDINARY_FRAME_BYTES = 2 << 20
+"""Twice a producer's default `max.request.size`."""
+
+MAX_HALF_SENT = 2_048
+"""The limit for connections in the middle of a request. Each has a buffer outside the budget."""
 
 STALL_US = 2_000 * MS
 STALL_PARTS = 16
@@ -98,7 +107,7 @@ class FrameReader:
         self._limit = limit_bytes
         self._budget = budget or Budget()
         self.held_bytes = 0  # taken from the budget, until `release`
-        self.is_starved = False  # the frame waits for memory; the driver clears this
+        self.is_starved = False  # the frame waits for memory, until it can reserve some
         self._progress: tuple[int, int] | None = None  # a time, and `_filled` at that time
         self._rest = _NOTHING  # an incomplete length, or the bytes after MAX_FRAMES frames
         self.has_more = False  # the rest may hold whole frames
@@ -114,11 +123,18 @@ class FrameReader:
         frame = self._frame
         if frame is None:
             return None
-        if self._filled == len(frame):
-            room = min(self._size, 2 * len(frame))
-            if self._maybe_hold(room):
-                frame += bytes(room - len(frame))
+        if self._filled == len(frame) and self.maybe_reserve():
+            frame += bytes(min(self._size, 2 * len(frame)) - len(frame))
         return memoryview(frame)[self._filled :]
+
+    def maybe_reserve(self) -> bool:
+        """Take the memory for doubling the buffer from the budget, or become starved."""
+        return self._maybe_hold(min(self._size, 2 * len(self._frame or b"")))
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of the frame that is being received."""
+        return self._size
 
     def fits(self) -> bool:
         """Whether the budget has all the memory that this frame still needs."""
@@ -143,9 +159,10 @@ class FrameReader:
         """Take the memory for a buffer of this size from the budget, or become starved."""
         if room <= FIRST_FRAME_BYTES:
             return True
-        self.is_starved = not self.fits()
+        wanted = self._size if self._size <= ORDINARY_FRAME_BYTES else room
+        held = min(wanted, self._budget.limit_bytes)
+        self.is_starved = held > self.held_bytes and not self.fits()
         if not self.is_starved:
-            held = min(room, self._budget.limit_bytes)
             self._budget.free_bytes -= held - self.held_bytes
             self.held_bytes = held
         return not self.is_starved
@@ -343,7 +360,7 @@ class Connection:
     def is_idle(self) -> bool:
         """Whether the connection is only waiting for the next frame, which is the usual state."""
         reader = self.reader
-        if reader.has_more or reader.held_bytes or reader.is_starved:
+        if reader.has_more or reader.held_bytes or not reader.is_between_frames:
             return False
         return self.events == READ and not (self.out or self.ended or self.channel.waiting)
 

@@ -55,7 +55,14 @@ from minikafka.runtime.connecting import Connector
 from minikafka.runtime.interrupts import Interrupts
 from minikafka.runtime.loop import Loop
 from minikafka.runtime.poller import HANG_UP, QUIET, READ, WRITE, Poller
-from minikafka.runtime.stream import FIRST_FRAME_BYTES, STALL_US, Budget, Connection, FrameReader
+from minikafka.runtime.stream import (
+    FIRST_FRAME_BYTES,
+    MAX_HALF_SENT,
+    STALL_US,
+    Budget,
+    Connection,
+    FrameReader,
+)
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import (
     ClientConnection,
@@ -119,11 +126,11 @@ class Driver:
     # round reads attributes of this object 35 times.
     __slots__ = (
         "_acceptor", "_backlog", "_budget", "_by_number", "_calling", "_clock", "_connections",
-        "_connector", "_deferred", "_ended", "_files", "_housekeeping_at", "_last_logged", "_lock",
-        "_loop", "_max_idle_us", "_max_request_bytes", "_poller", "_scratch", "_served", "_starved",
-        "_stop", "_thread", "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader",
-        "_wakeup_writer", "address", "connection_limit", "failure", "has_started", "meter", "node",
-        "trace", "unlock", "wakeup_fd",
+        "_connector", "_deferred", "_ended", "_files", "_half_sent", "_housekeeping_at",
+        "_last_logged", "_lock", "_loop", "_max_idle_us", "_max_request_bytes", "_poller",
+        "_scratch", "_served", "_starved", "_stop", "_thread", "_touched", "_waiters", "_wake",
+        "_wakeup_read_fd", "_wakeup_reader", "_wakeup_writer", "address", "connection_limit",
+        "failure", "has_started", "meter", "node", "trace", "unlock", "wakeup_fd",
     )  # fmt: skip
 
     def __init__(self, node: Node, files: Files | None, trace: Trace | None) -> None:
@@ -167,6 +174,8 @@ class Driver:
         self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
         self._budget = Budget(getattr(node, "max_queued_bytes", -1))
         self._starved: dict[Connection, None] = {}  # connections that wait for the budget
+        # Connections that were in the middle of a request after a read, the latest at the end.
+        self._half_sent: dict[Connection, None] = {}
         self._max_idle_us: int = getattr(node, "max_idle_ms", 0) * MS
         self.connection_limit = NEVER
         """The process-wide connection limit; a node may set a lower limit."""
@@ -491,9 +500,9 @@ class Driver:
             reader = connection.reader
             if reader.held_bytes and reader.is_between_frames and not connection.channel.waiting:
                 self._release_memory(connection)
-            if reader.is_starved and reader.fits():  # memory was released later in this round
-                reader.is_starved = False
-            if reader.is_starved:
+            if connection.peer is not None and not reader.is_between_frames:
+                self._note_half_sent(connection)
+            if reader.is_starved and not reader.maybe_reserve():  # memory may be free by now
                 self._starved[connection] = None
                 self._housekeeping_at = min(self._housekeeping_at, self._now() + STALL_CHECK_US)
             if connection.is_over():
@@ -507,12 +516,22 @@ class Driver:
                 self._backlog[connection] = None
 
     def _release_memory(self, connection: Connection) -> None:
-        """Return a connection's memory to the budget, and read again from those that now fit."""
+        """Pass a connection's memory on to starved frames, the smallest first."""
         connection.reader.release()
-        for other in [each for each in self._starved if each.reader.fits()]:
-            del self._starved[other]
-            other.reader.is_starved = False
-            self._watch(other, other.wants())
+        for other in sorted(self._starved, key=lambda each: each.reader.size_bytes):
+            if other.reader.maybe_reserve():
+                del self._starved[other]
+                self._watch(other, other.wants())
+
+    def _note_half_sent(self, connection: Connection) -> None:
+        """If too many requests are half sent, close the connection that was read longest ago."""
+        self._half_sent.pop(connection, None)
+        self._half_sent[connection] = None
+        if len(self._half_sent) > MAX_HALF_SENT and self._budget.limit_bytes != NEVER:
+            oldest = next(iter(self._half_sent))
+            del self._half_sent[oldest]
+            if not oldest.reader.is_between_frames:
+                self._out_of_memory(oldest, "too many requests are half sent", self._deferred)
 
     def _watch(self, connection: Connection, events: int) -> None:
         if connection.events == 0:
@@ -677,6 +696,7 @@ class Driver:
         del self._connections[connection.channel]
         del self._by_number[connection.number]
         self._starved.pop(connection, None)
+        self._half_sent.pop(connection, None)
         if connection.reader.held_bytes:
             self._release_memory(connection)
         if self.meter is not None:

@@ -65,6 +65,14 @@ def test_a_length_costs_nothing_and_a_small_frame_needs_no_budget() -> None:
     assert not receive(large := begun(FIRST_FRAME_BYTES + 1, budget), MB) and large.is_starved
 
 
+def test_ordinary_frames_do_not_fill_the_budget_with_beginnings() -> None:
+    budget = Budget(4 * MB)
+    readers = [begun(MB, budget) for _ in range(40)]
+    for reader in readers:
+        receive(reader, FIRST_FRAME_BYTES + 1)
+    assert sum(receive(reader, MB) for reader in readers) == 4
+
+
 @pytest.mark.parametrize(("step", "stalls"), [(0, True), (100, True), (MB // 10, False)])
 def test_a_trickle_counts_as_a_stall(step: int, stalls: bool) -> None:
     reader = begun(MB, Budget(MB))
@@ -137,6 +145,43 @@ def test_a_stalled_request_is_closed_when_another_needs_its_memory(
         first._progress = -600_000 * MS, 3 * MB  # ten minutes pass for it alone
         assert waiting.result() == 1
     assert stalled.sock.recv(1) == b""
+
+
+def test_freed_memory_goes_to_the_smallest_request(
+    broker: Driver, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stream, "STALL_US", 600_000 * MS)
+    holder, *others = [Raw(broker) for _ in range(5)]
+    holder.sock.sendall(struct.pack(">i", 4 * MB) + bytes(4 * MB - 1))
+    wait(lambda: broker._budget.free_bytes == 0)
+    for other in others:
+        other.sock.sendall(struct.pack(">i", 2 * MB) + bytes(FIRST_FRAME_BYTES + 1))
+    wait(lambda: len(broker._starved) == 4)
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(ask, broker, MB)
+        wait(lambda: len(broker._starved) == 5)
+        holder.sock.close()
+        assert waiting.result() == 1
+    for other in others:
+        other.sock.close()
+
+
+def test_the_number_of_half_sent_requests_is_limited(
+    broker: Driver, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tcp, "MAX_HALF_SENT", 2)
+    raws = [Raw(broker) for _ in range(4)]
+    for raw in raws:
+        raw.sock.sendall(large(raw, 100)[:-1])
+        assert ask(broker, 100) == 1  # so the broker has read that too
+        if raw is raws[0]:
+            raw.sock.sendall(b"\0")
+            raw.answer()
+    assert raws[1].sock.recv(1) == b""
+    raws[0].sock.sendall(large(raws[0], 100))
+    for raw in raws[2:]:
+        raw.sock.sendall(b"\0")
+    assert all(raw.answer() for raw in (raws[0], *raws[2:]))
 
 
 def test_a_memory_error_closes_only_its_connection(
