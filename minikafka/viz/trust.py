@@ -18,9 +18,9 @@ from inspect import isfunction, unwrap
 from pathlib import Path
 from typing import Any
 
-PACKAGE_FOLDERS = ("site-packages", "dist-packages")
-LANDMARKS = ("pyvenv.cfg", "conda-meta", "os.py")
-"""These mark a virtual environment, a conda environment, and a standard library."""
+PACKAGE_FOLDERS = ("site-packages", "dist-packages", "node_modules")
+LANDMARKS = ("pyvenv.cfg", "conda-meta", "os.py", "EGG-INFO")
+"""These mark a virtual environment, a conda environment, a standard library, and an egg."""
 MINIKAFKA = Path(__file__).resolve().parent.parent
 
 

@@ -71,6 +71,8 @@ def test_a_module_under_the_working_directory_opens(files: list[str]) -> None:
         ("../project-2", ""),
         ("lib/site-packages", ""),
         ("lib/dist-packages", ""),
+        ("node_modules/tool", ""),
+        ("eggs/tool.egg", "eggs/tool.egg/EGG-INFO/PKG-INFO"),
         ("env/src", "env/pyvenv.cfg"),
         ("env/src", "env/conda-meta/history"),
         ("python/Lib", "python/Lib/os.py"),
