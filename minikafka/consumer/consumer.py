@@ -133,6 +133,7 @@ class Consumer(Facade):
         self._listener = ""  # the name of the running listener
         self._callbacks: list[Callable[[], None]] = []  # pending `commit_async` callbacks
         self._is_woken = False
+        self._may_yield = False  # whether the iterator may go on without another poll
         self._in_progress: list[ConsumerRecord] = []  # the records being processed
         self._failure: tuple[ConsumerRecord, Exception] | None = None  # for the next poll to raise
         super().__init__(self._node, world)
@@ -472,6 +473,8 @@ class Consumer(Facade):
         with self._entered():
             for state in [self._node.state(tp) for tp in chosen]:
                 state.paused = paused
+        if paused:
+            self._may_yield = False
 
     # --- records -------------------------------------------------------------------
     def poll(self, timeout_ms: float = 0) -> list[ConsumerRecord]:
@@ -602,8 +605,9 @@ class Consumer(Facade):
         unread, left_ms = self._node.unread, self._iteration_ms
         while left_ms > 0:
             wait_ms = min(left_ms, ITERATION_POLL_MS)
-            left_ms = self._iteration_ms if self._poll(wait_ms) else left_ms - wait_ms
-            while unread:
+            self._may_yield = self._poll(wait_ms) > 0
+            left_ms = self._iteration_ms if self._may_yield else left_ms - wait_ms
+            while unread and self._may_yield:
                 self._in_progress = []
                 record = unread[-1]
                 done = self._deserialized(record)
@@ -715,8 +719,22 @@ class Consumer(Facade):
 
     def __exit__(self, kind: object, *exception: object) -> None:
         if kind is not None:
-            self._return_unread(self._in_progress)
+            self._return_unfinished()
         self.close()
+
+    def _return_unfinished(self) -> None:
+        """Rewind to the records in progress, unless `seek` has rewound further."""
+        node = self._node
+        positions = {
+            tp: node.position_of(state) or 0 for tp, state in list(node.partitions.items())
+        }
+        self._return_unread(
+            [
+                record
+                for record in self._in_progress
+                if record.offset < positions.get(TopicPartition(record.topic, record.partition), 0)
+            ]
+        )
 
 
 def _each(partitions: tuple[Any, ...]) -> list[TopicPartition]:

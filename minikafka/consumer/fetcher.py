@@ -241,6 +241,8 @@ class FetcherNode(ClientNode):
             return records  # otherwise the positions would move during the commit
         if self.recreated:
             self._restart_recreated()
+        if self.unread:
+            self._rewind_paused()
         while self.unread and len(records) < count:
             records.append(self.unread.pop())
         if records:
@@ -256,6 +258,13 @@ class FetcherNode(ClientNode):
                 self._raise(state.error)
         self.counters.records += len(records)
         return records
+
+    def _rewind_paused(self) -> None:
+        """Drop the unread records of paused partitions. They are fetched again after `resume`."""
+        for state in [each for each in self.partitions.values() if each.paused]:
+            position = self.position_of(state)
+            if position is not None and position != state.position:
+                self.seek(state.tp, position)
 
     def _take_from(self, state: PartitionState, count: int) -> list[ConsumerRecord]:
         fetched = state.fetched

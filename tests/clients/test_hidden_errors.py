@@ -83,6 +83,44 @@ def test_an_error_in_a_deserializer_is_raised_even_if_a_retry_would_work(sim: mk
     assert [record.value for record in consumer.poll()] == [b"1"]
 
 
+@pytest.mark.parametrize(("target", "expected"), [(0, 0), (2, 2), (4, 2)])
+def test_an_exception_in_a_with_block_does_not_undo_a_rewind(
+    sim: mk.Simulator, target: int, expected: int
+) -> None:
+    with suppress(LookupError), member(sim, b"0", b"1", b"2", b"3") as consumer:
+        for record in consumer:
+            if record.offset == 2:
+                consumer.seek(T0, target)
+                fail()
+    assert committed(sim) == expected
+
+
+def test_pausing_a_partition_with_a_bad_record_frees_the_others(sim: mk.Simulator) -> None:
+    consumer = member(sim, b"{oops", b"1", value_deserializer=json.loads)
+    consumer.subscribe(["t", "u"])
+    with pytest.raises(json.JSONDecodeError):
+        consumer.poll(10_000)
+    consumer.pause(T0)
+    sim.producer().send("u", b"7").result()
+    assert [record.value for record in consumer.poll(10_000)] == [7]
+    consumer.resume(T0)
+    with pytest.raises(json.JSONDecodeError):
+        consumer.poll(10_000)
+    assert consumer.position(T0) == 0
+
+
+def test_a_loop_gets_no_records_of_a_paused_partition(sim: mk.Simulator) -> None:
+    consumer, offsets = member(sim, b"0", b"1", b"2", b"3", consumer_timeout_ms=2_000), []
+    for record in consumer:
+        offsets.append(record.offset)
+        consumer.pause(T0)
+        if record.offset == 0:
+            consumer.resume(T0)
+    assert offsets == [0, 1]
+    consumer.resume(T0)
+    assert [record.offset for record in consumer] == [2, 3]
+
+
 def test_commit_callbacks_that_raise_do_not_cut_close_short(
     sim: mk.Simulator, caplog: pytest.LogCaptureFixture
 ) -> None:
