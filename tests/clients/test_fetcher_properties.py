@@ -200,7 +200,7 @@ class Story:
             except KafkaError as error:
                 return FetchResponse(error_code=error.code, responses=[])
         told, size, is_ready = [], 0, False
-        for wanted in self.begun[number].wanted:
+        for wanted in self.begun[number].active():
             log = self.logs[wanted.index]
             code = self.refusal(broker, wanted.index, wanted.leader_epoch)
             data = b"" if code else log.read(wanted.offset, max(0, LIMIT_BYTES - size), size == 0)
