@@ -191,7 +191,7 @@ class Admin(Facade):
         """Create topics. With `validate_only`, only validate the request."""
 
         def request(chosen: list[CreatableTopic]) -> CreateTopicsRequest:
-            return CreateTopicsRequest(chosen, self.config.request_timeout_ms, validate_only)
+            return CreateTopicsRequest(chosen, self._broker_timeout_ms, validate_only)
 
         if isinstance(topics, Mapping):  # its values would be ignored
             raise TypeError(f"topics must be a list such as [NewTopic('t', 3)], not {topics!r}")
@@ -205,7 +205,7 @@ class Admin(Facade):
         """Delete topics and their records."""
 
         def request(chosen: list[str]) -> DeleteTopicsRequest:
-            return DeleteTopicsRequest([], chosen, self.config.request_timeout_ms)
+            return DeleteTopicsRequest([], chosen, self._broker_timeout_ms)
 
         wanted = topic_names(names)
         self._change(wanted, request, lambda response: response.responses, LAST_DELETE_WITH_NAMES)
@@ -237,7 +237,7 @@ class Admin(Facade):
         """
 
         def request(chosen: list[CreatePartitionsTopic]) -> CreatePartitionsRequest:
-            return CreatePartitionsRequest(chosen, self.config.request_timeout_ms, validate_only)
+            return CreatePartitionsRequest(chosen, self._broker_timeout_ms, validate_only)
 
         mapping("counts", counts, "{'my-topic': 6}")
         wanted = [
@@ -260,7 +260,7 @@ class Admin(Facade):
         for tp, offset in wanted.items():
             partitions = [DeleteRecordsPartition(tp.partition, offset)]
             body = DeleteRecordsRequest(
-                [DeleteRecordsTopic(tp.topic, partitions)], self.config.request_timeout_ms
+                [DeleteRecordsTopic(tp.topic, partitions)], self._broker_timeout_ms
             )
             calls.append((tp, body, answers.trimmed, [tp.topic]))
         start_offsets: dict[TopicPartition, int] = {}
@@ -367,7 +367,7 @@ class Admin(Facade):
         """
         body = messages.add_raft_voter.AddRaftVoterRequest(
             cluster_id=None,
-            timeout_ms=self.config.request_timeout_ms,
+            timeout_ms=self._broker_timeout_ms,
             voter_id=whole_number("node_id", node_id, INT32_MAX),
             voter_directory_id=directory_uuid(directory_id),
             listeners=voter_listeners(listeners),
@@ -401,7 +401,7 @@ class Admin(Facade):
             update = api.FeatureUpdateKey(name, whole_number(name, level, INT16_MAX))
             update.upgrade_type = SAFE_DOWNGRADE if downgrade else UPGRADE
             updates.append(update)
-        body = api.UpdateFeaturesRequest(self.config.request_timeout_ms, updates)
+        body = api.UpdateFeaturesRequest(self._broker_timeout_ms, updates)
         self._call(CONTROLLER, body, quorum.features_updated)
 
     def elect_leaders(
@@ -530,6 +530,11 @@ class Admin(Facade):
             for kind, name in starmap(quota_entity, mapping("entity", entity, _ENTITY).items())
         ]
         return self._call(ANY_BROKER, DescribeClientQuotasRequest(components), answers.quotas)
+
+    @property
+    def _broker_timeout_ms(self) -> int:
+        """How long a broker may work on a request. It should stop when the call fails."""
+        return min(self.config.request_timeout_ms, self.config.default_api_timeout_ms)
 
     def _deadline(self, now: int) -> int:
         return now + self.config.default_api_timeout_ms * MS

@@ -243,6 +243,7 @@ class ClassicMembership(Membership):
         else:
             why = response if isinstance(response, str) else self._why_refused(code)
             self._error = KafkaError(code, f"cannot join group {self.group_id}: {why}")
+            self.removals += 1
             self._on("removed")
 
     def _why_refused(self, code: ErrorCode) -> str:

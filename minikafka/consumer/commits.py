@@ -8,7 +8,8 @@ rather than to a member, so any member can resume from there.
 
 Only one request is in flight at a time, and it carries all queued commits. Later commits go into
 the next request, so a program that commits after each record does not flood the coordinator.
-Commits also stay in order across retries: an older position never replaces a newer one.
+Commits also stay in order across retries: an older position never replaces a newer one. When the
+group removes this member, its pending commits fail, because others may have read further since.
 
 With enable.auto.commit, poll commits the positions every auto.commit.interval.ms, before it returns
 new records. A program that calls poll again has processed the records from the previous call. If it
@@ -72,6 +73,7 @@ class _Task(NamedTuple):
     offsets: Mapping[TopicPartition, OffsetAndMetadata | None]
     deadline: int
     then: Callable[[int, Any], None]
+    removals: int  # how often the group had removed this member before
 
 
 class _Tasks:
@@ -119,7 +121,7 @@ class _Tasks:
     def add(
         self, offsets: Mapping[TopicPartition, Any], deadline: int, then: Callable[[int, Any], None]
     ) -> None:
-        self._waiting.append(_Task(offsets, deadline, then))
+        self._waiting.append(_Task(offsets, deadline, then, self.membership.removals))
 
     def work(self, now: int) -> None:
         """Send all waiting tasks in one request, unless one is in flight."""
@@ -227,6 +229,11 @@ class Commits(_Tasks):
             then(response if isinstance(response, KafkaError) else None)
 
         self.add(offsets, deadline, committed)
+
+    def work(self, now: int) -> None:
+        while self._waiting and self._waiting[0].removals < self.membership.removals:
+            self._waiting.pop(0).then(now, self.membership.removal_error())
+        super().work(now)
 
     def maybe_auto_commit(self, now: int) -> None:
         """Commit all positions every auto.commit.interval.ms, if enable.auto.commit is set."""

@@ -126,6 +126,7 @@ class Membership(ABC):
         self._polled_at = 0
         self._max_poll_interval_us = config.max_poll_interval_ms * MS
         self._error: KafkaError | None = None  # for poll to raise
+        self.removals = 0  # how often the group has removed this member
         self._commit_error: KafkaError | None = None  # why this consumer cannot commit
 
         self._attempts = 0
@@ -208,6 +209,10 @@ class Membership(ABC):
         why = f"this consumer has not joined group {self.group_id} yet; call poll first"
         why += str(self.node.trouble)
         return self._commit_error or KafkaError(ErrorCode.REBALANCE_IN_PROGRESS, why)
+
+    def removal_error(self) -> CommitFailed:
+        why = f"group {self.group_id} removed this consumer before the commit reached it"
+        return CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, why)
 
     def leave(self, now: int) -> None:
         """Leave the group, give up its partitions, and end the subscription."""
@@ -306,6 +311,7 @@ class Membership(ABC):
         if error.code is ErrorCode.FENCED_INSTANCE_ID:
             self._error = error
         self._commit_error = error
+        self.removals += 1
         self._on("removed")
         return error
 

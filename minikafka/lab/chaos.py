@@ -57,7 +57,7 @@ LONGEST_MS = 900_000
 """A story that has not finished by then is stuck."""
 SETTINGS = (
     "seed", "brokers", "controllers", "kraft.version", "topics", "protocols", "subscription",
-    "static", "burst", "tail.ms", "idle.ms",
+    "static", "careless", "burst", "tail.ms", "idle.ms",
 )  # fmt: skip
 SECTIONS = ("cluster", "producer", "reader", "classic", "consumer", "orders", "prices", SCRATCH)
 """The prefixes of Kafka configs. `classic` and `consumer` are the two group protocols."""
@@ -140,6 +140,10 @@ class Chaos(Workload):
             sim.arrivals(WRITES_PER_MS, partial(self.write, producer, number))
             for number, producer in enumerate(self.producers)
         ]
+        if setup.get("careless") == "true":
+            careless = sim.producer(acks=1, enable_idempotence=False, **self.keywords("producer"))
+            ends += [sim.arrivals(WRITES_PER_MS, partial(self.write_carelessly, careless))]
+            ends += [partial(careless.close, 0)]
         for fault in self.faults:
             sim.call_later(fault.at_ms, partial(self.begin, fault))
         ends_ms = max((each.at_ms + each.for_ms for each in self.faults), default=0)
@@ -159,6 +163,9 @@ class Chaos(Workload):
     # --- steps ---
     def begin(self, fault: Fault) -> None:
         """Start a step and schedule its end. Skip it if it is not possible now."""
+        is_from_producer = fault.what == "duplicate" and fault.target.startswith("producer")
+        if is_from_producer and not self.has_written_everywhere():
+            return  # as in Kafka, a copy could overtake a producer's first batch
         if fault.what in MACHINE_STEPS:
             self.machines.begin(fault)
         elif fault.what in OPERATOR_STEPS:
@@ -190,6 +197,8 @@ class Chaos(Workload):
         if not self.consumers:
             self.read(self.reader("consumer-1"))
         self._wait("GroupProgress: after healing", self._unread)
+        self.admin.describe_quorum()
+        self.admin.list_consumer_groups()
 
     def _wait(self, name: str, problems: Callable[[], Any]) -> None:
         deadline = self.sim.now + RECOVERY_MS * 1000

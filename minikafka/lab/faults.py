@@ -52,8 +52,10 @@ class Machines:
         if name not in ROLES:
             return self.hosts.get(name)
         node_id, topics = self.invariants.quorum.leader_id, self.invariants.image.topics
-        if name == "@leader":
-            node_id = topics[TOPIC].partitions[0].leader if TOPIC in topics else -1
+        if name in ("@leader", "@follower") and TOPIC in topics:
+            image = topics[TOPIC].partitions[0]
+            followers = (each for each in image.complete_replicas if each != image.leader)
+            node_id = image.leader if name == "@leader" else next(followers, -1)
         elif name == "@coordinator":
             shards = topics[GROUP_TOPIC].partitions if GROUP_TOPIC in topics else {}
             node_id = shards[abs(java_hash(GROUP)) % len(shards)].leader if shards else -1

@@ -18,6 +18,8 @@ from minikafka.wire.types import uuid_text
 
 TIMEOUT_MS = 5_000
 EVERYTHING = 1 << 62
+LARGEST_RECORD_BYTES = 200
+"""More than a record of the load takes in a log, even in a compressed batch of its own."""
 
 
 class Operator:
@@ -27,17 +29,28 @@ class Operator:
         self.workload = workload
         self.machines = machines
         self.invariants = machines.invariants
-        self._with_retention: set[str] = set()
+        self._kept: dict[str, int] = {}  # how many of a log's newest records retention must keep
         self._deleted: dict[tuple[str, int], int] = {}
 
     def new_topic(self, name: str) -> NewTopic:
         configs = self.workload.configs(name)
-        if any(each.startswith("retention.") and configs[each] != "-1" for each in configs):
-            self._with_retention.add(name)
+        for config, value in configs.items():
+            self._note_retention(name, config, value)
         return NewTopic(name, partitions=PARTITIONS, replication_factor=3, configs=configs)
 
     def may_delete_below(self, tp: tuple[str, int]) -> int:
-        return EVERYTHING if tp[0] in self._with_retention else self._deleted.get(tp, 0)
+        offset = self._deleted.get(tp, 0)
+        if tp[0] not in self._kept:
+            return offset
+        if tp[0] != TOPIC or any(key[:2] == tp for key in self.invariants.unprotected):
+            return EVERYTHING
+        ends = (end for key, end in self.invariants.committed.items() if key[:2] == tp)
+        return max(offset, max(ends, default=0) - self._kept[tp[0]])
+
+    def _note_retention(self, topic: str, name: str, value: str) -> None:
+        if name in ("retention.bytes", "retention.ms") and value != "-1":
+            count = int(value) // LARGEST_RECORD_BYTES if name == "retention.bytes" else 0
+            self._kept[topic] = min(self._kept.get(topic, count), count)
 
     def perform(self, step: Fault) -> None:
         with self.workload.sim.admin(default_api_timeout_ms=TIMEOUT_MS) as admin:
@@ -56,6 +69,12 @@ class Operator:
                 admin.delete_topics([step.target])
             case "toggle-wide":  # so many partitions that a broker needs several turns
                 admin.create_topics([NewTopic(step.target, LOGS_PER_TURN + 5, 3)])
+                producer = self.workload.sim.producer(max_block_ms=500)
+                try:
+                    for index in range(LOGS_PER_TURN):
+                        producer.send(step.target, b"wide", partition=index)
+                finally:
+                    producer.close(500)
             case "recreate":
                 with suppress(KafkaError):
                     admin.delete_topics([SCRATCH])
@@ -64,8 +83,7 @@ class Operator:
                 admin.create_partitions({SCRATCH: PARTITIONS + 1})
             case "config" | "config-cluster":
                 self.invariants.is_weakened |= name == "min.insync.replicas"
-                if name.startswith("retention."):
-                    self._with_retention.add(step.target)
+                self._note_retention(step.target, name, value)
                 resource = ("topic", step.target) if step.other else ("broker", "")
                 admin.alter_configs({resource: {name: value}})
             case "feature":

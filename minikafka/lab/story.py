@@ -28,8 +28,8 @@ TOPIC, COMPACTED, SCRATCH = "orders", "prices", "scratch"
 PARTITIONS = 3
 FAULT_PERIOD_MS = 30_000
 """The maximum length of a story, after which all faults end."""
-ROLES = ("@controller", "@leader", "@coordinator")
-"""Names for the node that leads the quorum, orders-0 or the group when the step begins."""
+ROLES = ("@controller", "@coordinator", "@leader", "@follower")
+"""Names for the node that has a role when the step begins. The last two refer to orders-0."""
 
 FAULTS = {
     "kill": 6,
@@ -124,7 +124,7 @@ SWARM_CHOICES = """
     cluster.group.initial.rebalance.delay.ms=0|500
     cluster.offsets.retention.minutes=1 cluster.offsets.retention.check.interval.ms=5000
     orders.internal.segment.bytes=400|1500 orders.index.interval.bytes=100|4096
-    orders.retention.bytes=-1|1000 orders.retention.ms=-1|5000
+    orders.retention.bytes=-1|1000 orders.retention.ms=-1|-1|5000
     orders.flush.messages=1|5|1000 orders.message.timestamp.type=CreateTime|LogAppendTime
     orders.compression.type=producer|producer|lz4
     prices.internal.segment.bytes=400|1500 prices.min.cleanable.dirty.ratio=0.01|0.5
@@ -135,7 +135,7 @@ SWARM_CHOICES = """
     reader.max.poll.records=3|20 reader.max.partition.fetch.bytes=300|1048576
     classic.partition.assignment.strategy=roundrobin|sticky|cooperative-sticky
     consumer.group.remote.assignor=range|uniform
-    static=true|false
+    static=true|false careless=true|false
 """
 """A seed uses about half of these lines, and picks one value for each setting in them."""
 TOPIC_SETTINGS = """
@@ -147,6 +147,13 @@ CLUSTER_SETTINGS = """
     min.insync.replicas=1|2|3 log.cleaner.threads=1|2 log.roll.ms=500|60000
     leader.replication.throttled.rate=3000 follower.replication.throttled.rate=3000
 """
+NEEDS = {
+    **dict.fromkeys(("add-voter", "remove-voter"), "kraft.version=1"),
+    **dict.fromkeys(("recreate", "grow", "elect-unclean"), "topics=orders,scratch"),
+    "replace": "controllers=1|3",
+}
+"""The settings without which a step would do nothing."""
+UNDOES = {"cancel": "move", "add-voter": "remove-voter", "join": "leave"}
 LEVELS = "kraft.version=1 eligible.leader.replicas.version=0|1"
 
 
@@ -247,6 +254,9 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         kinds += random.sample(list(CONSUMER_STEPS), random.randint(1, 4))
         if "cluster.offsets.retention.minutes" in setup and random.random() < 0.6:
             setup["idle.ms"] = "66000"  # long enough for offsets to expire
+    kinds += [UNDOES[each] for each in kinds if each in UNDOES]
+    for each in kinds:
+        setup |= _draw(random, NEEDS.get(each, ""))
     pauses_ms = random.choice(((0, 1, 20, 300, 1_000, 3_000), (0, 1, 3, 5, 8, 30, 200, 1_000)))
     faults, at_ms = [], random.choice((200, 2_000))
     for _ in range(random.randrange(4, 24)):
@@ -284,6 +294,7 @@ def _argument(random: Random, kind: str, setup: Setup) -> str:
         "end": [*nodes, "producer-1", "producer-2", "consumer-1", "consumer-2"],
         "topic": topics,
         "partition": [f"{name}-{n}" for name in topics for n in range(PARTITIONS)]
+        + [f"{TOPIC}-0"] * 4  # the roles refer to it
         + ["__consumer_offsets-0", "__consumer_offsets-1"],
         "new-topic": ("new-1", "new-2", "new-3"),
         "scratch": (SCRATCH,),

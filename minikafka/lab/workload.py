@@ -1,4 +1,4 @@
-"""The clients of a chaos story: two producers, and a group whose members come and go.
+"""The clients of a chaos story: producers, and a group whose members come and go.
 
 Everything that they see goes into a `History`.
 """
@@ -14,7 +14,7 @@ from typing import Any
 from minikafka.consumer.consumer import Consumer
 from minikafka.consumer.membership import SubscriptionPattern
 from minikafka.lab.history import History
-from minikafka.lab.story import COMPACTED, TOPIC, Fault, Setup
+from minikafka.lab.story import COMPACTED, SCRATCH, TOPIC, Fault, Setup
 from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.runtime.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -45,6 +45,7 @@ class Workload:
         self.consumers: dict[str, Consumer] = {}  # the running ones
         self.subscriptions: dict[str, str] = {}
         self._counts: Counter[bytes] = Counter()  # the sends of each key
+        self._changes: Counter[str] = Counter()  # of each consumer's subscription
         self._uncommitted: set[str] = set()  # the consumers whose last commit failed
         self.is_over = False
 
@@ -97,13 +98,29 @@ class Workload:
             return future
         return None
 
+    def write_carelessly(self, producer: Producer) -> None:
+        """Send with acks=1. The record has no value, so it may be lost or repeated until it is
+        read."""
+        topic, key = self.random.choice(self.topics), b"careless-%d" % self.random.randrange(KEYS)
+        self.history.send(topic, (key, None))
+        with suppress(KafkaError):
+            producer.send(topic, None, key=key)
+
+    def has_written_everywhere(self) -> bool:
+        """Whether each key has an acknowledged record in each topic that keeps its order."""
+        acknowledged = self.history.acknowledged.items()
+        found = {(tp[0], record[0]) for tp, records in acknowledged for _, record in records}
+        topics = (topic for topic in self.topics if topic != SCRATCH)
+        return all((topic, b"%d" % key) in found for topic in topics for key in range(KEYS))
+
     # --- consumers ---
     def reader(self, name: str = "", protocol: str = "classic") -> Consumer:
         """Add a member to the group."""
         name = name or f"consumer-{len(self.subscriptions) + 1}"
         configs = self.keywords("reader", protocol)
         if self.setup.get("static") == "true":
-            configs["group_instance_id"] = name
+            # As in Kafka, a restart alone causes no rebalance, whatever the new subscription is.
+            configs["group_instance_id"] = f"{name}-{self._changes[name]}"
         consumer = self.consumers[name] = self.sim.consumer(
             client_id=name,
             group_id=GROUP,
@@ -178,6 +195,7 @@ class Workload:
             case "join", False:
                 self.read(self.reader(name, step.other))
             case "subscribe", True:
+                self._changes[name] += 1
                 self.subscribe(name, step.other)
             case "leave", True:
                 self.consumers.pop(name).close(timeout_ms=2_000)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from minikafka.broker.member import Member
 from minikafka.broker.registration import Registration
+from minikafka.consumer.commits import Commits
 from minikafka.group.classic import ClassicGroup
 from minikafka.log.end_offsets import EndOffsets
 from minikafka.quorum.follower import Follower
@@ -66,16 +67,17 @@ def missing_log(patch):
     patch.setattr(EndOffsets, "read", lambda self: {})
 
 
-def trusted_after_failed_flush(patch):
-    """A broker that has exited on a disk error claims to have all its records."""
-    patch.setattr(Member, "on_disk_error", lambda self: None)
+def stale_commit(patch):
+    """A consumer sends a pending commit after the group has removed it and taken it back."""
+    patch.delattr(Commits, "work")
 
 
 FOUND_AS = {
     "frozen_isr": "Recovery",
-    "replaced_broker": "StrongIsr",
+    "replaced_broker": "SingleLeader",
     "removed_voter": "Recovery",
-    "old_subscription": "lost-commit",
+    "old_subscription": "LoadedGroupsAreEqual",
     "missing_log": "StrongIsr",
+    "stale_commit": "lost-commit",
 }
 """The check that fails in each bug's story, in tests/scenarios/chaos/."""

@@ -8,6 +8,7 @@ from multiprocessing import get_context
 import pytest
 
 from minikafka.cli.chaos import play
+from minikafka.lab.story import invent_swarm, story_text
 from tests.cluster import bugs
 
 COVERED = {"quorum": 85, "replica": 85, "group": 80, "log": 80}
@@ -37,10 +38,21 @@ def play_with(name, seed):
         return play(seed, True)
 
 
-@pytest.mark.parametrize("name", bugs.FOUND_AS)
-def test_the_search_finds(name):
+@pytest.mark.parametrize(
+    ("name", "step"),
+    [
+        ("frozen_isr", "min.insync.replicas="),
+        ("replaced_broker", " replace "),
+        ("removed_voter", " remove-voter "),
+        ("old_subscription", " subscribe "),
+        ("missing_log", " lose-log "),
+    ],
+)
+def test_the_search_finds(name, step):
+    """To save time, this skips the seeds that lack the step that the bug needs."""
+    seeds = [seed for seed in range(2_000) if step in story_text({}, invent_swarm(seed)[1])]
     with get_context("fork").Pool() as pool:
-        runs = [pool.apply_async(play_with, (name, seed)) for seed in range(2_000)]
+        runs = [pool.apply_async(play_with, (name, seed)) for seed in seeds]
         seed, failure = next((each for run in runs if (each := run.get())[1]), (None, None))
     print(f"{name}: seed {seed}: {failure}")
     assert failure is not None
