@@ -224,6 +224,7 @@ class Member(Broker):
         self._maybe_open(now)
         if self.registration is not None:
             if self.is_replaced and self.replicas.cluster is not None:
+                self._is_serving = False
                 self.replicas.assign_all(now)
                 self._follow_groups(now)
             self.registration.on_metadata(now)
@@ -290,7 +291,7 @@ class Member(Broker):
         """Serve clients once this broker can list itself in a Metadata response."""
         me = self.image.brokers.get(self.static.node_id)
         if not self._is_serving and self.replicas.cluster is not None and me and not me.fenced:
-            self._is_serving = True
+            self._is_serving = not self.is_replaced
             self._retry_deferred(now)
 
     def _assign_directory(self, now: int) -> None:
@@ -386,10 +387,12 @@ class Member(Broker):
 
     def _on_request(self, now: int, request: Request) -> None:
         """Handle a request on a client listener."""
-        if not self._is_serving:
-            self._deferred[request.channel] = request
-        else:
+        if self._is_serving:
             self._handle_or_forward(now, request)
+        elif self.is_replaced:  # the client then tries another broker
+            self.outbox.append(Closed(request.channel, "another process has replaced this broker"))
+        else:
+            self._deferred[request.channel] = request
 
     def _on_request_to_controller(self, now: int, request: Request) -> None:
         """Handle a request on a controller listener."""

@@ -277,6 +277,7 @@ class Chaos(Workload):
             if not any(each == offset for each, _ in reversed(history.polled[tp])):
                 yield f"the group has not read offset {offset} of {tp[0]}-{tp[1]}"
             elif history.commits.get(tp, 0) <= offset:
+                self._uncommitted |= self.consumers.keys()  # a commit may have failed in part
                 yield f"the group has not committed offset {offset + 1} of {tp[0]}-{tp[1]}"
 
     # --- the verdict ---

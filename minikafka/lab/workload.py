@@ -46,7 +46,7 @@ class Workload:
         self.subscriptions: dict[str, str] = {}
         self._counts: Counter[bytes] = Counter()  # the sends of each key
         self._changes: Counter[str] = Counter()  # of each consumer's subscription
-        self._uncommitted: set[str] = set()  # the consumers whose last commit failed
+        self._uncommitted: set[str] = set()  # the consumers that have to commit again
         self.is_over = False
 
     def configs(self, section: str) -> dict[str, Any]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from minikafka.broker.member import Member
 from minikafka.broker.registration import Registration
-from minikafka.consumer.commits import Commits
 from minikafka.group.classic import ClassicGroup
 from minikafka.log.end_offsets import EndOffsets
 from minikafka.quorum.follower import Follower
@@ -67,17 +66,11 @@ def missing_log(patch):
     patch.setattr(EndOffsets, "read", lambda self: {})
 
 
-def stale_commit(patch):
-    """A consumer sends a pending commit after the group has removed it and taken it back."""
-    patch.delattr(Commits, "work")
-
-
 FOUND_AS = {
     "frozen_isr": "Recovery",
     "replaced_broker": "SingleLeader",
     "removed_voter": "Recovery",
     "old_subscription": "LoadedGroupsAreEqual",
     "missing_log": "StrongIsr",
-    "stale_commit": "lost-commit",
 }
 """The check that fails in each bug's story, in tests/scenarios/chaos/."""

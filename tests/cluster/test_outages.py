@@ -385,3 +385,28 @@ def test_admin_changes_voters_features_and_registrations():
         admin.remove_raft_voter(7, "seven")
     with pytest.raises(ValueError, match="CONTROLLER://host:9093"):
         admin.add_raft_voter(7, directory_id, "controller-7:9093")
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_removed_members_pending_commit_does_not_move_the_group_back(protocol):
+    sim = mk.Simulator(1, trace=False)
+    sim.broker(group_initial_rebalance_delay_ms=0)
+    admin, errors = sim.admin(), []
+    admin.create_topics([mk.NewTopic("t")])
+    member = sim.consumer(
+        group_id="g", group_protocol=protocol, enable_auto_commit=False, max_poll_interval_ms=5_000
+    )
+    member.subscribe("t")
+    while not member.assignment():
+        member.poll(100)
+    sim.cut(member.name, "broker-1")
+    sim.run(1)
+    member.commit_async({("t", 0): 0})  # the next one waits behind it
+    member.commit_async({("t", 0): 1}, lambda offsets, error: errors.append(error))
+    sim.run(50_000)
+    admin.alter_consumer_group_offsets("g", {("t", 0): 5})
+    sim.heal()
+    sim.run(5_000)
+    member.poll(1_000)
+    assert admin.list_consumer_group_offsets("g")["t", 0].offset == 5
+    assert [type(each).__name__ for each in errors] == ["CommitFailed"]
