@@ -1,7 +1,7 @@
 # make lab         set up, then open the course's contents page in JupyterLab
 # make check       for while you work: linters, types, the machines, one notebook (a minute)
 # make test        everything: real clients, browsers and Apache Kafka too, where they are present
-# make soak        the long runs: 2,000 fault seeds, kill rounds, many partitions (about an hour)
+# make soak        the long runs: 2,000 fault seeds, kill rounds, many partitions (half an hour)
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make notebooks   execute the notebooks again and keep their outputs
@@ -73,7 +73,7 @@ test: ready
 
 # One test at a time, because some of them measure how long a broker is silent.
 soak: ready
-	$(BIN)/pytest -s --timeout 7200 $(wildcard tests/soak/test_*.py) $(ARGS)
+	$(BIN)/pytest -s --timeout 7200 $(sort $(wildcard tests/soak/test_*.py)) $(ARGS)
 
 notebooks: ready
 	$(BIN)/python tools/notebooks.py $(ARGS)

@@ -19,6 +19,7 @@ invariants.py has the checks that apply after every turn.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -46,6 +47,7 @@ from minikafka.producer.producer import DeliveryFuture
 from minikafka.record.records import decode
 from minikafka.runtime.machine import SimulatedBroker
 from minikafka.runtime.simulator import Simulator
+from minikafka.wire.errors import KafkaError
 
 __all__ = ["FAULTS", "Chaos", "Fault", "Story", "invent", "invent_swarm", "shrink"]
 
@@ -189,7 +191,7 @@ class Chaos(Workload):
                 f"MajorityProgress: without {outsider.name}", lambda: self._stalled(outsider)
             )
         self.machines.heal()
-        self._wait("Recovery: after healing", self.unrecovered)
+        self._wait("Recovery: after healing", self._repair)
         if not any(future.error() is None for each in self.sent.values() for future in each):
             raise Violation("Progress: no record was acknowledged")
         self._probes.clear()
@@ -229,6 +231,20 @@ class Chaos(Workload):
                 yield f"{topic.name}-{index} has leader {each.leader} and ISR {each.isr}"
             elif len(healthy) >= min(invariants.min_isr(topic.name), len(each.replicas)):
                 yield from self._probe(topic.name, index)
+
+    def _repair(self) -> list[str]:
+        """Like `unrecovered`, but the operator elects leaders where no complete replica is left."""
+        invariants = self.invariants
+        given_up = [
+            (topic.name, index)
+            for topic, index, each in invariants.image.partitions()
+            if not each.complete_replicas
+            and (topic.name, index, topic.topic_id) in invariants.unprotected
+        ]
+        if given_up:
+            with suppress(KafkaError):
+                self.admin.elect_leaders(given_up, unclean=True)
+        return self.unrecovered()
 
     def is_recovered(self) -> bool:
         return not self.unrecovered()

@@ -156,8 +156,10 @@ class Machines:
 
     def _is_replaceable(self, host: SimulatedBroker) -> bool:
         """A controller's address is fixed. And two processes would race for an unregistered id."""
-        node_id = host.node.static.node_id
-        return not _member(host).membership.listeners and node_id not in self.unregistered
+        is_registered = (
+            is_in_service(host.node) and host.node.static.node_id not in self.unregistered
+        )
+        return is_registered and not _member(host).membership.listeners
 
     def _lose(self, host: SimulatedBroker, paths: list[str]) -> None:
         if host.alive:

@@ -149,7 +149,8 @@ CLUSTER_SETTINGS = """
 """
 NEEDS = {
     **dict.fromkeys(("add-voter", "remove-voter"), "kraft.version=1"),
-    **dict.fromkeys(("recreate", "grow", "elect-unclean"), "topics=orders,scratch"),
+    **dict.fromkeys(("recreate", "elect-unclean"), "topics=orders,scratch"),
+    "grow": "topics=orders,scratch reader.metadata.max.age.ms=5000",
     "replace": "controllers=1|3",
 }
 """The settings without which a step would do nothing."""
@@ -247,6 +248,8 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
     for line in SWARM_CHOICES.splitlines():
         if random.random() < 0.6:
             setup |= _draw(random, line)
+    if setup.get("orders.internal.segment.bytes") == "400":
+        setup.setdefault("producer.batch.size", "250")  # a batch must fit into a segment
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
