@@ -191,6 +191,7 @@ class Chaos(Workload):
                 f"MajorityProgress: without {outsider.name}", lambda: self._stalled(outsider)
             )
         self.machines.heal()
+        self.admin = self.sim.admin()  # the brokers that the first one knew may all be replaced
         self._wait("Recovery: after healing", self._repair)
         if not any(future.error() is None for each in self.sent.values() for future in each):
             raise Violation("Progress: no record was acknowledged")

@@ -271,6 +271,7 @@ class PartitionQueue:
         "producer",
         "refused",
         "restart_wanted",
+        "sent_to",
         "unresolved",
         "waiting",
     )
@@ -283,6 +284,7 @@ class PartitionQueue:
         self.open: ProducerBatch | None = None
         self.is_known = False  # the partition was found in the latest metadata
         self.in_flight = 0  # outstanding responses, including those of failed batches
+        self.sent_to = -1  # the broker that got the latest request
         # The number of batches waiting for a retry. All later batches wait too.
         self.refused = 0  # Invariant: this many pending batches are not on_wire
         self.producer: ProducerId | None = None  # the id and epoch of the sequence numbers
@@ -323,6 +325,14 @@ class PartitionQueue:
         if self.waiting:
             return 0
         return self.open.opened_at + linger_us if self.open is not None else NEVER
+
+    def awaits_other_leader(self, leader: int) -> bool:
+        """Whether a batch for this leader could overtake the producer's first one.
+
+        A broker accepts any sequence number from a producer that it does not know yet.
+        """
+        is_unknown = self.producer is not None and self.last_acknowledged < 0
+        return is_unknown and self.in_flight > 0 and self.sent_to != leader
 
     # --- sequence numbers --------------------------------------------------------------
     def number(self, batch: ProducerBatch, producer: ProducerId) -> None:

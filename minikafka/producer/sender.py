@@ -340,10 +340,13 @@ class SenderNode(ClientNode):
             topic, index = queue.key
             if batch is None or self.metadata.leader_of(topic, index) != leader:
                 continue
+            if queue.awaits_other_leader(leader):
+                continue
             size_bytes += batch.estimated_size_bytes
             if batches and size_bytes > self.config.max_request_size:
                 break
             accumulator.take(queue, batch, now, producer)
+            queue.sent_to = leader
             batches.append(batch)
         return batches
 
