@@ -9,10 +9,11 @@
       LeaderInIsr              the leader of a partition is in its ISR
       WeakIsr                  a leader's ISR has all records that this leader has committed
       StrongIsr                the controller's ISR has all records that any leader has committed
+      LossIsReported           a broker that has lost committed records does not claim to be intact
       LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
-The last one is checked only at the end. The four before it inspect several brokers at once, which
-no broker can do. The other names come from the TLA+ specification of Kafka replication and from
+Most of them inspect several brokers at once, which no broker can do. The last one is checked only
+at the end. The first eight names come from the TLA+ specification of Kafka replication and from
 Kafka's Raft simulation test.
 
 The operator can give up a partition's records, by allowing unclean elections, or by weakening the
@@ -81,6 +82,7 @@ class Invariants:
         self._ends: dict[Partition, int] = {}  # the log end offsets, which grow all the time
         self._newest: Member = hosts[0].node  # type: ignore[assignment]
         self._read_to = -1
+        self._opened: dict[int, Member] = {}  # the latest process of each node to open its logs
         for host in hosts:
             self.watch(host)
 
@@ -129,6 +131,8 @@ class Invariants:
         quorum, node_id = member.quorum, member.static.node_id
         if self.hosts[node_id] is host:
             self.members[node_id] = member
+            if member._is_open and self._opened.get(node_id) is not member:
+                self._check_claim(member)
         if (quorum.role, quorum.epoch, quorum.high_watermark) != self._quorums.get(quorum):
             self._check_quorum(host.name, quorum)
         if member.metadata_offset > self._read_to:
@@ -149,6 +153,22 @@ class Invariants:
             start_offset, tp = partition.log.log_start_offset, (partition.topic, partition.index)
             if start_offset and start_offset > self.start_offsets.get(tp, 0):
                 self.start_offsets[tp] = start_offset
+
+    def _check_claim(self, member: Member) -> None:
+        """Compare the logs that a broker has just opened with those of its previous process."""
+        node_id = member.static.node_id
+        previous, self._opened[node_id] = self._opened.get(node_id), member
+        if previous is None or node_id not in self.unflushed or member._previous_epoch < 0:
+            return
+        for topic, index, image in member.image.partitions_of(node_id):
+            old, new = (each.replicas.find(topic.topic_id, index) for each in (previous, member))
+            if old in self._views and old.log.ends is not None and len(image.replicas) > 1:
+                count, before = new.log.log_end_offset if new else 0, self._views[old]
+                if count < before.high_watermark and topic.name not in self.lossy_topics:
+                    raise Violation(
+                        f"LossIsReported: {member.name} claims to be intact, but has {count} of "
+                        f"the {before.high_watermark} committed records that it had of {old}"
+                    )
 
     def _check_image(self) -> None:
         for topic, index, image in self.image.partitions():

@@ -71,6 +71,6 @@ FOUND_AS = {
     "replaced_broker": "SingleLeader",
     "removed_voter": "Recovery",
     "old_subscription": "LoadedGroupsAreEqual",
-    "missing_log": "StrongIsr",
+    "missing_log": "LossIsReported",
 }
 """The check that fails in each bug's story, in tests/scenarios/chaos/."""
