@@ -361,6 +361,7 @@ short = _field(ConfigType.SHORT)
 long = _field(ConfigType.LONG)
 double = _field(ConfigType.DOUBLE)
 list_ = _field(ConfigType.LIST)
+password = _field(ConfigType.PASSWORD)
 
 
 # Without field specifiers, type checkers assume that every field has a default, which is true.

@@ -50,6 +50,9 @@ class Runner(World, Protocol):
     def share(self) -> Awaitable[object]:
         """Called before each call. It lets others run if the program has not waited for long."""
 
+    async def blocking(self, work: Callable[[], T]) -> T:
+        """Call a function that blocks."""
+
 
 class App:
     """A program's argument. It provides everything that differs between simulator and sockets."""
@@ -88,11 +91,19 @@ class App:
 
         return self.call(partial(sleep))
 
+    def blocking(self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
+        """Call a function that blocks, such as a query, and return its result.
+
+        On sockets it runs in a thread. In the simulator it takes no virtual time.
+        """
+        return self.call(partial(self._runner.blocking, partial(work, *arguments)))
+
     def _client(self, kind: Callable[..., C], word: str, configs: dict[str, Any]) -> C:
         self._counts[word] = number = self._counts.get(word, 0) + 1
         if "client.id" not in configs:
             configs.setdefault("client_id", f"{self.name}-{word}-{number}")
-        client = kind(self._servers, world=self._runner, **configs)
+        servers = configs.pop("bootstrap_servers", self._servers)  # those of another cluster
+        client = kind(servers, world=self._runner, **configs)
         client._app = self
         self._clients = [each for each in self._clients if not each._closed] + [client]
         return client

@@ -12,7 +12,9 @@ LAYERS = [
     *("rules", "disk", "record", "wire", "log", "raft", "metadata", "replica"),
     *("controller", "coordinator", "group", "transaction"),
     *("runtime", "client", "producer", "consumer", "admin", "PROGRAM"),
+    *("streams", "connect", "connect/connectors"),
     *("broker/settings", "broker/storage", "broker", "broker/apis", "simulator", "launch"),
+    "web",
     *("TOP", "testing", "PLUGIN", "viz", "lab", "bench", "cli", "MAIN"),
 ]
 """A folder imports only folders that come before it. Capitals stand for the four top-level modules

@@ -26,6 +26,8 @@ WORLD = {"asyncio", "os", "random", "selectors", "socket", "subprocess", "thread
 MAY_USE_WORLD = (
     *("runtime/", "launch/", "disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
     "testing/",  # starts a broker process
+    "web/",  # the HTTP servers
+    "connect/connectors/",  # files and databases
 )
 
 TEXT_CALLS = {"open", "read_text", "write_text", "File"}

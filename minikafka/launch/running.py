@@ -88,6 +88,9 @@ class _Runner(Sockets):
                     await waiter.future
         return host is not None and host.check(done, _Waiter())
 
+    async def blocking(self, work: Callable[[], T]) -> T:
+        return await asyncio.to_thread(work)
+
     async def share(self) -> None:
         if time.monotonic() - self._shared_at > SHARE_S:
             await asyncio.sleep(0)

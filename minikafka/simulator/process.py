@@ -158,6 +158,9 @@ class _Run:
         must_wait = self.state != "running" or self._calls > CALLS_PER_MS
         return self.wait(None, never, 1) if must_wait else _nothing()
 
+    async def blocking(self, work: Callable[[], Any]) -> Any:
+        return work()
+
     # --- steps ---
     def check_soon(self) -> None:
         if not self._is_checking:

@@ -1,0 +1,137 @@
+"""The classes that a connector extends.
+
+    other system ─► Source.poll ─► transforms ─► converter ─► topic
+    topic ─► converter ─► transforms ─► Sink.put ─► other system
+
+Delivery is at least once. The worker stores a source's offset after Kafka has acknowledged every
+record up to it, and commits a sink's offsets after `put` and `flush` have returned.
+
+Each task is a program (program.py) with its own instance of the class. Wrap each call that blocks,
+such as a query, in `await self.app.blocking(…)`.
+
+Differs: Kafka has one class for a connector and another for its tasks. Here they are one class.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+from minikafka.config import Config
+from minikafka.connect.schema import Schema
+
+if TYPE_CHECKING:
+    from minikafka.program import App
+
+
+class RetriableError(Exception):
+    """The other system is unavailable.
+
+    The worker shows the message in the task's status, stops the task, and starts it again from its
+    stored offsets after a pause.
+    """
+
+
+class Record(NamedTuple):
+    """A record between a connector and its converters (`SourceRecord`, `SinkRecord`).
+
+    A source sets `source_partition` (what it reads, such as {"table": "orders"}) and
+    `source_offset` (how far it has come). Both must be valid as JSON. A source's record without a
+    topic is not sent, and only moves the offset. A sink's record has its `offset` in the topic.
+    """
+
+    topic: str | None
+    value: Any
+    key: Any = None
+    value_schema: Schema | None = None
+    key_schema: Schema | None = None
+    partition: int | None = None
+    timestamp_ms: int | None = None
+    headers: Sequence[tuple[str, bytes | None]] = ()
+    source_partition: Mapping[str, Any] | None = None
+    source_offset: Mapping[str, Any] | None = None
+    offset: int | None = None
+
+
+class Context:
+    """What the worker gives to a task. Tests can create one without a worker."""
+
+    def __init__(
+        self,
+        name: str,
+        task: int = 0,
+        task_count: int = 1,
+        offsets: Sequence[tuple[Mapping[str, Any], Mapping[str, Any]]] = (),
+        directories: Sequence[Path] = (),
+    ) -> None:
+        self.name, self.task, self.task_count = name, task, task_count
+        self._offsets, self._directories = offsets, directories
+        self.rejected: list[tuple[Record, Exception]] = []
+
+    def offset(self, source_partition: Mapping[str, Any]) -> Mapping[str, Any] | None:
+        """The offset that was stored for this source partition when the task started."""
+        return next((offset for key, offset in self._offsets if key == source_partition), None)
+
+    def path(self, name: str) -> Path:
+        """Resolve a file name. Raises PermissionError unless the worker allows its directory."""
+        path = Path(name).resolve()
+        if not any(path.is_relative_to(each.resolve()) for each in self._directories):
+            allowed = ", ".join(map(str, self._directories)) or "none"
+            raise PermissionError(f"{name} is outside the worker's allowed.paths ({allowed})")
+        return path
+
+    def reject(self, record: Record, error: Exception) -> None:
+        """Report a record that a sink cannot store. `errors.tolerance` applies after `put`."""
+        self.rejected.append((record, error))
+
+
+class Connector:
+    """The common part of `Source` and `Sink`. The constructor must not connect to anything."""
+
+    Config: ClassVar[type[Config]] = Config
+    """The connector's own settings. The worker refuses unknown ones, and hides passwords."""
+
+    aliases: ClassVar[tuple[str, ...]] = ()
+    """Other values of `connector.class` that select this class, such as Java class names."""
+
+    defaults: ClassVar[Mapping[str, str]] = {}
+    """Defaults for the settings that all connectors have, such as `value.converter`."""
+
+    max_tasks: ClassVar[int] = 1
+    """The worker starts `tasks.max` tasks, but no more than this."""
+
+    def __init__(self, config: Any, context: Context, app: App) -> None:
+        self.config, self.context, self.app = config, context, app
+
+    async def start(self) -> None:
+        """Connect to the other system."""
+
+    async def stop(self) -> None:
+        """Release connections and files. It is also called if `start` has failed."""
+
+
+class Source(Connector):
+    """Reads another system. Task `context.task` of `context.task_count` reads its own share."""
+
+    async def poll(self) -> Sequence[Record]:
+        """Return the next records. If there are none, wait at most a second and return []."""
+        raise NotImplementedError
+
+    def acknowledged(self, record: Record, offset: int) -> None:
+        """Kafka has stored this record at `offset`. Called in order for each partition."""
+
+    async def commit(self) -> None:
+        """Called when the offsets of all records that `poll` has returned are stored."""
+
+
+class Sink(Connector):
+    """Writes to another system. Its tasks share the topics as a consumer group."""
+
+    max_tasks: ClassVar[int] = 1_000
+
+    async def put(self, records: Sequence[Record]) -> None:
+        raise NotImplementedError
+
+    async def flush(self) -> None:
+        """Make all records durable. The worker commits their offsets afterwards."""

@@ -1,0 +1,50 @@
+"""Connect's data model. It lets any source feed any sink, whatever the format in the topic.
+
+A value is a plain Python value. Its `Schema` is optional, and says what Python cannot: the width of
+an integer, the scale of a decimal, and the type of a None.
+
+    type                  value       name (a logical type)   value
+    int8 … int64          int         DECIMAL                 Decimal
+    float, double         float       DATE                    date
+    boolean               bool        TIME, MICRO_TIME        time
+    string                str         TIMESTAMP,              datetime in UTC, without a zone
+    bytes                 bytes         MICRO_TIMESTAMP
+    array                 list        ZONED_TIMESTAMP         datetime with a zone
+    map, struct           dict
+
+Kafka's own Time and Timestamp hold milliseconds, so microseconds use Debezium's names.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+DECIMAL = "org.apache.kafka.connect.data.Decimal"
+DATE = "org.apache.kafka.connect.data.Date"
+TIME = "org.apache.kafka.connect.data.Time"
+TIMESTAMP = "org.apache.kafka.connect.data.Timestamp"
+MICRO_TIME = "io.debezium.time.MicroTime"
+MICRO_TIMESTAMP = "io.debezium.time.MicroTimestamp"
+ZONED_TIMESTAMP = "io.debezium.time.ZonedTimestamp"
+
+
+class DataError(ValueError):
+    """One record cannot be converted or stored. `errors.tolerance` decides what happens next."""
+
+
+class Schema(NamedTuple):
+    """The type of a value. `type` is the name that JsonConverter writes."""
+
+    type: str
+    optional: bool = True
+    name: str | None = None
+    fields: tuple[tuple[str, Schema], ...] = ()
+    """Of a struct."""
+    items: Schema | None = None
+    """Of an array, and the values of a map."""
+    keys: Schema | None = None
+    """Of a map."""
+    parameters: tuple[tuple[str, str], ...] = ()
+    """A decimal has its `scale` here."""
+    version: int | None = None
+    default: Any = None
