@@ -1,0 +1,1 @@
+"""The HTTP servers. They need Starlette and uvicorn: pip install ".[rest]"."""

@@ -1,0 +1,96 @@
+"""What all HTTP servers share."""
+
+import asyncio
+import socket
+import threading
+from contextlib import suppress
+from queue import Queue
+
+import pytest
+import requests
+from starlette.routing import Route
+
+from minikafka.runtime.accepting import CannotListen
+from minikafka.web.server import MAX_BODY_BYTES, HttpError, read_json, respond, serve
+
+JSON = {"Content-Type": "application/json"}
+
+
+async def echo(request):
+    return respond(await read_json(request))
+
+
+async def refuse(request):
+    raise HttpError(40401, "없음")
+
+
+@pytest.fixture(scope="module")
+def url():
+    routes, ready = [Route("/", echo, methods=["POST"]), Route("/refuse", refuse)], Queue()
+
+    async def main():
+        task = asyncio.current_task()
+        with suppress(asyncio.CancelledError):
+            await serve(routes, "127.0.0.1:0", lambda url: ready.put((url, task)), ["Proxy"])
+
+    thread = threading.Thread(target=asyncio.run, args=[main()])
+    thread.start()
+    url, task = ready.get(timeout=60)
+    yield url
+    task.get_loop().call_soon_threadsafe(task.cancel)
+    thread.join()
+
+
+@pytest.mark.parametrize(
+    ("headers", "status"),
+    [
+        ({}, 200),
+        ({"Host": "localhost:1", "Origin": "http://localhost:1"}, 200),
+        ({"Host": "[::1]:1", "Sec-Fetch-Site": "same-origin"}, 200),
+        ({"Host": "proxy"}, 200),
+        ({"Content-Type": "application/vnd.kafka.json.v2+json; charset=utf-8"}, 200),
+        ({"Host": "site.invalid:1", "Origin": "http://site.invalid:1"}, 403),
+        ({"Host": "127.0.0.1.site.invalid"}, 403),
+        ({"Origin": "http://127.0.0.1:1"}, 403),
+        ({"Origin": "null"}, 403),
+        ({"Sec-Fetch-Site": "cross-site"}, 403),
+        ({"Content-Type": "text/plain; x=application/json"}, 415),
+        ({"Content-Type": "application/x-www-form-urlencoded"}, 415),
+        ({"Content-Type": None}, 415),
+    ],
+)
+def test_requests_of_foreign_pages_are_refused(url, headers, status):
+    assert requests.post(url, b"1", headers=JSON | headers).status_code == status
+
+
+@pytest.mark.parametrize(
+    "body",
+    [b"{", b"\xff", b"[" * 100_000, b"[" * 200 + b"]" * 200, b"9" * 5_000, b"1e999", b"[NaN]",
+     b'"\\ud800"', b'{"\\udc00":1}'],
+    ids=lambda body: repr(body[:12]),
+)  # fmt: skip
+def test_bad_json_gets_400(url, body):
+    response = requests.post(url, body, headers=JSON)
+    assert response.status_code == response.json()["error_code"] == 400
+
+
+def test_a_body_may_have_a_bom_but_not_pass_the_limit(url):
+    assert requests.post(url, '\ufeff["둘"]\r\n'.encode(), headers=JSON).json() == ["둘"]
+    assert requests.post(url, b" " * (MAX_BODY_BYTES + 1), headers=JSON).status_code == 413
+
+
+def test_errors_have_one_shape(url):
+    response = requests.get(f"{url}/refuse")
+    assert (response.status_code, response.json()) == (
+        404,
+        {"error_code": 40401, "message": "없음"},
+    )
+    assert requests.get(f"{url}/x").json() == {"error_code": 404, "message": "Not Found: GET /x"}
+    assert requests.get(url).json()["error_code"] == 405
+
+
+def test_a_busy_port_is_named():
+    with socket.create_server(("127.0.0.1", 0)) as busy:
+        address = f"127.0.0.1:{busy.getsockname()[1]}"
+        with pytest.raises(CannotListen, match=address):
+            asyncio.run(serve([], address, print))
