@@ -4,25 +4,29 @@ A value is a plain Python value. Its `Schema` is optional, and says what Python 
 an integer, the scale of a decimal, and the type of a None.
 
     type                  value       name (a logical type)   value
-    int8 … int64          int         DECIMAL                 Decimal
-    float, double         float       DATE                    date
-    boolean               bool        TIME, MICRO_TIME        time
-    string                str         TIMESTAMP,              datetime in UTC, without a zone
-    bytes                 bytes         MICRO_TIMESTAMP
-    array                 list        ZONED_TIMESTAMP         datetime with a zone
-    map, struct           dict
+    int8 … int64          int         DECIMAL,                Decimal
+    float, double         float         VARIABLE_DECIMAL
+    boolean               bool        DATE                    date
+    string                str         TIME, MICRO_TIME        time
+    bytes                 bytes       TIMESTAMP,              datetime in UTC, without a zone
+    array                 list          MICRO_TIMESTAMP
+    map, struct           dict        ZONED_TIMESTAMP         datetime with a zone
 
 Kafka's own Time and Timestamp hold milliseconds, so microseconds use Debezium's names.
 """
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from collections.abc import Callable
+from typing import Any, NamedTuple, TypeVar
+
+T = TypeVar("T")
 
 DECIMAL = "org.apache.kafka.connect.data.Decimal"
 DATE = "org.apache.kafka.connect.data.Date"
 TIME = "org.apache.kafka.connect.data.Time"
 TIMESTAMP = "org.apache.kafka.connect.data.Timestamp"
+VARIABLE_DECIMAL = "io.debezium.data.VariableScaleDecimal"
 MICRO_TIME = "io.debezium.time.MicroTime"
 MICRO_TIMESTAMP = "io.debezium.time.MicroTimestamp"
 ZONED_TIMESTAMP = "io.debezium.time.ZonedTimestamp"
@@ -48,3 +52,17 @@ class Schema(NamedTuple):
     """A decimal has its `scale` here."""
     version: int | None = None
     default: Any = None
+
+
+def per_schema(function: Callable[[Schema], T]) -> Callable[[Schema], T]:
+    """Cache a function by its argument's identity, because a hash would visit every field."""
+    cache: dict[int, tuple[Schema, T]] = {}  # it holds the schema, so the id is not reused
+
+    def cached(schema: Schema) -> T:
+        if (found := cache.get(id(schema))) is None:
+            if len(cache) >= 1_000:
+                cache.clear()
+            found = cache[id(schema)] = schema, function(schema)
+        return found[1]
+
+    return cached

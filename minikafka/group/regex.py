@@ -52,8 +52,8 @@ CONTROLS = dict(zip("afnrtv", "\a\f\n\r\t\v", strict=True))
 REPETITION = r"(?:([*+?])|\{([0-9]{1,9})(?:,([0-9]{0,9}))?\})\??"
 
 Tree = tuple[Any, ...]
-"""("read", characters), ("assert", kind), ("all", trees), ("any", trees), or
-("repeat", tree, least, most), where `most` is None if there is no limit."""
+"""("read", characters), ("assert", kind), ("all", trees), ("any", trees), ("group", number, tree),
+or ("repeat", tree, least, most, is_lazy), where `most` is None if there is no limit."""
 
 MATCH = 0
 """The final state."""
@@ -62,12 +62,41 @@ MATCH = 0
 class Regex:
     """A compiled expression. Raises KafkaError INVALID_REGULAR_EXPRESSION."""
 
-    def __init__(self, text: str, alphabet: frozenset[str] = ALPHABET) -> None:
+    def __init__(
+        self, text: str, alphabet: frozenset[str] = ALPHABET, captures: bool = False
+    ) -> None:
         """`alphabet` has all characters of the names that will be matched."""
         # Each state has a character set or an assertion ("" for none), and its outgoing edges.
         self._states: list[tuple[frozenset[str] | str, list[int]]] = [(frozenset(), [])]
         self._size = 0
-        self._start = self._compile(_Parser(text, alphabet).parse(), MATCH)
+        self._marks: dict[int, int] = {}  # states where group n starts (2n) or ends (2n + 1)
+        parser = _Parser(text, alphabet, captures)
+        self._start = self._compile(parser.parse(), MATCH)
+        self.group_names = parser.group_names
+
+    def groups(self, name: str) -> list[str] | None:
+        """The text of each group if the whole name matches. It needs `captures`.
+
+        It tries the paths in Java's order, but visits a state only once at each position.
+        """
+        waiting, visited = [(self._start, 0, {0: 0, 1: len(name)})], set()
+        while waiting:
+            state, at, marks = waiting.pop()
+            if (state, at) in visited:
+                continue
+            visited.add((state, at))
+            if state == MATCH and at == len(name):
+                starts = range(0, 2 * len(self.group_names), 2)
+                return [name[marks.get(each, 0) : marks.get(each + 1, 0)] for each in starts]
+            if state in self._marks:
+                marks = {**marks, self._marks[state]: at}
+            condition, edges = self._states[state]
+            if isinstance(condition, str):
+                if _assertions(name[at - 1 : at], name[at : at + 1])[condition]:
+                    waiting += [(each, at, marks) for each in reversed(edges)]
+            elif name[at : at + 1] in condition:
+                waiting.append((edges[0], at + 1, marks))
+        return None
 
     def select(self, names: Iterable[str]) -> Generator[None, None, list[str]]:
         """Return the names that match in full. Yields regularly to let other work run."""
@@ -89,9 +118,7 @@ class Regex:
 
     def _step(self, active: list[int], before: str, character: str) -> tuple[list[int], set[int]]:
         """Read a character ("" at the end). Returns the next states, and all visited states."""
-        is_boundary = (before in ("", ".", "-")) != (character in ("", ".", "-"))
-        holds = {"": True, "^": not before, "$": not character}
-        holds["b"], holds["B"] = is_boundary, not is_boundary
+        holds = _assertions(before, character)
         following: list[int] = []
         visited: set[int] = set()
         while active:
@@ -118,13 +145,18 @@ class Regex:
             case "all", trees:
                 for each in reversed(trees):
                     then = self._compile(each, then)
-            case "repeat", body, least, most:
-                end = then
+            case "group", number, body:
+                end = self._add("", [then])
+                then = self._add("", [self._compile(body, end)])
+                self._marks |= {then: 2 * number, end: 2 * number + 1}
+            case "repeat", body, least, most, is_lazy:
+                end, place = then, int(is_lazy)  # the first edge is preferred
                 if most is None:
                     then = self._add("", [end])
-                    self._states[then][1].append(self._compile(body, then))
+                    self._states[then][1].insert(place, self._compile(body, then))
                 for _ in range(least, most or 0):
-                    then = self._add("", [self._compile(body, then), end])
+                    first = self._compile(body, then)
+                    then = self._add("", [end, first] if is_lazy else [first, end])
                 for _ in range(least):
                     then = self._compile(body, then)
         return then
@@ -132,6 +164,12 @@ class Regex:
     def _add(self, condition: frozenset[str] | str, edges: list[int]) -> int:
         self._states.append((condition, edges))
         return len(self._states) - 1
+
+
+def _assertions(before: str, character: str) -> dict[str, bool]:
+    """Which assertions hold between two characters."""
+    is_boundary = (before in ("", ".", "-")) != (character in ("", ".", "-"))
+    return {"": True, "^": not before, "$": not character, "b": is_boundary, "B": not is_boundary}
 
 
 @lru_cache(maxsize=16)
@@ -143,8 +181,9 @@ def compile_regex(text: str) -> Regex:
 class _Parser:
     """A recursive descent parser. `re` only recognizes the tokens, with fixed patterns."""
 
-    def __init__(self, text: str, alphabet: frozenset[str]) -> None:
-        self.alphabet = alphabet
+    def __init__(self, text: str, alphabet: frozenset[str], captures: bool) -> None:
+        self.alphabet, self.captures = alphabet, captures
+        self.group_names = [""]  # by number; group 0 is the whole name
         self.text = text
         self.position = 0
         self.ignores_case = False
@@ -180,7 +219,8 @@ class _Parser:
             elif found := self._take(REPETITION):
                 if not trees or trees[-1][0] == "repeat":
                     self._fail(f"{found[0]} has nothing to repeat")
-                trees[-1] = "repeat", trees[-1], *self._bounds(*found.groups())
+                is_lazy = found[0][1:].endswith("?")
+                trees[-1] = "repeat", trees[-1], *self._bounds(*found.groups()), is_lazy
             elif found := self._take(r"\(\?([imsU]*)(-[imsU]+)?\)"):
                 self._set_flags(*found.groups(""))
             else:
@@ -202,7 +242,11 @@ class _Parser:
         if found := self._take(r"\((?:(?!\?)|\?P?<\w+>|\?([imsU]*)(-[imsU]+)?:)"):
             outer_ignores_case = self.ignores_case
             self._set_flags(*found.groups(""))
-            tree = self._alternatives(depth + 1)
+            if self.captures and not found[0].endswith(":"):
+                self.group_names.append(found[0].partition("<")[2][:-1])
+                tree: Tree = "group", len(self.group_names) - 1, self._alternatives(depth + 1)
+            else:
+                tree = self._alternatives(depth + 1)
             self.ignores_case = outer_ignores_case
             return tree if self._take(r"\)") else self._fail("missing )")
         if found := self._take(r"\(\?.?"):
