@@ -174,6 +174,7 @@ _FILES = {
     "transactions": ["transactions"],
     "produce": ["produce"],
     "records": ["consume", "dump-log"],
+    "rest": ["rest"],
     "lab": ["lab"],
     "chaos": ["chaos"],
     "experiments": ["sim", "fuzz", "bench"],

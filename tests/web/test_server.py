@@ -2,9 +2,6 @@
 
 import asyncio
 import socket
-import threading
-from contextlib import suppress
-from queue import Queue
 
 import pytest
 import requests
@@ -25,20 +22,10 @@ async def refuse(request):
 
 
 @pytest.fixture(scope="module")
-def url():
-    routes, ready = [Route("/", echo, methods=["POST"]), Route("/refuse", refuse)], Queue()
-
-    async def main():
-        task = asyncio.current_task()
-        with suppress(asyncio.CancelledError):
-            await serve(routes, "127.0.0.1:0", lambda url: ready.put((url, task)), ["Proxy"])
-
-    thread = threading.Thread(target=asyncio.run, args=[main()])
-    thread.start()
-    url, task = ready.get(timeout=60)
-    yield url
-    task.get_loop().call_soon_threadsafe(task.cancel)
-    thread.join()
+def url(in_thread):
+    routes = [Route("/", echo, methods=["POST"]), Route("/refuse", refuse)]
+    with in_thread(lambda on_ready: serve(routes, "127.0.0.1:0", on_ready, ["Proxy"])) as url:
+        yield url
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,30 @@
+"""`minikafka rest`: the REST proxy (web/rest.py)."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+from minikafka.cli.common import bootstrap
+from minikafka.cli.reach import reach
+from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+
+
+@click.command()
+@bootstrap
+@listen_option(8082)
+@allow_host
+def rest(server: str, listen: str, hosts: tuple[str, ...]) -> None:
+    """Write and read records over HTTP, until SIGTERM or Ctrl-C.
+
+    The API is version 2 of Confluent's REST Proxy. GET /openapi.json describes it.
+    """
+    with needs('pip install ".[rest]"'):
+        from minikafka.web.rest import proxy
+
+    def on_ready(url: str) -> None:
+        click.echo(f"minikafka rest ready at {url}")
+
+    reach(server)
+    run_until_stopped(partial(proxy, listen=listen, on_ready=on_ready, hosts=hosts), server)
