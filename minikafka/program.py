@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
+from math import inf
 from random import Random
 from typing import Any, NoReturn, Protocol, Self, TypeVar
 
@@ -29,6 +30,7 @@ from minikafka.consumer.consumer import Consumer
 from minikafka.consumer.records import ConsumerRecord
 from minikafka.node import World
 from minikafka.producer.producer import INTERRUPTED_CLOSE_MS, Producer
+from minikafka.ruleset import RuleError
 
 T = TypeVar("T")
 C = TypeVar("C", bound="_Client")
@@ -53,6 +55,9 @@ class Runner(World, Protocol):
     async def blocking(self, work: Callable[[], T]) -> T:
         """Call a function that blocks."""
 
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
+        """Run a coroutine beside the program. Returns a function that cancels it."""
+
 
 class App:
     """A program's argument. It provides everything that differs between simulator and sockets."""
@@ -66,6 +71,7 @@ class App:
         """In the simulator, it depends on the seed, the name and the number of restarts."""
         self._runner, self._servers = runner, servers
         self._clients: list[_Client] = []
+        self._children: list[Child] = []
         self._counts: dict[str, int] = {}
         self._mistake: str | None = None  # about a call that was dropped without `await`
 
@@ -97,6 +103,32 @@ class App:
         On sockets it runs in a thread. In the simulator it takes no virtual time.
         """
         return self.call(partial(self._runner.blocking, partial(work, *arguments)))
+
+    async def until(self, condition: Callable[[], object], timeout_ms: float = inf) -> bool:
+        """Wait until `condition()` is true. Returns False after the timeout.
+
+        It checks after 1 ms, and then less and less often, but at least every 100 ms.
+        """
+        deadline, pause_ms = self.now_ms + timeout_ms, 1.0
+        while not condition():
+            if self.now_ms >= deadline:
+                return False
+            await self.sleep(max(1, min(pause_ms, deadline - self.now_ms)))
+            pause_ms = min(pause_ms * 1.5, 100)
+        return True
+
+    def spawn(self, program: Program[Any]) -> Child:
+        """Run another program in this process. It is cancelled when this one ends."""
+        name_of(program)
+        app = App(self._runner, self._servers, self.name, self.random)
+        app._counts = self._counts  # each client of the process gets its own name
+        self._children = [each for each in self._children if each.alive] + [Child(app, program)]
+        return self._children[-1]
+
+    async def _end_children(self) -> None:
+        for child in self._children:
+            child.cancel()
+        await self.until(lambda: not any(child.alive for child in self._children))
 
     def _client(self, kind: Callable[..., C], word: str, configs: dict[str, Any]) -> C:
         self._counts[word] = number = self._counts.get(word, 0) + 1
@@ -131,6 +163,7 @@ class App:
                 raise TypeError(f"define the program {name_of(program)} with `async def`")
             result = await started
             self._raise_mistake()
+            await self._end_children()
             for client in self._clients:  # the output goes first, then the commits
                 if isinstance(client, AsyncProducer) and not client._closed:
                     client._node.failure = None  # the program may have handled it
@@ -148,13 +181,47 @@ class App:
             async with AsyncExitStack() as stack:  # continues after an exception
                 for client in self._clients:
                     stack.push_async_callback(client._close_after_error)
+                stack.push_async_callback(self._end_children)
             raise
 
     def abandon(self) -> None:
         """Drop all references to the runner, because the program will never continue."""
         for client in self._clients:
             client._disconnect()
+        for child in self._children:
+            child._abandon()
         del self._runner
+
+
+class Child:
+    """A program from `App.spawn`. Afterwards, its parent should check `result` or `error`."""
+
+    def __init__(self, app: App, program: Program[Any]) -> None:
+        self.alive = True
+        self.result: Any = None
+        self.error: Exception | None = None
+        self._app = app
+        self._cancel: Callable[[], object] | None = app._runner.spawn(self._run(program))
+
+    def cancel(self) -> None:
+        """Raise an exception where the child waits, so that its `finally` blocks run."""
+        cancel, self._cancel = self._cancel, None
+        if cancel is not None:
+            cancel()
+
+    async def _run(self, program: Program[Any]) -> None:
+        try:
+            self.result = await self._app.run(program)
+        except RuleError:
+            raise
+        except Exception as error:
+            self.error = error
+        finally:
+            self.alive, self._cancel = False, None
+
+    def _abandon(self) -> None:
+        self._cancel = None
+        self._app.abandon()
 
 
 def never() -> bool:

@@ -10,10 +10,11 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
+from functools import partial
 from random import Random
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from minikafka.program import App, Program, name_of
 from minikafka.runtime.tcp import PROGRAM_THREAD, Driver, Sockets
@@ -90,6 +91,10 @@ class _Runner(Sockets):
 
     async def blocking(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
+        task = asyncio.create_task(coroutine)
+        return partial(task.get_loop().call_soon, task.cancel)  # after the task's first step
 
     async def share(self) -> None:
         if time.monotonic() - self._shared_at > SHARE_S:

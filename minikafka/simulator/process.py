@@ -30,7 +30,7 @@ CALLS_PER_MS = 1_000
 
 FOREIGN_AWAIT = (
     "a simulated program can await only its clients and `app.sleep(ms)`, not asyncio; "
-    "to do two things at once, start two processes"
+    "to do two things at once, start two processes or call `app.spawn`"
 )
 
 _killed: list[object] = []
@@ -115,6 +115,20 @@ class _Wait:
             raise
 
 
+class _Cancelled(BaseException):
+    """Ends a child, as asyncio's CancelledError does on sockets."""
+
+
+class _Strand:
+    """The program or one of its children (`App.spawn`), and what it waits for."""
+
+    def __init__(self, wait: _Wait, coroutine: Coroutine[Any, Any, Any] | None) -> None:
+        self.wait = wait
+        self.coroutine = coroutine  # the first step creates the program's own
+        self.is_child = coroutine is not None
+        self.has_started = self.must_cancel = False
+
+
 class _Run:
     """One run of a program, from its start to its end. Implements `Runner`."""
 
@@ -128,8 +142,7 @@ class _Run:
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
         self._app = App(self, servers, self.name, random)
         self._hosts: list[Any] = []
-        self._coroutine: Coroutine[Any, Any, Any] | None = None  # created by the first step
-        self._wait = _Wait(self, never, sim.now)
+        self._strands = [_Strand(_Wait(self, never, sim.now), None)]
         self._is_checking = False  # whether a check is in the heap or in progress
         self._calls = self._calls_at = 0
         sim.record(self.name, "process_started", {"number": sim.starts[self.name]})
@@ -161,6 +174,17 @@ class _Run:
     async def blocking(self, work: Callable[[], Any]) -> Any:
         return work()
 
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], None]:
+        strand = _Strand(_Wait(self, never, self._sim.now), coroutine)
+        self._strands.append(strand)
+        self.check_soon()
+
+        def cancel() -> None:
+            strand.must_cancel = True
+            self.check_soon()
+
+        return cancel
+
     # --- steps ---
     def check_soon(self) -> None:
         if not self._is_checking:
@@ -168,29 +192,42 @@ class _Run:
             self._sim.push(self._sim.now, self._check, None, NO_CAUSE)
 
     def _check(self) -> None:
-        """Continue the program if its wait is over."""
-        answer: bool | Exception = False
+        """Continue the first strand whose wait is over. Its step schedules the next check."""
         try:
-            answer = self.state == "running" and self._wait.done()
-        except Exception as error:  # the call that waits raises it
-            answer = error
+            ready = self._ready() if self.state == "running" else None
         finally:
             self._is_checking = False
-        if self.state == "running" and (answer or self._sim.now >= self._wait.deadline):
-            self._step(answer)
+        if ready is not None and self.state == "running":
+            self._step(*ready)
 
-    def _step(self, answer: bool | Exception | None) -> None:
+    def _ready(self) -> tuple[_Strand, bool | BaseException] | None:
+        for strand in self._strands:
+            if strand.must_cancel and strand.has_started:
+                strand.must_cancel = False
+                return strand, _Cancelled()
+            try:
+                if (answer := strand.wait.done()) or self._sim.now >= strand.wait.deadline:
+                    return strand, answer
+            except Exception as error:  # the call that waits raises it
+                return strand, error
+        return None
+
+    def _step(self, strand: _Strand, answer: bool | BaseException | None) -> None:
         sim = self._sim
-        if self._coroutine is None:
-            self._coroutine, answer = self._app.run(self._process.program), None
+        if strand.coroutine is None:
+            strand.coroutine = self._app.run(self._process.program)
+        if not strand.has_started:
+            strand.has_started, answer = True, None
         sim.running = self
+        self._strands.remove(strand)
         try:
-            resume: Any = self._coroutine.throw if isinstance(answer, Exception) else None
-            wait = (resume or self._coroutine.send)(answer)
+            resume: Any = strand.coroutine.throw if isinstance(answer, BaseException) else None
+            wait = (resume or strand.coroutine.send)(answer)
             while type(wait) is not _Wait:
-                wait = self._coroutine.throw(RuntimeError(FOREIGN_AWAIT))
-        except StopIteration as end:
-            self._end(end.value, None)
+                wait = strand.coroutine.throw(RuntimeError(FOREIGN_AWAIT))
+        except (StopIteration, _Cancelled) as end:
+            if not strand.is_child:
+                self._end(getattr(end, "value", None), None)
         except BaseException as error:
             if type(error) is RuntimeError and "running event loop" in str(error):
                 error.add_note(FOREIGN_AWAIT)
@@ -198,18 +235,18 @@ class _Run:
             if isinstance(error, KeyboardInterrupt | RuleError):
                 raise
         else:
-            self._wait = wait
-            if self.state == "killed":
-                self.bury()
-                return
-            if wait.deadline < NEVER:
+            strand.wait = wait
+            self._strands.append(strand)  # at the end, so that the strands take turns
+            if wait.deadline < NEVER and self.state != "killed":
                 sim.push(wait.deadline, self.check_soon, None, NO_CAUSE)
-            self.check_soon()
         finally:
             sim.running = None
+        if self._strands and self.state == "killed":
+            self.bury()
+        elif self._strands:
+            self.check_soon()
 
     def _end(self, result: object, error: BaseException | None) -> None:
-        self._coroutine = None
         if self.state == "killed":
             return
         if isinstance(error, SystemExit) and not error.code:
@@ -231,9 +268,13 @@ class _Run:
 
     def bury(self) -> None:
         """Keep the coroutine of a killed program forever, but nothing that leads to the run."""
-        if self._coroutine is not None:
-            _killed.append(self._coroutine)
-        self._coroutine = self._wait.run = None
+        for strand in self._strands:
+            if strand.coroutine is not None and strand.has_started:
+                _killed.append(strand.coroutine)
+            elif strand.coroutine is not None:
+                strand.coroutine.close()
+            strand.coroutine = strand.wait.run = None
+        self._strands = []
         self._app.abandon()
         for host in self._hosts:
             host.node.trace = None
