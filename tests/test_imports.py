@@ -31,6 +31,7 @@ BY_NAME = {
     "moved.py": "modules under their old paths",
     "wire/messages/__init__.py": "the messages",
     "broker/broker.py": "the handlers in apis/",
+    "connect/plugins.py": "the connectors",
     "cli/main.py": "the commands",
     "bench/apart.py": "the function that a child process runs",
     "viz/trust.py": "the story that a token names",

@@ -175,6 +175,7 @@ _FILES = {
     "produce": ["produce"],
     "records": ["consume", "dump-log"],
     "rest": ["rest"],
+    "connect": ["connect"],
     "lab": ["lab"],
     "chaos": ["chaos"],
     "experiments": ["sim", "fuzz", "bench"],

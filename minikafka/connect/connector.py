@@ -82,7 +82,7 @@ class Context:
         return path
 
     def reject(self, record: Record, error: Exception) -> None:
-        """Report a record that a sink cannot store. `errors.tolerance` applies after `put`."""
+        """Report a bad record. `errors.tolerance` applies after `put` or `poll` has returned."""
         self.rejected.append((record, error))
 
 
@@ -97,6 +97,9 @@ class Connector:
 
     defaults: ClassVar[Mapping[str, str]] = {}
     """Defaults for the settings that all connectors have, such as `value.converter`."""
+
+    ignored: ClassVar[tuple[str, ...]] = ()
+    """Settings that are accepted and logged, but have no effect. They may contain `*`."""
 
     max_tasks: ClassVar[int] = 1
     """The worker starts `tasks.max` tasks, but no more than this."""
@@ -126,7 +129,7 @@ class Source(Connector):
 
 
 class Sink(Connector):
-    """Writes to another system. Its tasks share the topics as a consumer group."""
+    """Writes to another system. Each task reads its share of the partitions."""
 
     max_tasks: ClassVar[int] = 1_000
 

@@ -1,0 +1,259 @@
+"""The settings of a worker and of a connector, with Kafka Connect's names.
+
+A connector's config is one flat map, which has several readers:
+
+    name, connector.class, tasks.max, topics, errors.*       `ConnectorConfig`
+    key.converter*, value.converter*                         converters.py
+    transforms*                                              transforms.py
+    producer.override.*, consumer.override.*                 the task's clients
+    everything else                                          the connector's own `Config`
+
+Differs: Kafka Connect accepts any unknown setting. Here it is an error, unless it is known to have
+no effect.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable, Mapping, Set
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any
+
+from minikafka.admin.machine import AdminConfig
+from minikafka.config import (
+    Config,
+    ConfigError,
+    ConfigTable,
+    at_least,
+    between,
+    boolean,
+    int_,
+    list_,
+    one_of,
+    string,
+)
+from minikafka.connect.connector import Connector, Sink
+from minikafka.connect.converters import Converter, converter
+from minikafka.connect.passwords import Passwords
+from minikafka.connect.plugins import Plugins
+from minikafka.connect.transforms import transforms
+from minikafka.consumer.config import ConsumerConfig
+from minikafka.group.regex import Regex
+from minikafka.producer.config import ProducerConfig
+from minikafka.wire.errors import KafkaError
+
+CLIENTS: dict[str, type[Config]] = {
+    "producer": ProducerConfig,
+    "consumer": ConsumerConfig,
+    "admin": AdminConfig,
+}
+CONVERTERS = ("key.converter", "value.converter")
+REPLICAS = "The replication factor of this topic. By default 3, or the number of brokers if less."
+
+WORKER_IGNORED = (
+    "plugin.*", "rest.*", "listeners", "admin.listeners", "access.control.*", "header.converter*",
+    "internal.*", "offset.storage.file.filename", "offset.flush.timeout.ms", "connect.protocol",
+    "scheduled.rebalance.max.delay.ms", "rebalance.timeout.ms", "worker.sync.timeout.ms",
+    "worker.unsync.backoff.ms", "connector.client.config.override.policy", "config.providers*",
+    "topic.creation.enable", "topic.tracking.*", "metric*", "log4j.*", "client.id",
+    "request.timeout.ms", "retry.backoff.ms", "*.interceptor.classes",
+)  # fmt: skip
+CONNECTOR_IGNORED = (
+    "header.converter*", "config.action.reload", "errors.log.*", "errors.retry.timeout",
+    "tasks.max.enforce", "*.plugin.version", "topic.creation.enable", "topic.creation.groups",
+    "topic.creation.*.cleanup.policy", "topic.creation.*.compression.type",
+)  # fmt: skip
+
+
+class WorkerConfig(Config, kind="worker"):
+    group_id: str = string("connect-cluster", "Workers with the same id share their connectors.")
+    group_instance_id: str | None = string(
+        None, "A worker that restarts with the same id gets its tasks back at once."
+    )
+    config_storage_topic: str = string(None, "The topic for the connectors' configs.")
+    offset_storage_topic: str = string(None, "The topic for the offsets of sources.")
+    status_storage_topic: str = string(None, "The topic for the states of tasks.")
+    config_storage_replication_factor: int | None = int_(None, REPLICAS)
+    offset_storage_replication_factor: int | None = int_(None, REPLICAS)
+    status_storage_replication_factor: int | None = int_(None, REPLICAS)
+    offset_storage_partitions: int = int_(25, "This many workers can share tasks.", at_least(-1))
+    status_storage_partitions: int = int_(5, "The status topic's partitions.", at_least(-1))
+    offset_flush_interval_ms: int = int_(1_000, "How often tasks store offsets.", at_least(0))
+    session_timeout_ms: int = int_(
+        10_000, "Other workers take over from one that is silent for this long.", at_least(1)
+    )
+    heartbeat_interval_ms: int = int_(1_000, "How often a worker sends heartbeats.", at_least(1))
+    task_shutdown_graceful_timeout_ms: int = int_(
+        5_000, "A task that takes longer to stop is cancelled.", at_least(0)
+    )
+    allowed_paths: tuple[str, ...] = list_(
+        None,
+        "The directories in which connectors may use files. By default the working directory, "
+        "unless it contains the home directory.",
+    )
+
+    @classmethod
+    def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
+        prefix = values["group_id"].removesuffix("-cluster")
+        for kind, word in (("config", "configs"), ("offset", "offsets"), ("status", "status")):
+            values[f"{kind}_storage_topic"] = values[f"{kind}_storage_topic"] or f"{prefix}-{word}"
+        if values["allowed_paths"] is None:
+            values["allowed_paths"] = () if Path.home().is_relative_to(Path.cwd()) else (".",)
+        values["allowed_paths"] = tuple(str(Path(p).resolve()) for p in values["allowed_paths"])
+
+
+class ConnectorConfig(Config, kind="connector"):
+    name: str = string("", "The connector's name.")
+    connector_class: str = string("", "The name or an alias of the connector's class.")
+    tasks_max: int = int_(1, "The largest number of tasks.", between(1, 1_000))
+    topics: tuple[str, ...] = list_((), "The topics that a sink reads.")
+    topics_regex: str = string("", "A sink reads the topics whose whole name matches.")
+    key_converter: str | None = string(None, "The format of keys. By default the worker's.")
+    value_converter: str | None = string(None, "The format of values. By default the worker's.")
+    transforms: tuple[str, ...] = list_((), "The names of the transforms, in order.")
+    errors_tolerance: str = string(
+        "none", "A bad record fails its task (none), or is skipped (all).", one_of("none", "all")
+    )
+    errors_retry_delay_max_ms: int = int_(
+        10_000, "The longest pause before a task starts again.", at_least(1)
+    )
+    errors_deadletterqueue_topic_name: str = string("", "A sink writes bad records to this topic.")
+    errors_deadletterqueue_topic_replication_factor: int | None = int_(None, REPLICAS)
+    errors_deadletterqueue_context_headers_enable: bool = boolean(
+        False, "Add headers that say where a bad record was, and what is wrong with it."
+    )
+    topic_creation_default_partitions: int | None = int_(
+        None, "A source creates its topics with this many partitions."
+    )
+    topic_creation_default_replication_factor: int | None = int_(None, REPLICAS)
+
+
+class WorkerSettings:
+    """A worker's checked settings. Raises ConfigError."""
+
+    def __init__(self, given: Mapping[str, object]) -> None:
+        self.given = texts({name.replace("_", "."): value for name, value in given.items()})
+        self.ignored = [name for name in self.given if _matches(name, WORKER_IGNORED)]
+        rest = {name: value for name, value in self.given.items() if name not in self.ignored}
+        self.clients = {kind: _client(kind, _under(f"{kind}.", rest)) for kind in CLIENTS}
+        for name in CONVERTERS:
+            _converter(name, [rest])
+        prefixes = (*CONVERTERS, *(f"{kind}." for kind in CLIENTS))
+        self.config = WorkerConfig.of({k: v for k, v in rest.items() if not k.startswith(prefixes)})
+
+
+class Setup:
+    """A connector's parsed config. It can be used only if there are no `errors`."""
+
+    def __init__(self, given: Mapping[str, str], plugins: Plugins, worker: WorkerSettings) -> None:
+        self.errors: dict[str, str] = {}
+        """A message for each wrong setting, without passwords."""
+        self.ignored: list[str] = []
+        self.passwords = Passwords(given, Config.TABLE)
+        self.plugin: type[Connector] = self._try(
+            "connector.class", plugins.find, given.get("connector.class") or "(none is set)"
+        ) or Connector  # fmt: skip
+        self.table = ConfigTable("connector", [*ConnectorConfig.TABLE, *self.plugin.Config.TABLE])
+        self.passwords = Passwords(given, self.table)
+        if not self.errors:
+            self._parse(given, worker)
+
+    def _parse(self, given: Mapping[str, str], worker: WorkerSettings) -> None:
+        own, overrides = self.plugin.Config, [f"{kind}.override." for kind in CLIENTS]
+        elsewhere = ("key.converter.", "value.converter.", "transforms.", *overrides)
+        ignored = (*CONNECTOR_IGNORED, *self.plugin.ignored)
+        self.ignored = [k for k in given if k not in self.table and _matches(k, ignored)]
+        given = {name: value for name, value in given.items() if name not in self.ignored}
+        merged = {**self.plugin.defaults, **given}
+        for name in merged:
+            if not name.startswith(elsewhere):
+                self._try(name, self.table.parse_given, {name: merged[name]})
+        if self.errors:
+            return
+        self.common = ConnectorConfig.of(_known(merged, ConnectorConfig))
+        self.task_count = min(self.common.tasks_max, self.plugin.max_tasks)
+        self.config = self._try("connector.class", own.of, _known(merged, own))
+        layers = [worker.given, self.plugin.defaults, given]
+        self.key_converter: Converter = self._try(CONVERTERS[0], _converter, CONVERTERS[0], layers)
+        self.value_converter: Converter
+        self.value_converter = self._try(CONVERTERS[1], _converter, CONVERTERS[1], layers)
+        self.transform = self._try("transforms", transforms, merged)
+        self.clients = {
+            kind: self._try(kind, _client, kind, worker.clients[kind] | _under(prefix, merged))
+            for kind, prefix in zip(CLIENTS, overrides, strict=True)
+        }
+        if issubclass(self.plugin, Sink):
+            self._try("topics", self._check_topics)
+
+    def reads(self, topic: str) -> bool:
+        """Whether a sink reads this topic."""
+        return topic in self.common.topics or self._pattern.groups(topic) is not None
+
+    def _check_topics(self) -> None:
+        if bool(self.common.topics) == bool(self.common.topics_regex):
+            raise ConfigError("a sink needs either topics or topics.regex")
+        try:
+            self._pattern = Regex(self.common.topics_regex, captures=True)  # it cannot stall
+        except KafkaError as error:
+            raise ConfigError(f"topics.regex: {error.message}") from None
+        if (topic := self.common.errors_deadletterqueue_topic_name) and self.reads(topic):
+            raise ConfigError(f"the sink would read its own dead letter queue {topic}")
+
+    def _try(self, name: str, parse: Callable[..., Any], *arguments: object) -> Any:
+        try:
+            return parse(*arguments)
+        except ValueError as error:
+            self.errors[name] = self.passwords.hide(str(error))
+            return None
+
+    def check(self) -> None:
+        """Raise ConfigError with all errors."""
+        if self.errors:
+            raise ConfigError("; ".join(self.errors.values()))
+
+
+def texts(config: object) -> dict[str, str]:
+    """Convert the values of a config to text, as the config topic holds them. None is left out."""
+    if not isinstance(config, Mapping):
+        raise ConfigError("a config must be an object that maps names to values")
+    return {name: _text(name, value) for name, value in config.items() if value is not None}
+
+
+def _text(name: str, value: object) -> str:
+    if isinstance(value, Mapping):
+        raise ConfigError(f"{name} must be a string, not an object")
+    if isinstance(value, list | tuple):
+        return ",".join(map(str, value))
+    text = json.dumps(value) if isinstance(value, bool) else str(value)
+    if re.search("[\ud800-\udfff]", name + text):
+        raise ConfigError(f"{name!r} contains an unpaired surrogate")
+    return text
+
+
+def _matches(name: str, patterns: Iterable[str]) -> bool:
+    return any(fnmatchcase(name, pattern) for pattern in patterns)
+
+
+def _known(given: Mapping[str, str], kind: type[Config]) -> dict[str, str]:
+    return {name: value for name, value in given.items() if name in kind.TABLE}
+
+
+def _under(prefix: str, given: Mapping[str, str]) -> dict[str, str]:
+    return {k.removeprefix(prefix): v for k, v in given.items() if k.startswith(prefix)}
+
+
+def _client(kind: str, given: Mapping[str, str]) -> dict[str, Any]:
+    """A client's configs, by their names in Python."""
+    return CLIENTS[kind].TABLE.parse_given(given)
+
+
+def _converter(name: str, layers: Iterable[Mapping[str, str]]) -> Converter:
+    """Later layers override earlier ones. One that names a class discards their settings."""
+    chosen, settings = "org.apache.kafka.connect.json.JsonConverter", dict[str, str]()
+    for layer in layers:
+        if layer.get(name):
+            chosen, settings = layer[name], {}
+        settings |= _under(f"{name}.", layer)
+    return converter(chosen, settings)
