@@ -50,6 +50,8 @@ class SimulatedHost:
 
     process: str | None = None
     """The process to which this client belongs."""
+    cluster = ""
+    """The name of the cluster to which this server belongs."""
 
     def __init__(
         self,

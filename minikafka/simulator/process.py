@@ -39,8 +39,9 @@ _killed: list[object] = []
 class Process:
     """A program in the simulator. When it has ended, it has a `result` or an `error`."""
 
-    def __init__(self, sim: Any, program: Program[Any], name: str) -> None:
+    def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
         self.name, self.program, self.recording = name, program, sim.recording
+        self.cluster = cluster
         self._sim = sim
         self._start()
 
@@ -137,7 +138,7 @@ class _Run:
     def __init__(self, sim: Any, process: Any) -> None:
         self.name, self.rules, self.state = process.name, sim.rules, "running"
         self._sim, self._process = sim, process
-        servers = sim._bootstrap()
+        servers = sim.address(process.cluster)
         sim.starts[self.name] += 1
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
         self._app = App(self, servers, self.name, random)

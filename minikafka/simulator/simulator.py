@@ -184,7 +184,12 @@ class Simulator:
 
     @recorded
     def cluster(
-        self, brokers: int = 3, controllers: int = 0, racks: Sequence[str] = (), **configs: Any
+        self,
+        brokers: int = 3,
+        controllers: int = 0,
+        racks: Sequence[str] = (),
+        name: str = "",
+        **configs: Any,
     ) -> list[SimulatedBroker]:
         """Start a cluster of brokers 1, 2, …
 
@@ -192,6 +197,9 @@ class Simulator:
         controllers instead, with the next ids.
 
         `racks` names the racks of brokers 1, 2, … `configs` may include quorum configs.
+
+        A second cluster needs a `name`. The nodes of "west" are west-broker-1, …, and clients and
+        processes choose it with `cluster="west"`. They use the first cluster by default.
 
         Returns their machines when the cluster is ready, brokers first.
         """
@@ -201,22 +209,25 @@ class Simulator:
         from minikafka.raft.config import QuorumConfig
         from minikafka.wire.types import random_uuid, uuid_text
 
-        for name, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
+        if not isinstance(name, str) or not (name == "" or name.isalnum()):
+            raise ValueError(f"name must have only letters and digits, not {name!r}")
+        for kind, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
             if type(count) is not int or count < least:
-                raise ValueError(f"{name} must be an integer of at least {least}, not {count!r}")
+                raise ValueError(f"{kind} must be an integer of at least {least}, not {count!r}")
         if len(racks) > brokers:
             raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
         configs.setdefault("offsets_topic_replication_factor", min(brokers, 3))
         configs.setdefault("transaction_state_log_replication_factor", min(brokers, 3))
-        names = [f"broker-{number + 1}" for number in range(brokers)]
-        names += [f"controller-{brokers + number + 1}" for number in range(controllers)]
+        prefix = name and f"{name}-"
+        names = [f"{prefix}broker-{number + 1}" for number in range(brokers)]
+        names += [f"{prefix}controller-{brokers + number + 1}" for number in range(controllers)]
         voting = range(brokers, len(names)) if controllers else range(min(brokers, 3))
         voters = fixed_voters({each + 1: f"{names[each]}:9093" for each in voting})
-        cluster_id = uuid_text(random_uuid(self.random_for("cluster")))
+        cluster_id = uuid_text(random_uuid(self.random_for(f"{prefix}cluster")))
         quorum_keys = configs.keys() & QuorumConfig.DEFAULTS.keys()
-        quorum = QuorumConfig.of({name: configs.pop(name) for name in sorted(quorum_keys)})
+        quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
         hosts = []
-        for number, name in enumerate(names):
+        for number, node in enumerate(names):
             rack = {"broker_rack": racks[number]} if number < len(racks) else {}
             config = BrokerConfig.of(node_id=number + 1, **rack, **configs)
             at = Endpoint("", 9093)
@@ -224,7 +235,8 @@ class Simulator:
             membership = Membership(
                 voters, own, number < brokers, cluster_id=cluster_id, quorum=quorum
             )
-            hosts.append(self._member(name, config, membership))
+            hosts.append(self._member(node, config, membership))
+            hosts[-1].cluster = name
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(
             lambda: all(len(each.node.image.live_brokers()) == brokers for each in machines),
@@ -257,38 +269,52 @@ class Simulator:
         self._hosts |= dict.fromkeys(addresses, host)
         return host
 
-    def cluster_hosts(self) -> list[SimulatedBroker]:
-        """The broker and controller machines, in the order in which they were added."""
-        hosts = dict.fromkeys(self._hosts.values())
-        return [host for host in hosts if isinstance(host, SimulatedBroker)]
+    def _servers(self, cluster: str | None) -> list[SimulatedHost]:
+        hosts = list(dict.fromkeys(self._hosts.values()))
+        name = hosts[0].cluster if cluster is None and hosts else cluster
+        return [host for host in hosts if host.cluster == name]
 
-    def broker_hosts(self) -> list[SimulatedBroker]:
+    def address(self, cluster: str | None = None) -> str:
+        """The `bootstrap.servers` of the cluster with this name, or of the first one."""
+        if hosts := self._servers(cluster):
+            return ",".join(each.address for each in hosts if each.address)  # only the brokers
+        if cluster is None:
+            raise ValueError("no broker yet: call sim.broker() first")
+        raise ValueError(f"there is no such cluster: call sim.cluster(name={cluster!r}) first")
+
+    def cluster_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
+        """One cluster's broker and controller machines, in the order in which they were added."""
+        return [host for host in self._servers(cluster) if isinstance(host, SimulatedBroker)]
+
+    def broker_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
         """Like `cluster_hosts`, but without dedicated controllers."""
-        return [host for host in self.cluster_hosts() if host.address]
+        return [host for host in self.cluster_hosts(cluster) if host.address]
 
     @recorded
-    def producer(self, **configs: Any) -> Producer:
+    def producer(self, *, cluster: str | None = None, **configs: Any) -> Producer:
         from minikafka.producer.producer import Producer
 
         configs.setdefault("client_id", self._name("producer"))
-        return Producer(self._bootstrap(), world=self, **configs)
+        return Producer(self.address(cluster), world=self, **configs)
 
     @recorded
-    def consumer(self, **configs: Any) -> Consumer:
+    def consumer(self, *, cluster: str | None = None, **configs: Any) -> Consumer:
         from minikafka.consumer.consumer import Consumer
 
         configs.setdefault("client_id", self._name("consumer"))
-        return Consumer(self._bootstrap(), world=self, **configs)
+        return Consumer(self.address(cluster), world=self, **configs)
 
     @recorded
-    def admin(self, **configs: Any) -> Admin:
+    def admin(self, *, cluster: str | None = None, **configs: Any) -> Admin:
         from minikafka.admin import Admin
 
         configs.setdefault("client_id", self._name("admin"))
-        return Admin(self._bootstrap(), world=self, **configs)
+        return Admin(self.address(cluster), world=self, **configs)
 
     @recorded
-    def process(self, program: Program[Any], name: str | None = None) -> Process:
+    def process(
+        self, program: Program[Any], name: str | None = None, cluster: str | None = None
+    ) -> Process:
         """Start `async def program(app)` as a process. It runs whenever time advances.
 
         The default name is the function's name with a number. See program.py.
@@ -302,7 +328,7 @@ class Simulator:
             raise ValueError(f"name must be a string without a colon, such as 'a', not {name!r}")
         if name in self.starts:
             raise ValueError(f"the name {name!r} is already in use")
-        self.processes[name] = Process(self, program, name)
+        self.processes[name] = Process(self, program, name, cluster)
         return self.processes[name]
 
     def host_in_process(self, node: Node, process: str, on_turn: Callable[[], None]) -> ProcessHost:
@@ -321,12 +347,6 @@ class Simulator:
     def _require_free(self, address: str | None) -> None:
         if address in self._hosts:
             raise ValueError(f"{address} is already in use by {self._hosts[address]!r}")
-
-    def _bootstrap(self) -> str:
-        if not self._hosts:
-            raise ValueError("no broker yet: call sim.broker() first")
-        every = dict.fromkeys(self._hosts.values())
-        return ",".join(host.address for host in every if host.address)  # no dedicated controllers
 
     def _name(self, kind: str) -> str:
         self._names[kind] = number = self._names.get(kind, 0) + 1
