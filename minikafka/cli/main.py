@@ -174,6 +174,7 @@ _FILES = {
     "transactions": ["transactions"],
     "produce": ["produce"],
     "records": ["consume", "dump-log"],
+    "mirror": ["mirror"],
     "rest": ["rest"],
     "connect": ["connect"],
     "lab": ["lab"],

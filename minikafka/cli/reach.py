@@ -48,10 +48,10 @@ PROBE = struct.pack(">i", len(_HEADER)) + _HEADER
 """An ApiVersions request, version 0."""
 
 
-def reach(servers: str) -> None:
+def reach(servers: str, option: str = "-b") -> None:
     """Fail unless a Kafka broker responds at one of the addresses."""
     *others, last = servers.split(",")
-    problems, hint = [], "specify another address with -b"
+    problems, hint = [], f"specify another address with {option}"
     for server in (*others, last):
         timeout_s = GIVE_UP_AFTER_S if server is last else NOTICE_AFTER_S
         try:
@@ -63,7 +63,7 @@ def reach(servers: str) -> None:
             problems.append(f"no broker at {server} ({error.strerror or 'no response'})")
             if isinstance(error, ConnectionRefusedError):
                 start = f"minikafka broker --listen {server} --data DIR"
-                hint = f"start one with `{start}` or specify another with -b"
+                hint = f"start one with `{start}` or specify another with {option}"
             continue
         if response[4:] == _CORRELATION_ID:
             return

@@ -14,7 +14,7 @@ Differs: Kafka has one class for a connector and another for its tasks. Here the
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
@@ -39,6 +39,8 @@ class Record(NamedTuple):
     A source sets `source_partition` (what it reads, such as {"table": "orders"}) and
     `source_offset` (how far it has come). Both must be valid as JSON. A source's record without a
     topic is not sent, and only moves the offset. A sink's record has its `offset` in the topic.
+
+    The worker reads `source_offset` only when it stores it, so `acknowledged` may still change it.
     """
 
     topic: str | None
@@ -64,9 +66,12 @@ class Context:
         task_count: int = 1,
         offsets: Sequence[tuple[Mapping[str, Any], Mapping[str, Any]]] = (),
         directories: Sequence[Path] = (),
+        all_offsets: Callable[[], list[tuple[Any, Any]]] = list,
     ) -> None:
         self.name, self.task, self.task_count = name, task, task_count
         self._offsets, self._directories = offsets, directories
+        self.all_offsets = all_offsets
+        """Returns the partitions and current offsets of all sources in the worker's group."""
         self.rejected: list[tuple[Record, Exception]] = []
 
     def offset(self, source_partition: Mapping[str, Any]) -> Mapping[str, Any] | None:

@@ -19,6 +19,8 @@ from minikafka.connect.connector import Connector, Sink, Source
 BUILT_IN = {
     "files:FileSource": None,
     "files:FileSink": None,
+    "mirror:MirrorSource": None,
+    "mirror:MirrorCheckpoint": None,
 }
 """Each class in connectors/, and the extra that installs the packages that it needs."""
 

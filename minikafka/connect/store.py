@@ -189,6 +189,9 @@ class Store:
         entries = self.offsets.get(name, {})
         return [(json.loads(key), entries[key].value) for key in sorted(entries)]
 
+    def all_offsets(self) -> list[tuple[Any, Any]]:
+        return [each for name in self.names() for each in self.offsets_of(name)]
+
     def names(self) -> list[str]:
         keys = [key for key in self.configs if key.startswith("connector-")]
         return sorted(key.removeprefix("connector-") for key in keys)

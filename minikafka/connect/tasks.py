@@ -104,7 +104,8 @@ class Loop:
         self.task, self.app, self.setup, self.store = task, app, task.setup, task.store
         directories = [Path(each) for each in self.store.config.allowed_paths]
         offsets = self.store.offsets_of(task.name)
-        self.context = Context(task.name, task.number, self.setup.task_count, offsets, directories)
+        share = task.number, self.setup.task_count
+        self.context = Context(task.name, *share, offsets, directories, self.store.all_offsets)
         self.connector: Any = self.setup.plugin(self.setup.config, self.context, app)
         self.producer: AsyncProducer | None = None
         self._committed_ms = app.now_ms
@@ -237,6 +238,8 @@ class SourceLoop(Loop):
             if error.code not in TOO_LARGE:
                 raise
         self._take_acknowledged()
+        if not await self.task.may_work(self.app) and not self.task.has_lease():
+            raise RetriableError("another worker may have taken over, so no offsets are stored")
         offsets = [(partition, dict(offset)) for partition, offset in self._offsets.values()]
         await self.store.write_offsets(self.task.name, offsets)
         self._offsets.clear()
