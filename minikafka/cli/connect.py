@@ -57,9 +57,11 @@ def connect(
     configured = given.pop("bootstrap.servers", server)
     source = click.get_current_context().get_parameter_source("server")
     server = configured if source is click.core.ParameterSource.DEFAULT else server
-    if not listen.endswith(":0"):  # no other worker can have this address
-        instance_id = re.sub(r"[^\w.]", "-", f"{socket.gethostname()}-{listen}", flags=re.ASCII)
-        given.setdefault("group.instance.id", instance_id)
+    # No other worker can have this address, so it identifies the worker after a restart.
+    instance_id = re.sub(r"[^\w.]", "-", f"{socket.gethostname()}-{listen}", flags=re.ASCII)
+    given.setdefault("group.instance.id", "" if listen.endswith(":0") else instance_id)
+    if not re.fullmatch(r"(localhost|127\.[0-9.]+|\[?::1\]?):\d+", listen):
+        given.setdefault("allowed.paths", "")
     connectors: dict[str, Any] = {}
     for path in files:
         found = read_settings(path)
@@ -69,15 +71,15 @@ def connect(
             raise ConfigError(f"{path}: an earlier file also has the name {name}")
     if plugins:
         sys.path.append(str(Path.cwd()))
-    logging.basicConfig(format="%(asctime)s %(message)s")
-    logging.getLogger("minikafka.connect").setLevel(logging.INFO)
-    worker = Worker(connectors, plugins=plugins, worker_id=None, **given)
+    worker = Worker(connectors, plugins=plugins, **given)
 
     def on_ready(url: str) -> None:
         paths = ", ".join(worker.settings.config.allowed_paths) or "no directory"
         click.echo(f"minikafka connect ready at {url} with files in {paths}")
 
     reach(server)
+    logging.basicConfig(format="%(asctime)s %(message)s")
+    logging.getLogger("minikafka.connect").setLevel(logging.INFO)
     program = partial(worker_with_api, worker=worker, listen=listen, on_ready=on_ready, hosts=hosts)
     run_until_stopped(program, server)
 

@@ -127,7 +127,7 @@ class Connectors:
             if name not in self.names() and winner is not None and winner.offset == offset:
                 await self._write(changes | {claim: None})
                 return self.info(name)
-        raise Conflict(f"Connector {name} already exists")
+        raise Conflict(f"Connector {name} already exists, or is being created")
 
     async def put(self, name: str, config: object) -> Json:
         """Create a connector or replace its config. Raises ConfigError."""

@@ -81,9 +81,12 @@ class Context:
     def path(self, name: str) -> Path:
         """Resolve a file name. Raises PermissionError unless the worker allows its directory."""
         path = Path(name).resolve()
-        if not any(path.is_relative_to(each.resolve()) for each in self._directories):
+        roots = [root for each in self._directories if path.is_relative_to(root := each.resolve())]
+        if not roots:
             allowed = ", ".join(map(str, self._directories)) or "none"
             raise PermissionError(f"{name} is outside the worker's allowed.paths ({allowed})")
+        if all(any(part[0] == "." for part in path.relative_to(root).parts) for root in roots):
+            raise PermissionError(f"{name} is hidden: add it to the worker's allowed.paths")
         return path
 
     def reject(self, record: Record, error: Exception) -> None:

@@ -23,7 +23,7 @@ SECRET_NAME = re.compile(
 )
 IN_URL = re.compile(
     # user:password@host, but not host:5432/db?user=a@b
-    r"://[^:/]{0,200}:(?!\d+/[^@]{0,200}\?)(.{1,1000})@|(?:password|pwd)=([^&;]+)",
+    r"//[^:/]{0,200}:(?!\d+/[^@]{0,200}\?)(.{1,1000})@|(?:password|pwd)=([^&;]+)",
     re.IGNORECASE,
 )
 

@@ -70,7 +70,9 @@ CONNECTOR_IGNORED = (
 class WorkerConfig(Config, kind="worker"):
     group_id: str = string("connect-cluster", "Workers with the same id share their connectors.")
     group_instance_id: str | None = string(
-        None, "A worker that restarts with the same id gets its tasks back at once."
+        None,
+        "A worker that restarts with the same id gets its tasks back at once. By default the name "
+        "of its process. If it is empty, the worker has no id.",
     )
     config_storage_topic: str = string(None, "The topic for the connectors' configs.")
     offset_storage_topic: str = string(None, "The topic for the offsets of sources.")
@@ -218,7 +220,10 @@ def texts(config: object) -> dict[str, str]:
     """Convert the values of a config to text, as the config topic holds them. None is left out."""
     if not isinstance(config, Mapping):
         raise ConfigError("a config must be an object that maps names to values")
-    return {name: _text(name, value) for name, value in config.items() if value is not None}
+    found = {name: _text(name, value) for name, value in config.items() if value is not None}
+    if len(found) > 1_000 or sum(map(len, [*found, *found.values()])) > 100_000:
+        raise ConfigError("a config may have at most 1,000 settings and 100,000 characters")
+    return found
 
 
 def _text(name: str, value: object) -> str:

@@ -58,15 +58,17 @@ class Task:
         while not self.is_stopping and self.state != "FAILED":
             attempt = app.spawn(self._attempt)  # a child, so that its clients are closed
             await app.until(lambda: not attempt.alive)  # noqa: B023
-            await app.until(lambda: self.is_stopping or self.state == "FAILED", self.retry_ms)
             if self.state == "RESTARTING":
-                self.retry_ms = min(2 * self.retry_ms, self.setup.common.errors_retry_delay_max_ms)
+                self.retry_ms = min(self.retry_ms, self.setup.common.errors_retry_delay_max_ms)
+                await app.until(lambda: self.is_stopping, self.retry_ms)
+                self.retry_ms *= 2
 
     async def _attempt(self, app: App) -> None:
-        loop: Loop | None = None
         try:
             self.setup.check()  # the worker that accepted it may have other plugins
             await self.store.catch_up()
+            if not await self.may_work(app):
+                return
             loop = (SourceLoop if issubclass(self.setup.plugin, Source) else SinkLoop)(self, app)
             try:
                 await loop.connector.start()
@@ -81,8 +83,6 @@ class Task:
             self.state = "RESTARTING" if is_retriable else "FAILED"
             self.trace = self.describe(error) + "\n" + self.describe(error, in_full=True)
             log.warning("task %s is %s: %s", self, self.state, self.describe(error))
-        if loop is not None and loop.producer is not None:
-            await loop.producer.close(0)  # the next attempt sends the remaining records again
 
     def describe(self, error: BaseException, in_full: bool = False) -> str:
         """An error as text without passwords. It is cut, so that it fits into a record."""
@@ -116,6 +116,8 @@ class Loop:
 
     async def stop(self) -> None:
         try:
+            if self.producer is not None:
+                await self.producer.close(0)  # the next attempt sends the remaining records again
             await self.connector.stop()
         except Exception as error:  # it must not hide the reason for the stop
             log.warning("task %s did not stop cleanly: %s", self.task, self.task.describe(error))
@@ -164,8 +166,7 @@ class SourceLoop(Loop):
         while await self.task.may_work(self.app):
             records = await self.connector.poll()
             rejected = {id(record): error for record, error in self.context.rejected}
-            if not await self.task.may_work(self.app) and not self.task.has_lease():
-                return
+            await self.app.until(self.task.has_lease)
             for record in records:
                 if error := (rejected and rejected.get(id(record))) or await self._send(record):
                     if self.setup.common.errors_tolerance != "all":
@@ -270,8 +271,7 @@ class SinkLoop(Loop):
             if not self._consumer.assignment():
                 await self.app.sleep(250)
                 continue
-            records = await self._consumer.poll(500)
-            if records and await self.task.may_work(self.app):
+            if records := await self._consumer.poll(500):
                 await self._deliver(records)
             if self.must_commit(is_idle=not records):
                 await self._commit()
@@ -327,6 +327,7 @@ class SinkLoop(Loop):
         self, records: list[Record], originals: dict[Any, Any], done: Sequence[ConsumerRecord]
     ) -> None:
         if records:
+            await self.app.until(self.task.has_lease)
             await self.connector.put(records)
         for record, error in self.context.rejected:
             await self._reject(originals[id(record)], error, "TASK_PUT")

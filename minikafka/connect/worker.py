@@ -153,9 +153,10 @@ class Member:
         self._cancel_ms: dict[tuple[str, int], float] = {}  # for the tasks that are stopping
         self._reported: dict[str, tuple[object, Any, float]] = {}
         self._lease_ms = self._renewed_ms = -inf
+        instance_id = self._config.group_instance_id
         self._group = app.consumer(
             group_id=self._config.group_id,
-            group_instance_id=self._config.group_instance_id or app.name,
+            group_instance_id=app.name if instance_id is None else instance_id or None,
             session_timeout_ms=self._config.session_timeout_ms,
             heartbeat_interval_ms=self._config.heartbeat_interval_ms,
             partition_assignment_strategy="roundrobin",

@@ -207,7 +207,7 @@ class Api:
                 "definition": _definition(keys[key]) if key in keys else None,
                 "value": {
                     "name": key,
-                    "value": masked.get(key),
+                    "value": masked.get(key) if key in keys else None,
                     "recommended_values": [],
                     "errors": [setup.errors[key]] if key in setup.errors else [],
                     "visible": True,
