@@ -122,7 +122,12 @@ def examples(page: str) -> str:
 
 
 @pytest.mark.parametrize(
-    ("page", "output"), [("README.md", "[0, 1, 2, 3, 4, 5, 6, 7]"), ("docs/python.md", "two teas")]
+    ("page", "output"),
+    [
+        ("README.md", "[0, 1, 2, 3, 4, 5, 6, 7]"),
+        ("docs/python.md", "two teas"),
+        ("docs/connect.md", "PAUSED"),
+    ],
 )
 def test_the_examples_of_the_documentation_run(page: str, output: str) -> None:
     done = subprocess.run(
