@@ -54,6 +54,8 @@ class Record(NamedTuple):
     source_partition: Mapping[str, Any] | None = None
     source_offset: Mapping[str, Any] | None = None
     offset: int | None = None
+    original_topic: str | None = None
+    """Set by a transform that changes `topic`."""
 
 
 class Context:

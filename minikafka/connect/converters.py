@@ -422,6 +422,7 @@ TIMES: dict[str | None, tuple[Function, Function]] = {
     ),
 }
 """For each logical type: a function that writes it, and one that reads it."""
+TIMES[names.DEBEZIUM_DATE] = TIMES[names.DATE]
 
 CONVERTERS: dict[str, Callable[[Mapping[str, str]], Converter]] = {
     "org.apache.kafka.connect.json.JsonConverter": JsonConverter,

@@ -29,6 +29,9 @@ from minikafka.wire.errors import KafkaError
 Step = Callable[[Record], Record | None]
 Fields = dict[str, Schema]
 
+UNAVAILABLE = "__debezium_unavailable_value"
+"""In Debezium's envelope, it stands for a large value that an update did not change."""
+
 
 def transforms(config: Mapping[str, str]) -> Step:
     """Build the chain from a connector's settings. It returns None for a record that it drops."""
@@ -209,7 +212,9 @@ class RegexRouter(Transform, kind="RegexRouter"):
             texts = {reference: groups[number] for reference, number in numbers.items()}
             return token.sub(lambda found: texts.get(found[0], found[0][1:]), self.replacement)
 
-        return lambda record: record._replace(topic=route(record.topic))
+        return lambda record: record._replace(
+            topic=route(record.topic), original_topic=record.original_topic or record.topic
+        )
 
 
 def is_change(value: Any) -> bool:

@@ -1,0 +1,53 @@
+"""A connection through SQLAlchemy, for the source that polls and for the sink."""
+
+from __future__ import annotations
+
+import sqlite3
+from functools import partial
+
+import sqlalchemy as sa
+
+from minikafka.connect.connector import Context, RetriableError
+from minikafka.connect.connectors.database_configs import SESSION, SqlConfig, address_of, zone_of
+
+
+def quoted(name: str) -> sa.quoted_name:
+    return sa.quoted_name(name, quote=True)
+
+
+class Database:
+    def __init__(self, config: SqlConfig, context: Context, creates_file: bool = False) -> None:
+        self.context, self.zone = context, zone_of(config.db_timezone)
+        address = address_of(config.connection_url)
+        self.is_sqlite = isinstance(address, str)
+        create = partial(sa.create_engine, poolclass=sa.NullPool, hide_parameters=True)
+        if isinstance(address, str):
+            path = context.path(address)
+            if not (needed := path.parent if creates_file else path).exists():
+                raise RetriableError(f"{needed} does not exist")
+            # A task's calls come one after another, but from any thread. Named parameters keep
+            # SQLAlchemy from searching the statement, with its names, for placeholders.
+            connect = partial(sqlite3.connect, path, check_same_thread=False)
+            engine = create("sqlite://", creator=connect, paramstyle="named")
+        else:
+            login = {"user": config.connection_user, "password": config.connection_password}
+            address |= {name: text for name, text in login.items() if text}
+            if "sslrootcert" in address:
+                address["sslrootcert"] = str(context.path(address["sslrootcert"]))
+            engine = create("postgresql+psycopg://", connect_args=SESSION | address)
+        self.connection = engine.connect()
+
+    def declared_types(self, schema: str | None, table: str) -> dict[str, str]:
+        """The columns of a table. There are none if it does not exist."""
+        if self.is_sqlite:
+            query = "SELECT name, type FROM pragma_table_xinfo(:table, :schema) WHERE hidden != 1"
+        else:
+            query = """SELECT attname, format_type(atttypid, NULL) FROM pg_attribute
+                WHERE attnum > 0 AND NOT attisdropped AND attrelid =
+                    to_regclass(concat_ws('.', quote_ident(:schema), quote_ident(:table)))"""
+        rows = self.connection.execute(sa.text(query), {"table": table, "schema": schema})
+        return {name: declared.lower() for name, declared in rows}
+
+    def close(self) -> None:
+        self.connection.invalidate()  # a rollback could fail, and the server does it anyway
+        self.connection.close()
