@@ -19,6 +19,9 @@ from minikafka.connect.connector import Connector, Sink, Source
 BUILT_IN = {
     "files:FileSource": None,
     "files:FileSink": None,
+    "databases:SqlSource": "connect",
+    "databases:SqlSink": "connect",
+    "databases:PostgresSource": "postgres",
     "mirror:MirrorSource": None,
     "mirror:MirrorCheckpoint": None,
 }

@@ -7,7 +7,6 @@ import subprocess
 import tempfile
 import time
 from contextlib import closing, contextmanager
-from itertools import count
 from pathlib import Path
 
 import pytest
@@ -15,6 +14,13 @@ import pytest
 from minikafka.bench.servers import free_port
 from minikafka.connect.connector import Context
 from minikafka.connect.converters import converter
+
+EMPTY = """SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+    WHERE application_name = 'minikafka';
+SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots;
+DROP SCHEMA public CASCADE; CREATE SCHEMA public;
+DO $$ DECLARE name text; BEGIN FOR name IN SELECT pubname FROM pg_publication LOOP
+    EXECUTE format('DROP PUBLICATION %I', name); END LOOP; END $$"""
 
 
 class Sqlite:
@@ -59,7 +65,6 @@ class PostgresServer:
 
     def __init__(self, directory, binaries):
         self.directory, self.binaries, self.port = directory, binaries, free_port()
-        self._numbers = count()
 
     def run(self, program, *arguments):
         user = {"user": "nobody", "extra_groups": []} if os.geteuid() == 0 else {}
@@ -77,9 +82,11 @@ class PostgresServer:
         self.run("pg_ctl", "stop", "-w", "-m", mode)
 
     def database(self):
-        name = f"shop{next(self._numbers)}"
-        Postgres(self, "postgres")(f"CREATE DATABASE {name}")
-        return Postgres(self, name)
+        """The server's one database, emptied. A new one would cost hundreds of files."""
+        database = Postgres(self, "postgres")
+        with database.connect() as connection:
+            connection.execute(EMPTY)
+        return database
 
 
 @contextmanager
@@ -103,9 +110,9 @@ def postgres_server():
 class Driver:
     """Plays the worker and the app for one task. Records pass through JsonConverter."""
 
-    def __init__(self, kind, settings, directory=None, offsets=(), name="test"):
+    def __init__(self, kind, settings, directory=None, offsets=()):
         self.offsets = list(offsets)
-        self.context = Context(name, offsets=list(offsets), directories=[directory or Path("/no")])
+        self.context = Context("test", offsets=list(offsets), directories=[directory or Path("/no")])
         self.connector = kind(kind.Config.of(settings), self.context, self)
         self.json, self.now_ms = converter("JsonConverter", {}), time.time() * 1000
 

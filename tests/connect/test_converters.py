@@ -117,8 +117,10 @@ def test_strings_and_bytes():
     text = converter("org.apache.kafka.connect.storage.StringConverter", {})
     assert text.from_bytes(text.to_bytes("둘", None)) == ("둘", TEXT)
     for call in (lambda: text.from_bytes(b"\xff"), lambda: JSON.from_bytes(b"[" * 100_000)):
-        pytest.raises(DataError, call)
-    pytest.raises(DataError, converter("ByteArrayConverter", {}).to_bytes, "x", None)
+        with pytest.raises(DataError):
+            call()
+    with pytest.raises(DataError):
+        converter("ByteArrayConverter", {}).to_bytes("x", None)
 
 
 def chain(kind, **settings):

@@ -71,7 +71,7 @@ def sink(tmp_path):
 def capture(postgres):
     def create(offsets=(), **more):
         settings = {**postgres.capture, **more}
-        return Driver(PostgresSource, settings, offsets=offsets, name=postgres.name)
+        return Driver(PostgresSource, settings, offsets=offsets)
 
     return create
 
@@ -347,7 +347,8 @@ def test_a_table_without_a_key_is_never_published(postgres, capture):
     with capture() as reader:
         reader.poll()
     with capture(table_include_list=r"public\.(t|log)") as reader:
-        pytest.raises(ConfigError, reader.poll).match("public.log needs a primary key")
+        with pytest.raises(ConfigError, match="log needs a primary key"):
+            reader.poll()
     postgres("INSERT INTO log VALUES (1); UPDATE log SET n = 2")
 
 
@@ -385,6 +386,7 @@ def test_a_database_that_is_down_is_retriable(server, postgres, source, sink, ca
         try:
             calls = [polling.poll, log.poll, partial(writer.put, rows({"id": 1}))]
             for call in [*calls, sink(postgres).__enter__, capture().__enter__]:
-                pytest.raises(RetriableError, call).match("the database is unavailable")
+                with pytest.raises(RetriableError, match="the database is unavailable"):
+                    call()
         finally:
             server.start()

@@ -179,6 +179,9 @@ class PostgresConfig(Config, kind="PostgresConnector"):
     decimal_handling_mode: str = string(
         "precise", "The type of decimals.", one_of("precise", "double", "string")
     )
+    time_precision_mode: str = string(
+        "adaptive", "Both keep microseconds.", one_of("adaptive", "adaptive_time_microseconds")
+    )
     tombstones_on_delete: bool = boolean(True, "Whether a tombstone follows each delete.")
     skipped_operations: tuple[str, ...] = list_(
         (), "The operations to leave out.", ListOf(("c", "u", "d", "t", "none"))

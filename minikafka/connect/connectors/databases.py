@@ -26,6 +26,11 @@ from minikafka.connect.transforms import is_change
 
 T = TypeVar("T")
 
+SQL_IGNORED = (
+    "dialect.name", "connection.attempts", "connection.backoff.ms", "quote.sql.identifiers",
+    "table.poll.interval.ms", "max.retries", "retry.backoff.ms",
+)  # fmt: skip
+
 SQLITE_UNAVAILABLE = ("BUSY", "LOCKED", "IOERR", "FULL", "CANTOPEN")
 POSTGRES_UNAVAILABLE = ("08", "25006", "40", "53", "55006", "55P03", "57", "58")
 """SQLSTATEs: no connection, read-only, a deadlock, no resources, in use, shut down, I/O errors."""
@@ -107,6 +112,7 @@ class SqlSource(_Reader):
         "io.confluent.connect.jdbc.JdbcSourceConnector",
         "io.aiven.connect.jdbc.JdbcSourceConnector",
     )
+    ignored = SQL_IGNORED
     max_tasks = 100
 
     def open(self) -> Any:
@@ -123,6 +129,10 @@ class PostgresSource(_Reader):
 
     Config = PostgresConfig
     aliases = ("io.debezium.connector.postgresql.PostgresConnector",)
+    ignored = (
+        "heartbeat.*", "max.queue.size*", "snapshot.fetch.size", "database.server.name",
+        "schema.history.*", "include.schema.changes", "slot.max.retries", "slot.retry.delay.ms",
+    )  # fmt: skip
     _lsn: int | None = None  # of the last offset that `poll` has returned
 
     def open(self) -> Any:
@@ -150,6 +160,7 @@ class SqlSink(_Database, Sink):
         "io.confluent.connect.jdbc.JdbcSinkConnector",
         "io.aiven.connect.jdbc.JdbcSinkConnector",
     )
+    ignored = SQL_IGNORED
 
     def open(self) -> Any:
         from minikafka.connect.connectors.sql_sink import Writer

@@ -88,6 +88,8 @@ class Capture:
         return psycopg.connect(autocommit=True, **SESSION, **login, **more)
 
     def close(self) -> None:
+        with suppress(psycopg.Error):  # the server would release it only a moment after `close`
+            self.control.execute("SELECT pg_advisory_unlock_all()")
         self.reader.close()
         self.control.close()
 
