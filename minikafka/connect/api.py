@@ -202,7 +202,7 @@ class Connectors:
             raise ConfigError(f"stop the connector {name} before you change its offsets")
         keys = [f"status-task-{name}-{i}" for i in range(store.task_count(name))]
         if not await store.app.until(
-            lambda: all(store.get(key).get("state") == "UNASSIGNED" for key in keys), TIMEOUT_MS
+            lambda: all(store.get(key).get("state") == "STOPPED" for key in keys), TIMEOUT_MS
         ):
             raise Conflict(f"the tasks of {name} have not stopped yet")
         await store.catch_up()

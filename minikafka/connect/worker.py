@@ -258,10 +258,9 @@ class Member:
         statuses = {}
         for name, number in self._own():
             target = self._store.target(name)
-            state, trace = "PAUSED" if target == "PAUSED" else "UNASSIGNED", ""
+            state, trace = "UNASSIGNED" if target == "STARTED" else target, ""
             if running := self._tasks.get((name, number)):
                 state, trace = running[0].state, running[0].trace
-                state = "RESTARTING" if running[0].is_stopping and state == "UNASSIGNED" else state
             statuses[f"status-task-{name}-{number}"] = self._status(state, trace)
             if number == 0:
                 state = "RUNNING" if running or target == "STARTED" else target

@@ -352,6 +352,23 @@ def test_a_task_that_does_not_stop_is_cancelled():
     assert (states(worker, "s"), stopped) == (["PAUSED", "PAUSED"], [True])
 
 
+def test_offsets_change_only_after_a_starting_task_has_stopped():
+    class Slow(Source):
+        async def start(self):
+            await self.app.sleep(4_000)
+
+    sim, _ = cluster()
+    worker, _ = start(sim, SimpleNamespace(plugins=[Slow]), {"s": {"connector.class": "Slow"}})
+    sim.run(4_000)
+
+    async def stop_and_reset():
+        await worker.connectors.set_state("s", "STOPPED")
+        await worker.connectors.alter_offsets("s", None)
+        return states(worker, "s")
+
+    assert call(sim, worker, stop_and_reset()) == ["STOPPED"]
+
+
 def test_a_worker_refuses_a_topic_that_would_lose_its_configs():
     sim, _ = cluster()
     process = sim.process(Worker(config_storage_topic="numbers"))
