@@ -112,7 +112,7 @@ class Driver:
 
     def __init__(self, kind, settings, directory=None, offsets=()):
         self.offsets = list(offsets)
-        self.context = Context("test", offsets=list(offsets), directories=[directory or Path("/no")])
+        self.context = Context("test", 0, 1, list(offsets), [directory] if directory else [])
         self.connector = kind(kind.Config.of(settings), self.context, self)
         self.json, self.now_ms = converter("JsonConverter", {}), time.time() * 1000
 

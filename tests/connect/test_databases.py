@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import tracemalloc
+from datetime import datetime
 from decimal import Decimal
 from functools import partial
 
@@ -258,6 +259,14 @@ def test_the_other_modes_of_keys_and_inserts(db, sink):
     assert db("SELECT * FROM copy") == [(1, 5, "t", 0, 4)]
 
 
+def test_the_sink_converts_times_to_the_zone_of_the_database(postgres, sink):
+    postgres("CREATE TABLE copy (id int, at timestamp)")
+    times = datetime(2024, 1, 2), "2024-01-02T01:00:00+01:00", "2024-01-02 09:00"
+    with sink(postgres, db_timezone="Asia/Seoul") as writer:
+        assert writer.put(rows(*({"id": 1, "at": each} for each in times))) == []
+    assert postgres("SELECT at FROM copy") == [(datetime(2024, 1, 2, 9),)] * 3
+
+
 def test_a_sqlite_file_must_be_allowed(sqlite, tmp_path):
     with pytest.raises(PermissionError):
         Driver(SqlSink, {"connection.url": sqlite.url}, tmp_path / "other").call("start")
@@ -319,6 +328,8 @@ def test_a_change_is_either_in_the_copy_or_after_it(postgres, capture):
     with capture(max_batch_size=2) as reader:
         records = reader.poll()
         postgres("INSERT INTO b VALUES (2)")
+        with pytest.raises(Exception, match="lock timeout"):  # it would empty b's snapshot
+            postgres("SET lock_timeout = 1; ALTER TABLE b ALTER id TYPE bigint")
         records += [each for _ in range(4) for each in reader.poll()]
     assert ops(records) == [("r", 1), ("c", 2)]
 
@@ -346,9 +357,9 @@ def test_a_table_without_a_key_is_never_published(postgres, capture):
     postgres("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE log (n int)")
     with capture() as reader:
         reader.poll()
-    with capture(table_include_list=r"public\.(t|log)") as reader:
-        with pytest.raises(ConfigError, match="log needs a primary key"):
-            reader.poll()
+    both = capture(table_include_list=r"public\.(t|log)")
+    with both, pytest.raises(ConfigError, match="log needs a primary key"):
+        both.poll()
     postgres("INSERT INTO log VALUES (1); UPDATE log SET n = 2")
 
 

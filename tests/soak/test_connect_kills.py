@@ -82,6 +82,8 @@ def test_the_tables_end_equal(tmp_path):
             stack.callback(each.kill)
         wait_for(copied, 120)  # so the first kills fall into the first copy
         for round in range(1, KILLS + 1):
+            if round == 6:  # the other kills fall among the changes
+                wait_for(lambda: target("SELECT 1 FROM orders WHERE id = -5100"), 600)
             numbers = {"a": random.randrange(100), "b": random.randrange(1, 1000)}
             shop(CHANGE.format(round=round, c=random.choice([0, 500, round]), **numbers))
             time.sleep(random.uniform(0, 0.7))
@@ -92,7 +94,7 @@ def test_the_tables_end_equal(tmp_path):
                 server.start()
             victim.start()
             time.sleep(random.uniform(1, 6))
-            print(f"round {round}: {target('SELECT count(*) FROM orders')[0][0]} rows")
+            print(f"round {round}:", *target("SELECT count(*), min(id) FROM orders"))
         expected = shop("SELECT id, name, price, note FROM orders ORDER BY id")
         expected = [(number, name, str(price), note) for number, name, price, note in expected]
         wait_for(lambda: copied() == expected, 600)

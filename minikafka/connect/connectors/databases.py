@@ -32,8 +32,9 @@ SQL_IGNORED = (
 )  # fmt: skip
 
 SQLITE_UNAVAILABLE = ("BUSY", "LOCKED", "IOERR", "FULL", "CANTOPEN")
-POSTGRES_UNAVAILABLE = ("08", "25006", "40", "53", "55006", "55P03", "57", "58")
-"""SQLSTATEs: no connection, read-only, a deadlock, no resources, in use, shut down, I/O errors."""
+POSTGRES_UNAVAILABLE = ("08", "25006", "40", "42710", "53", "55006", "55P03", "57", "58")
+"""SQLSTATEs: no connection, read-only, a deadlock, a slot that is still being created, no
+resources, in use, locked, shut down, and I/O errors."""
 
 
 def is_unavailable(error: Any) -> bool:

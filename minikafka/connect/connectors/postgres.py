@@ -148,6 +148,9 @@ class Capture:
                 self.reader.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
                 self.reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(snapshot))
             self.reader.execute("SET LOCAL row_security = off")  # fail rather than miss rows
+            # A table that ALTER TABLE has rewritten would look empty in the snapshot.
+            names = SQL(", ").join(Identifier(each.schema, each.name) for each in tables.values())
+            self.reader.execute(SQL("LOCK {} IN ACCESS SHARE MODE").format(names))
             yield self._moved(lsn=self._one(POSITION, self.slot), copied=copied)
             source = {"snapshot": "true", "ts_ms": int(now_ms), "txId": None}
             for label, table in tables.items():

@@ -10,6 +10,7 @@ parses them for the column's type, and refuses 1.5 for an integer instead of rou
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from itertools import groupby
@@ -152,9 +153,11 @@ class Writer(Database):
             ]
             if len(statements) == 1:
                 self.connection.execute(statements[0], rows)
-            for row in rows if len(statements) == 2 else ():
-                if not self.connection.execute(statements[0], row).rowcount:
-                    self.connection.execute(statements[1], row)
+            elif statements:
+                update, insert = statements
+                for row in rows:
+                    if not self.connection.execute(update, row).rowcount:
+                        self.connection.execute(insert, row)
 
     def _plan(self, run: list[Change]) -> tuple[dict[str, str], list[Any]]:
         """Each field's column type, and the statements. A second one runs if no row matched."""
@@ -240,6 +243,9 @@ class Writer(Database):
         return next((TYPES[each][self.is_sqlite] for each in kinds if each in TYPES), None)
 
     def _value(self, value: Any, declared: str) -> Any:
+        if isinstance(value, str) and declared == "timestamp without time zone":
+            with suppress(ValueError):  # PostgreSQL would ignore an offset in the text
+                value = instant(value, self.zone)
         match value:
             case None | str() | bytes():
                 return value
