@@ -33,6 +33,8 @@ FOLDERS = {
     "quorum": "Quorum and controller",
     "runtime": "Runtime",
     "admin": "Admin",
+    "connect": "Connect",
+    "web": "HTTP servers",
     "": "Other modules",
 }
 JUDGES = ("tests/interop/test_*.py", "tests/*/test_*against_apache_kafka.py")
