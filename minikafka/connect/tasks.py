@@ -24,6 +24,7 @@ from minikafka.connect.connector import Context, Record, RetriableError, Sink, S
 from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.store import create_topic, to_json
+from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -191,7 +192,8 @@ class SourceLoop(Loop):
             value = setup.value_converter.to_bytes(out.value, out.value_schema)
             if out.topic not in self._topics:
                 await self.use_topic(out.topic)
-            future = await self._producer.send(
+            future: Any = Producer.send(  # it returns an awaitable only if it has to wait
+                self._producer,
                 out.topic,
                 value,
                 key,
@@ -199,6 +201,8 @@ class SourceLoop(Loop):
                 timestamp_ms=out.timestamp_ms,
                 partition=out.partition,
             )
+            if not isinstance(future, DeliveryFuture):  # an `await` for each record would be slow
+                future = await future
         except DataError as error:
             return error
         except KafkaError as error:

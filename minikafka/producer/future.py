@@ -93,6 +93,9 @@ class DeliveryFuture:
     @property
     def offset(self) -> int:
         """`result(0).offset`."""
+        batch, index = self._locate()
+        if batch.done and batch.base_offset != NO_OFFSET and batch.error_of(index) is None:
+            return batch.base_offset + index  # faster than building all the metadata
         return self._known().offset
 
     def add_callback(self, callback: Callable[..., Any], *args: Any, **kwargs: Any) -> Self:

@@ -67,7 +67,7 @@ def test_records_and_a_group_arrive(servers, topic):
             finally:
                 process.kill()
 
-    places = {(topic, number): 5_000 * (number + 1) for number in range(PARTITIONS)}
+    places = {(topic, number): 4_000 * (number + 1) for number in range(PARTITIONS)}
     with mk.Admin(source.address) as admin:
         admin.alter_consumer_group_offsets(topic, places)
     subprocess.run([*command, "--until-end"], check=True, timeout=300)

@@ -195,6 +195,7 @@ class MirrorSource(Source):
         self._consumer = self.app.consumer(
             isolation_level="read_committed",
             auto_offset_reset="earliest",
+            max_poll_records=2_000,
             allow_auto_create_topics=False,
             **source,
         )
