@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from functools import partial
+from itertools import chain
 from typing import Any
 from urllib.parse import quote
 from uuid import uuid4
@@ -250,7 +251,7 @@ class Proxy:
                 if now_s() > until_s + JOIN_S:
                     raise HttpError(50003, f"the records did not arrive within {JOIN_S} s")
                 new = [each for each in await consumer.poll(POLL_MS) if each.offset >= offset]
-                left_bytes -= sum(len(each.key or b"") + len(each.value or b"") for each in new)
+                left_bytes -= sum(map(_size_bytes, new))
                 records += new
         return formats.page(records[:count], form, max_bytes)[0]
 
@@ -319,6 +320,11 @@ class Proxy:
                 each = self.instances.get(key)
                 if each and not each.lock.locked() and now_s() > each.used_at_s + IDLE_S:
                     await self.end(key)
+
+
+def _size_bytes(record: ConsumerRecord) -> int:
+    parts = record.key, record.value, *chain(*record.headers)
+    return sum(len(part or b"") for part in parts)
 
 
 def _partition_in_json(partition: PartitionDescription) -> dict[str, Any]:
