@@ -269,7 +269,7 @@ def play(seed):
         require_no_skip(originals[0], copies[0], offset, translated)
 
 
-@pytest.mark.parametrize("seed", range(2, 4))
+@pytest.mark.parametrize("seed", [2, 72])  # in 72, a broker leaves while groups are listed
 def test_faults_lose_nothing_and_no_group_skips(seed):
     play(seed)
 

@@ -349,8 +349,14 @@ async def sync_groups(
     copied: Sequence[tuple[TopicPartition, Progress]],
 ) -> dict[str, bool]:
     """Move groups forward in the target. The result is False for one that has members there."""
+    try:
+        groups = await source.list_consumer_groups()
+    except KafkaError as error:
+        if error.code is ErrorCode.BROKER_NOT_AVAILABLE:  # it has just left, so a retry can succeed
+            raise KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, error.message) from error
+        raise
     is_synced = {}
-    for group in sorted(await source.list_consumer_groups()):
+    for group in sorted(groups):
         if not matches(group, config.groups, config.groups_exclude):
             continue
         theirs = await source.list_consumer_group_offsets(group)
