@@ -89,6 +89,11 @@ class App:
         """The time, on the clock of record timestamps."""
         return self._runner.now_ms()
 
+    @property
+    def alive(self) -> bool:
+        """False once the simulator has killed the process. Only other code can see that."""
+        return hasattr(self, "_runner")
+
     def sleep(self, ms: float) -> Awaitable[None]:
         """Wait for `ms` milliseconds. The clients keep working meanwhile."""
 

@@ -1,0 +1,183 @@
+"""Windows of event time.
+
+    size 10, grace 5        0        10   15   20
+    window [0, 10)          ├─────────┤····┤          open until stream time reaches 15
+
+*Stream time* is the largest timestamp that an operator has seen in its partition, for any key. Only
+records advance it, so the last window stays open until a later record arrives. A record whose
+window has closed is *late*, and is dropped.
+
+Differs: Kafka Streams can lose a result that it emits when the window closes, and can fail to merge
+sessions, because its default retention is too short. Here a window stays until it is emitted, and a
+session until no record that is on time can reach it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from minikafka.client.arguments import INT64_MAX, whole_number
+from minikafka.streams.operators import UNKNOWN, Aggregator, Table
+from minikafka.streams.serdes import Windowed
+from minikafka.streams.stores import LAST
+from minikafka.streams.task import Task
+from minikafka.streams.topology import Forward
+
+MAX_WINDOWS_PER_RECORD = 10_000
+
+
+@dataclass(frozen=True)
+class TimeWindows:
+    """Tumbling windows or, if one begins every `advance_ms`, hopping windows that overlap."""
+
+    size_ms: int
+    advance_ms: int | None = None
+    grace_ms: int = 0
+
+    def __post_init__(self) -> None:
+        whole_number("size_ms", self.size_ms, INT64_MAX, least=1)
+        whole_number("grace_ms", self.grace_ms, INT64_MAX)
+        if self.advance_ms is not None:
+            least = -(-self.size_ms // MAX_WINDOWS_PER_RECORD)
+            whole_number("advance_ms", self.advance_ms, self.size_ms, least=least)
+
+    def starts(self, timestamp_ms: int) -> range:
+        """The start of each window that contains this timestamp."""
+        advance = self.advance_ms or self.size_ms
+        first = max(0, timestamp_ms - self.size_ms + advance) // advance * advance
+        return range(first, timestamp_ms + 1, advance)
+
+
+@dataclass(frozen=True)
+class SessionWindows:
+    """Records of one key share a session if they are at most `gap_ms` apart.
+
+    A session is stored for `retention_ms` after its end, by default for two gaps and the grace.
+    """
+
+    gap_ms: int
+    grace_ms: int = 0
+    retention_ms: int | None = None
+
+    def __post_init__(self) -> None:
+        whole_number("gap_ms", self.gap_ms, INT64_MAX, least=1)
+        whole_number("grace_ms", self.grace_ms, INT64_MAX)
+        if self.retention_ms is not None:
+            whole_number("retention_ms", self.retention_ms, INT64_MAX, self.gap_ms + self.grace_ms)
+
+
+@dataclass(frozen=True)
+class JoinWindows:
+    """A right record joins a left one from `before_ms` earlier to `after_ms` later, inclusive.
+
+    `after_ms` is by default the same as `before_ms`.
+    """
+
+    before_ms: int
+    after_ms: int | None = None
+    grace_ms: int = 0
+
+    def __post_init__(self) -> None:
+        for name, value in vars(self).items():
+            if name != "after_ms" or value is not None:
+                whole_number(name, value, INT64_MAX)
+
+
+def time_windows(
+    table: Table,
+    windows: TimeWindows,
+    how: Aggregator,
+    on_close: bool,
+    task: Task,
+    forward: Forward,
+) -> Forward:
+    """A row's first number is the window's start. It is due when the window closes."""
+    store, codec = task.stores[table.node.stores[0].name], task.topology.codec
+    size_ms, open_ms = windows.size_ms, windows.size_ms + windows.grace_ms
+
+    def process(key: Any, value: Any, timestamp_ms: int) -> None:
+        if key is None or (value is None and how.initializer is None):
+            task.totals["dropped"] += 1
+            return
+        if timestamp_ms > store.time_ms:
+            store.time_ms = timestamp_ms
+        text, starts = codec.key_text(key), windows.starts(timestamp_ms)
+        copy = codec.dumps(value) if len(starts) > 1 and how.initializer is None else None
+        for start in starts:
+            if start + open_ms <= store.time_ms:
+                task.totals["late"] += 1
+                continue
+            id = (text, start, 0)
+            result, last_ms = store.get(id) or (None, -1)
+            old = (store.get(id) or (None,))[0] if table.sends_old else UNKNOWN
+            result = how.added(key, value if copy is None else codec.loads(copy), result)
+            last_ms = max(timestamp_ms, last_ms)
+            store.put(id, result, last_ms, start + open_ms)
+            if not on_close:
+                forward(Windowed(key, start, start + size_ms), (result, old), last_ms)
+        if store.next_due_ms <= store.time_ms:
+            for (text, start, _), result, last_ms in store.expire():
+                if on_close:
+                    window = Windowed(codec.key_of(text), start, start + size_ms)
+                    forward(window, (result, None), last_ms)
+
+    return process
+
+
+def sessions(
+    table: Table,
+    windows: SessionWindows,
+    how: Aggregator,
+    on_close: bool,
+    task: Task,
+    forward: Forward,
+) -> Forward:
+    """A row's numbers are the session's end and start.
+
+    A row is due twice: when the session closes, and when its retention is over. Until then, a
+    record that is on time can still extend it.
+    """
+    store, codec = task.stores[table.node.stores[0].name], task.topology.codec
+    gap_ms, open_ms = windows.gap_ms, windows.gap_ms + windows.grace_ms + 1
+    kept_ms = (windows.retention_ms or 2 * gap_ms + windows.grace_ms) + 1
+
+    def add(key: Any, value: Any, timestamp_ms: int) -> None:
+        text = codec.key_text(key)
+        later = store.between(text, timestamp_ms - gap_ms)
+        near = [(id, held[0]) for id, held, _ in later if id[2] <= timestamp_ms + gap_ms]
+        start = min([timestamp_ms, *(id[2] for id, _ in near)])
+        end = max([timestamp_ms, *(id[1] for id, _ in near)])
+        if end + open_ms <= store.time_ms:
+            task.totals["late"] += 1
+            return
+        olds = {id: store.get(id) for id, _ in near} if table.sends_old else {}  # second copies
+        result = None if how.initializer is None else how.initializer()
+        for _, other in near:
+            result = other if result is None else how.merge(key, result, other)  # type: ignore[misc]
+        result = how.added(key, value, result)
+        store.put((text, end, start), [result, False], end, end + open_ms)
+        for id, _ in near:
+            if id != (text, end, start):
+                store.delete(id)
+            if start != end and not on_close:
+                old = held[0][0] if (held := olds.get(id)) else UNKNOWN
+                forward(Windowed(key, id[2], id[1]), (None, old), id[1])
+        if not on_close:
+            held = olds.get((text, end, start)) if start == end else None
+            forward(Windowed(key, start, end), (result, held and held[0][0]), end)
+
+    def process(key: Any, value: Any, timestamp_ms: int) -> None:
+        if key is None or (value is None and how.initializer is None):
+            task.totals["dropped"] += 1
+            return
+        store.time_ms = max(store.time_ms, timestamp_ms)
+        add(key, value, timestamp_ms)
+        for id, (result, was_closed), end in store.expire():
+            if not was_closed:
+                if min(end + kept_ms, LAST) > store.time_ms:
+                    store.put(id, [result, True], end, end + kept_ms)
+                if on_close and result is not None:
+                    forward(Windowed(codec.key_of(id[0]), id[2], end), (result, None), end)
+
+    return process
