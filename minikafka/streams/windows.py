@@ -97,7 +97,7 @@ def time_windows(
     size_ms, open_ms = windows.size_ms, windows.size_ms + windows.grace_ms
 
     def process(key: Any, value: Any, timestamp_ms: int) -> None:
-        if key is None or (value is None and how.initializer is None):
+        if key is None:
             task.totals["dropped"] += 1
             return
         if timestamp_ms > store.time_ms:
@@ -156,7 +156,7 @@ def sessions(
         for _, other in near:
             result = other if result is None else how.merge(key, result, other)  # type: ignore[misc]
         result = how.added(key, value, result)
-        store.put((text, end, start), [result, False], end, end + open_ms)
+        store.put((text, end, start), None if result is None else [result, False], end, end + open_ms)
         for id, _ in near:
             if id != (text, end, start):
                 store.delete(id)
@@ -168,7 +168,7 @@ def sessions(
             forward(Windowed(key, start, end), (result, held and held[0][0]), end)
 
     def process(key: Any, value: Any, timestamp_ms: int) -> None:
-        if key is None or (value is None and how.initializer is None):
+        if key is None:
             task.totals["dropped"] += 1
             return
         store.time_ms = max(store.time_ms, timestamp_ms)
@@ -177,7 +177,7 @@ def sessions(
             if not was_closed:
                 if min(end + kept_ms, LAST) > store.time_ms:
                     store.put(id, [result, True], end, end + kept_ms)
-                if on_close and result is not None:
+                if on_close:
                     forward(Windowed(codec.key_of(id[0]), id[2], end), (result, None), end)
 
     return process

@@ -57,7 +57,11 @@ public class Judge {
             "state.dir", directory,
             "default.key.serde", Serdes.StringSerde.class,
             "default.value.serde", Serdes.StringSerde.class,
-            "dsl.store.suppliers.class", BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class,
+            // Memory is faster, but its results differ from the default store's in these two cases.
+            "dsl.store.suppliers.class",
+            is("topology", "session") && is("emit", "close") || is("topology", "stream-stream") && is("join", "inner")
+                ? BuiltInDslStoreSuppliers.RocksDBDslStoreSuppliers.class
+                : BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class,
             // Emit every update, and do not wait for the wall clock.
             "statestore.cache.max.bytes", 0,
             StreamsConfig.InternalConfig.EMIT_INTERVAL_MS_KSTREAMS_WINDOWED_AGGREGATION, 0L,
@@ -83,7 +87,7 @@ public class Judge {
     }
 
     static <V, S extends StateStore> Materialized<String, V, S> store() {
-        return Materialized.<String, V, S>with(null, null).withRetention(ms("retention"));
+        return Materialized.<String, V, S>with(Serdes.String(), null).withRetention(ms("retention"));
     }
 
     static KStream<?, ?> topology(StreamsBuilder builder) {

@@ -106,7 +106,7 @@ def build(builder, options):
             windows = SessionWindows(size, grace, options["retention"])
         groups = groups.windowed_by(windows, emit=options["emit"].replace("suppress", "update"))
     counts = name == "count" or ("emit" in options and options["aggregate"] == "count")
-    table = groups.count() if counts else groups.reduce(str.__add__)
+    table = groups.count() if counts else groups.reduce(lambda old, new: old + (new or "null"))
     if name == "suppress-time-limit":
         table = table.suppress(size)
     return (table.suppress() if options.get("emit") == "suppress" else table).to_stream()
