@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 
 from minikafka.admin import NewTopic
 from minikafka.admin.answers import TopicDescription
 from minikafka.client.arguments import TopicPartition
-from minikafka.consumer.assignors import Assignment, Member, assign_cooperative_sticky
+from minikafka.consumer.assignors import Assignment, Member
 from minikafka.program import App, AsyncAdmin
 from minikafka.streams.config import StreamsConfig, checked_name
 from minikafka.streams.topology import StreamsError, Topology
@@ -90,28 +91,44 @@ class Topics:
         return tp.partition < len(self.found[tp.topic].partitions)
 
     def assign(self, counts: Mapping[str, int], members: Sequence[Member]) -> Assignment:
-        """Give each task, with all its inputs, to one member. A task stays where its state is."""
-        tasks: dict[str, int] = {}
-        for topic, part in self.part_of.items():
-            tasks[str(part)] = max(tasks.get(str(part), 0), counts.get(topic, 0))
-        for topic, part in self.part_of.items():
-            if not counts.get(topic):  # the group rebalances when the leader learns of it
-                tasks[str(part)] = 0
-        owners = []
-        for member in members:
-            if set(member.topics) != set(self.part_of):
-                raise StreamsError("another instance with this application_id has other inputs")
-            owned = {TopicPartition(str(self.part_of[t]), number) for t, number in member.owned}
-            owners.append(member._replace(topics=list(tasks), owned=sorted(owned)))
-        return {
-            member_id: [
-                TopicPartition(topic, number)
-                for task, number in given
-                for topic, part in self.part_of.items()
-                if str(part) == task and number < counts[topic]
-            ]
-            for member_id, given in assign_cooperative_sticky(tasks, owners).items()
-        }
+        """Divide each sub-topology evenly. A task moves with all its inputs, and only if it must.
+
+        A task that moves is first given to nobody, so that its owner commits (KIP-429).
+        """
+        if any(set(member.topics) != set(self.part_of) for member in members):
+            raise StreamsError("another instance with this application_id has other inputs")
+        assignment: Assignment = {member.member_id: [] for member in members}
+        loads = dict.fromkeys(sorted(assignment), 0)
+        for part in range(len(self._topology.parts)):
+            sizes = {
+                topic: counts.get(topic, 0) for topic, it in self.part_of.items() if it == part
+            }
+            if not all(sizes.values()):  # the group rebalances when its leader learns of the topic
+                continue
+            owned = {m.member_id: {n for t, n in m.owned if t in sizes} for m in members}
+            taken = set().union(*owned.values())
+            for member, tasks in _shares(max(sizes.values()), owned, loads).items():
+                loads[member] += len(tasks)
+                ready = [n for n in tasks if n in owned[member] or n not in taken]
+                assignment[member] += [
+                    TopicPartition(t, n) for n in ready for t in sizes if n < sizes[t]
+                ]
+        return assignment
+
+
+def _shares(
+    count: int, owned: Mapping[str, set[int]], loads: Mapping[str, int]
+) -> dict[str, list[int]]:
+    """The tasks of one sub-topology for each member. Those with less load get the extra ones."""
+    share, extra = divmod(count, len(loads))
+    order = sorted(loads, key=lambda member: (loads[member], -len(owned[member])))
+    limits = {member: share + (place < extra) for place, member in enumerate(order)}
+    free, shares = set(range(count)), {}
+    for member in order:
+        shares[member] = sorted(owned[member] & free)[: limits[member]]
+        free -= set(shares[member])
+    rest = iter(sorted(free))
+    return {m: [*kept, *islice(rest, limits[m] - len(kept))] for m, kept in shares.items()}
 
 
 async def _described(

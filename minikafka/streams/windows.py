@@ -156,7 +156,9 @@ def sessions(
         for _, other in near:
             result = other if result is None else how.merge(key, result, other)  # type: ignore[misc]
         result = how.added(key, value, result)
-        store.put((text, end, start), None if result is None else [result, False], end, end + open_ms)
+        store.put(
+            (text, end, start), None if result is None else [result, False], end, end + open_ms
+        )
         for id, _ in near:
             if id != (text, end, start):
                 store.delete(id)

@@ -1,9 +1,10 @@
 """Three instances on three brokers, under faults that a seed chooses.
 
 Their topology counts words through a repartition topic, closes windows and sessions, and joins two
-streams. The expected results come from the test driver, which gets each partition's records in turn.
+streams. The expected results come from the test driver, one partition after another.
 """
 
+import ast
 import json
 from collections import Counter
 from random import Random
@@ -166,3 +167,17 @@ def check(seed, folder):
         assert wanted[topic]
         assert found[topic] == wanted[topic], f"seed {seed}, {topic}"
     return story
+
+
+def check_at_least_once(seed, folder):
+    """Counts may be too high, but not too low."""
+    found, wanted = Story(seed, folder, "at_least_once").play()
+    for topic in "counts", "windows":
+        assert not highest(wanted[topic]) - highest(found[topic]), f"seed {seed}, {topic}"
+
+
+def highest(results):
+    counts = Counter()
+    for key, count in map(ast.literal_eval, results):
+        counts[repr(key)] = max(counts[repr(key)], count)
+    return counts
