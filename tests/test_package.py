@@ -130,7 +130,8 @@ def test_the_lock_file_has_what_pyproject_asks_for() -> None:
         *chain(*project["dependency-groups"].values()),
     ]
     for wanted in map(Requirement, asked):
-        assert locked[canonicalize_name(wanted.name)] in wanted.specifier, str(wanted)
+        if wanted.name != "minikafka":  # one extra includes another
+            assert locked[canonicalize_name(wanted.name)] in wanted.specifier, str(wanted)
 
 
 def test_every_install_hint_names_an_extra_that_there_is() -> None:

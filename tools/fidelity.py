@@ -33,6 +33,7 @@ FOLDERS = {
     "quorum": "Quorum and controller",
     "runtime": "Runtime",
     "admin": "Admin",
+    "streams": "Streams",
     "connect": "Connect",
     "web": "HTTP servers",
     "": "Other modules",

@@ -46,10 +46,13 @@ def unknown_command(ctx: click.Context, word: str) -> click.UsageError:
     group = ctx.command
     assert isinstance(group, click.Group)
     names = group.list_commands(ctx)
-    matches = get_close_matches(word, names, n=1) or [name for name in names if word.endswith(name)]
+    matches = get_close_matches(word, names, n=1, cutoff=0.8)
     paths = [f"{ctx.command_path} {name}" for name in matches]
     if not paths:
         paths = [path for path in _every_command(root) if path.rpartition(" ")[2] == word]
+    if not paths:
+        matches = get_close_matches(word, names, n=1) or [it for it in names if word.endswith(it)]
+        paths = [f"{ctx.command_path} {name}" for name in matches]
     if not paths and any(f"--{word}" in param.opts for param in group.get_params(ctx)):
         paths = [f"{ctx.command_path} --{word}"]
     if paths:

@@ -1,4 +1,4 @@
-"""Apache's Kafka Streams counts right with `exactly_once_v2`, while its processes are killed.
+"""Kafka Streams and ours count right with `exactly_once_v2`, while their processes are killed.
 
 Three processes count words that keep arriving. Every update is written, so the committed counts of
 a word must be 1, 2, 3, … without a gap or a repeat. Each kill waits for new committed counts.
@@ -7,6 +7,7 @@ a word must be 1, 2, 3, … without a gap or a repeat. Each kill waits for new c
 from __future__ import annotations
 
 import subprocess
+import sys
 import time
 from collections import Counter
 from pathlib import Path
@@ -15,7 +16,15 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import CACHE, KAFKA_VERSION, LIGHT, Minikafka, Unavailable, fetch_jars
+from minikafka.bench.servers import (
+    CACHE,
+    KAFKA_VERSION,
+    LIGHT,
+    ApacheKafka,
+    Minikafka,
+    Unavailable,
+    fetch_jars,
+)
 from tests.interop.calls import needs
 
 HERE = Path(__file__).parent / "streams"
@@ -23,9 +32,9 @@ PROCESSES, KILLS = 3, 30
 PATIENCE_S = 300
 
 
-@pytest.fixture
-def command(tmp_path: Path) -> list[str]:
-    """The command that starts Count.java."""
+def command(program: str, tmp_path: Path) -> list[str]:
+    if program == "count.py":
+        return [sys.executable, str(HERE / program)]
     needs("java", "javac")
     jars = CACHE / f"kafka-streams-{KAFKA_VERSION}"
     try:
@@ -66,14 +75,20 @@ class Words:
                 assert int(record.value) == self.counted[record.key], record
 
 
-def test_counts_are_exact_despite_kills(command: list[str], tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("program", "server_class"),
+    [("Count.java", Minikafka), ("count.py", Minikafka), ("count.py", ApacheKafka)],
+)
+def test_counts_are_exact_despite_kills(program, server_class, tmp_path: Path) -> None:
+    launcher = command(program, tmp_path)
+
     def start(number: int) -> subprocess.Popen[bytes]:
         with (tmp_path / f"output-{number}.txt").open("ab") as output:
             arguments = [server.address, str(tmp_path / f"state-{number}")]
-            return subprocess.Popen([*command, *arguments], stdout=output, stderr=output)
+            return subprocess.Popen([*launcher, *arguments], stdout=output, stderr=output)
 
     with (
-        Minikafka(tmp_path, group_min_session_timeout_ms="3000") as server,
+        server_class(tmp_path, group_min_session_timeout_ms="3000") as server,
         mk.Admin(server.address) as admin,
         mk.Producer(server.address) as producer,
         mk.Consumer(
