@@ -17,7 +17,7 @@ from minikafka.wire.errors import KafkaError
 if TYPE_CHECKING:
     from minikafka.connect import Worker
     from minikafka.connect.connectors.mirror import MirrorConfig
-    from minikafka.program import App
+    from minikafka.program import App, AsyncAdmin, AsyncConsumer
 
 REPORT_MS = 1_000
 
@@ -74,16 +74,7 @@ async def run(
     if not aliases:
         await _require_free_names(app, source, config, worker, target_id)
     reader = app.consumer(bootstrap_servers=source, isolation_level="read_committed")
-
-    async def read_ranges() -> dict[Any, tuple[int, int]]:
-        names = [name for name in await admins[0].list_topics() if config.name_of_copy(name)]
-        found = await admins[0].describe_topics(names)
-        partitions = [(name, each.partition) for name in names for each in found[name].partitions]
-        firsts, ends = (
-            await reader.beginning_offsets(partitions),
-            await reader.end_offsets(partitions),
-        )
-        return {each: (firsts[each], end) for each, end in ends.items()}
+    read_ranges = partial(_read_ranges, admins[0], reader, config)
 
     ranges, child, shown = await read_ranges(), app.spawn(worker), ""
     while not await app.until(lambda: not child.alive, REPORT_MS):
@@ -111,6 +102,17 @@ async def run(
         if until_end and line.startswith("caught up"):
             return
     raise child.error or click.Abort()
+
+
+async def _read_ranges(
+    admin: AsyncAdmin, reader: AsyncConsumer, config: MirrorConfig
+) -> dict[Any, tuple[int, int]]:
+    """Where each partition that is to be copied begins and ends."""
+    names = [name for name in await admin.list_topics() if config.name_of_copy(name)]
+    found = await admin.describe_topics(names)
+    partitions = [(name, each.partition) for name in names for each in found[name].partitions]
+    firsts, ends = await reader.beginning_offsets(partitions), await reader.end_offsets(partitions)
+    return {each: (firsts[each], end) for each, end in ends.items()}
 
 
 def _settings(alias: str) -> dict[str, Any]:

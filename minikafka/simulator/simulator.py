@@ -197,7 +197,6 @@ class Simulator:
         controllers instead, with the next ids.
 
         `racks` names the racks of brokers 1, 2, … `configs` may include quorum configs.
-
         A second cluster needs a `name`. The nodes of "west" are west-broker-1, …, and clients and
         processes choose it with `cluster="west"`. They use the first cluster by default.
 
