@@ -136,6 +136,14 @@ CHAPTERS = [
         "commit output and offsets together, fence a zombie, and say what is not guaranteed.",
     ),
     Chapter(
+        "13",
+        "13_connect.ipynb",
+        "Connect: any system to any system",
+        "A row travels between two databases and over HTTP. The worker is killed, polling misses "
+        "changes, and a second region takes over.",
+        "keep an exact copy of a table, use an outbox, and say what a region’s failover loses.",
+    ),
+    Chapter(
         "20",
         "20_looking_after_a_broker.ipynb",
         "Looking after a broker",

@@ -456,4 +456,4 @@ check("12.3", collect)
 # log, and `read_committed` consumers skip them and stop at the last stable offset. An epoch fences
 # zombies. A record may still be processed twice, but its output in Kafka counts once.
 #
-# **Next:** [20 · Looking after a broker](20_looking_after_a_broker.ipynb)
+# **Next:** [13 · Connect: any system to any system](13_connect.ipynb)

@@ -40,7 +40,7 @@ PYODIDE_FILES = (
 PACKAGES = (
     *("anywidget", "comm", "ipywidgets", "psygnal", "traitlets", "typing-extensions"),
     *("plotly", "narwhals", "packaging"),
-    *("click", "cramjam", "markdown-it-py", "mdurl", "pygments", "rich"),
+    *("click", "cramjam", "markdown-it-py", "mdurl", "pygments", "rich", "sqlalchemy"),
 )
 UNUSED = re.compile(r"\.js(\.map)?$|labextension|/tests/|/datasets/")
 """Wheel files that the kernel does not need. The page has its own copy of plotly.js."""

@@ -33,6 +33,7 @@ from minikafka.lab.exercises import (
     chapter_10,
     chapter_11,
     chapter_12,
+    chapter_13,
     chapter_20,
 )
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
@@ -52,6 +53,7 @@ EXERCISES: dict[str, Judge] = {
     **chapter_10.EXERCISES,
     **chapter_11.EXERCISES,
     **chapter_12.EXERCISES,
+    **chapter_13.EXERCISES,
     **chapter_20.EXERCISES,
 }
 
