@@ -206,7 +206,8 @@ def report(results: dict[str, Any], measures: Mapping[str, str] = MEASURES) -> s
         lines.append(f"{'bare disk: ' + MEASURES['write']:40}{cell(figures[DISK]['write']):>20}")
     lines.append(machine_text(results))
     if APACHE in figures:
-        lines.append(f"Apache Kafka runs with its start script's options: java {' '.join(FAST)}")
+        options = " ".join(results["jvm"])
+        lines.append(f"Apache Kafka runs with its start script's options: java {options}")
     return "\n".join(lines)
 
 

@@ -135,10 +135,10 @@ class Server:
         assert self._process is not None
         return self._process.pid
 
-    def rss_bytes(self) -> int:
-        """Resident memory of the process, from /proc (Linux)."""
+    def rss_bytes(self, peak: bool = False) -> int:
+        """Resident memory of the process, now or at its peak, from /proc (Linux)."""
         status = Path(f"/proc/{self.pid}/status").read_text(encoding="utf-8")
-        found = re.search(r"VmRSS:\s+(\d+) kB", status)
+        found = re.search(("VmHWM" if peak else "VmRSS") + r":\s+(\d+) kB", status)
         return int(found[1]) * 1024 if found else 0
 
     def _responds(self) -> bool:
@@ -280,14 +280,19 @@ def run_tool(name: str, *arguments: str, stdin: str = "") -> str:
     return done.stdout
 
 
-def java(main_class: str, *arguments: str, options: Sequence[str]) -> list[str]:
-    """The command line that runs a class from Apache Kafka's jars, logging warnings only."""
-    libraries = kafka_libraries()
+def java(
+    main_class: str, *arguments: str, options: Sequence[str], jars: Sequence[Path] = ()
+) -> list[str]:
+    """The command line that runs a class from Apache Kafka's jars, logging warnings only.
+
+    `jars` are further directories for the class path.
+    """
+    path = os.pathsep.join(f"{each}/*" for each in (kafka_libraries(), *jars))
     classes: tuple[str, ...] = ()
     if CLASSES.exists():  # the JVM silently ignores an archive from another JVM or other jars
         classes = f"-XX:SharedArchiveFile={CLASSES}", "-Xlog:cds*=off"
     logging = "-Dorg.apache.logging.log4j.level=WARN"
-    return ["java", *classes, *options, logging, "-cp", f"{libraries}/*", main_class, *arguments]
+    return ["java", *classes, *options, logging, "-cp", path, main_class, *arguments]
 
 
 def keep_classes() -> None:

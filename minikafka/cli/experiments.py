@@ -266,6 +266,20 @@ def bench_transactions(rounds: int, alone: bool, file: IO[str] | None) -> None:
     run_benchmark(transactions, transactions.Plan(rounds, not alone), file)
 
 
+@bench.command("connect")
+@rounds(3)
+@alone
+@results_file
+def bench_connect(rounds: int, alone: bool, file: IO[str] | None) -> None:
+    """Compare the Connect worker with Apache Kafka's.
+
+    It measures the start, the memory, and the speed of mirroring.
+    """
+    from minikafka.bench import connect
+
+    run_benchmark(connect, connect.Plan(rounds, not alone), file)
+
+
 @bench.command("cluster")
 @rounds(4)
 @size_mb
