@@ -95,7 +95,8 @@ def source(settings: Mapping[str, Any]) -> Verdict:
 
 def outbox(cancel: Any) -> Verdict:
     """13.3: the order and its event change together, whichever statement fails."""
-    before, after = ([(1, "tea"), (2, "tea")], []), ([(2, "tea")], [(1, None)])
+    before: object = [(1, "tea"), (2, "tea")], []
+    after = [(2, "tea")], [(1, None)]
     for failing in None, "DELETE ON orders", "INSERT ON outbox":
         with closing(sqlite3.connect(":memory:")) as db:
             db.executescript("""CREATE TABLE orders (id, item); CREATE TABLE outbox (id, item);
