@@ -280,6 +280,21 @@ def bench_connect(rounds: int, alone: bool, file: IO[str] | None) -> None:
     run_benchmark(connect, connect.Plan(rounds, not alone), file)
 
 
+@bench.command("streams")
+@click.option("--records", type=click.IntRange(min=10_000), default=100_000, show_default=True)
+@click.option("--alone", is_flag=True, help="Measure only minikafka.streams.")
+@results_file
+def bench_streams(records: int, alone: bool, file: IO[str] | None) -> None:
+    """Compare Streams with Quix Streams and Kafka Streams.
+
+    The first run installs Quix Streams and orjson into a cache. Some runs read ten times the
+    records.
+    """
+    from minikafka.bench import streams
+
+    run_benchmark(streams, streams.Plan(records, not alone), file)
+
+
 @bench.command("cluster")
 @rounds(4)
 @size_mb

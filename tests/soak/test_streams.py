@@ -25,6 +25,7 @@ from minikafka.bench.servers import (
     Unavailable,
     fetch_jars,
 )
+from minikafka.bench.streams import JAVA
 from tests.interop.calls import needs
 
 HERE = Path(__file__).parent / "streams"
@@ -39,7 +40,7 @@ def command(program: str, tmp_path: Path) -> list[str]:
     jars = CACHE / f"kafka-streams-{KAFKA_VERSION}"
     try:
         if not jars.exists():
-            fetch_jars(HERE / "pom.xml", jars)
+            fetch_jars(JAVA / "pom.xml", jars)
     except Unavailable as error:
         pytest.skip(str(error))
     subprocess.run(["javac", "-cp", f"{jars}/*", "-d", tmp_path, HERE / "Count.java"], check=True)

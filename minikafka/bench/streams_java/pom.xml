@@ -1,4 +1,4 @@
-<!-- Kafka Streams as published. See ../test_streams.py. -->
+<!-- Kafka Streams as published. See ../streams.py. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>minikafka</groupId>
