@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any, NamedTuple
 
@@ -87,11 +87,12 @@ class ConfigEntry:
 
 @dataclass(frozen=True, slots=True)
 class ClusterDescription:
-    """`brokers` maps each broker id to "host:port"."""
+    """`brokers` maps each broker id to "host:port". `racks` has the brokers that name one."""
 
     cluster_id: str
     controller: int
     brokers: Mapping[int, str]
+    racks: Mapping[int, str] = field(default_factory=dict)
 
 
 class Quotas(NamedTuple):
@@ -163,6 +164,7 @@ def cluster(response: Any) -> ClusterDescription:
         response.cluster_id,
         response.controller_id,
         {each.broker_id: f"{each.host}:{each.port}" for each in response.brokers},
+        {each.broker_id: each.rack for each in response.brokers if each.rack},
     )
 
 

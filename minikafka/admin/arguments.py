@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,6 +22,7 @@ from minikafka.client.arguments import (
 from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.messages.add_raft_voter import Listener
 from minikafka.wire.messages.create_topics import (
+    CreatableReplicaAssignment,
     CreatableTopic,
     CreatableTopicConfig,
 )
@@ -37,6 +38,7 @@ RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
 class NewTopic:
     """A topic to create. The partition and replica counts default to the broker's settings.
 
+    Instead of these counts, `replicas` can list each partition's brokers: [[1, 2], [2, 3]].
     `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
     """
 
@@ -44,6 +46,7 @@ class NewTopic:
     partitions: int = DEFAULT
     replication_factor: int = DEFAULT
     configs: Mapping[str, str | float | bool] = field(default_factory=dict)
+    replicas: tuple[tuple[int, ...], ...] = field(default=(), repr=False)
 
     def __init__(
         self,
@@ -52,6 +55,7 @@ class NewTopic:
         replication_factor: int | None = None,
         configs: Mapping[str, str | float | bool] | None = None,
         *,
+        replicas: Iterable[Iterable[int]] = (),
         num_partitions: int | None = None,
         topic_configs: Mapping[str, str | float | bool] | None = None,
         config: Mapping[str, str | float | bool] | None = None,
@@ -66,6 +70,13 @@ class NewTopic:
             ("partitions", _count("partitions", count, INT32_MAX)),
             ("replication_factor", _count("replication_factor", replication_factor, INT16_MAX)),
             ("configs", given),
+            (
+                "replicas",
+                tuple(
+                    tuple(whole_number("a replica", id, INT32_MAX) for id in ids)
+                    for ids in replicas
+                ),
+            ),
         ):
             object.__setattr__(self, attribute, value)
 
@@ -93,7 +104,7 @@ def creatable(topic: NewTopic | str) -> CreatableTopic:
         name=topic.name,
         num_partitions=topic.partitions,
         replication_factor=topic.replication_factor,
-        assignments=[],
+        assignments=[CreatableReplicaAssignment(n, [*ids]) for n, ids in enumerate(topic.replicas)],
         configs=[
             CreatableTopicConfig(name=name, value=config_text(name, value))
             for name, value in topic.configs.items()

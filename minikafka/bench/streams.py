@@ -66,7 +66,7 @@ class Plan:
 
 def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
     """Raises Unavailable if Quix Streams or Kafka Streams cannot be fetched."""
-    rows = []
+    rows: list[dict[str, Any]] = []
     with side_by_side(False) as servers, tempfile.TemporaryDirectory() as place:
         server, commands = servers["minikafka"], _commands(plan, place)
         for times in 1, 10:

@@ -179,6 +179,7 @@ _FILES = {
     "connect": ["connect"],
     "lab": ["lab"],
     "chaos": ["chaos"],
+    "rehearse": ["rehearse"],
     "experiments": ["sim", "fuzz", "bench"],
 }
 """The commands that each file defines."""

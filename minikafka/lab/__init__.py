@@ -4,6 +4,7 @@ from minikafka.lab import check, predict, reveal      what a chapter needs
 from minikafka.lab import show_rule                   a rule's source code
 from minikafka.lab import Progress, contents          what the contents page needs
 from minikafka.lab import search, sweep, museum       experiments with your own story and rules
+from minikafka.lab import rehearse                    failures in a copy of a real cluster
 from minikafka.lab.chaos import Chaos                 the fault search with a built-in workload
 """
 
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from minikafka.lab.course import Progress, contents
     from minikafka.lab.exercises import check
     from minikafka.lab.predictions import predict, reveal
+    from minikafka.lab.rehearsal import rehearse
     from minikafka.lab.searching import search, verify
     from minikafka.lab.source import show_rule
     from minikafka.lab.sweeping import sweep
@@ -24,6 +26,7 @@ __all__ = [
     "check",
     "contents",
     "predict",
+    "rehearse",
     "reveal",
     "search",
     "show_rule",
@@ -41,6 +44,7 @@ _WHERE = {
     "search": "searching",
     "verify": "searching",
     "sweep": "sweeping",
+    "rehearse": "rehearsal",
 }
 
 

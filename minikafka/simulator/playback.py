@@ -51,7 +51,7 @@ class Playback:
         if name == "wait_for":  # its condition is `future.done`
             arguments[0] = self._new[id(arguments[0].__self__)].done
         result = call.function(self._new[id(target)], *map(self._translate, arguments), **keywords)
-        created = result if name == "cluster" else [result]
+        created = result if name.endswith("cluster") else [result]
         self._new.update(zip(map(id, call.created), created, strict=False))
 
     def _translate(self, argument: Any) -> Any:

@@ -28,7 +28,7 @@ MOST_BYTES = 32 << 20
 
 _TAKE_CALLBACKS = {"call_later", "arrivals", "run_until", "subscribe", "commit_async"}
 _CREATE = {"broker", "cluster", "producer", "consumer", "admin", "process", "arrivals"}
-_CREATE |= {"send", "__iter__"}
+_CREATE |= {"send", "__iter__", "_start_cluster"}
 _SPECIAL = ("__init__", "__iter__", "__exit__")
 _INTERNAL = {"add_callback", "tell"}  # public only because a DeliveryFuture calls them
 
@@ -119,7 +119,7 @@ class Recording:
             call.took_us = self._clock() - began
             self.resume(calls)
         if name in _CREATE:
-            call.created = tuple(result) if name == "cluster" else (result,)
+            call.created = tuple(result) if name.endswith("cluster") else (result,)
         if name == "arrivals":  # it returns a function that stops them
             return partial(self.call, operator.call, result)
         return self._items(result) if name == "__iter__" else result

@@ -28,11 +28,11 @@ a constant (network.py).
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from heapq import heapify, heappop, heappush
 from math import ceil, log
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.disk.files import Files
@@ -59,6 +59,8 @@ from minikafka.trace import NO_CAUSE, Trace, warn_unknown
 from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
+    from pathlib import Path as FilePath
+
     from minikafka.admin import Admin
     from minikafka.broker.settings.cluster_file import Membership
     from minikafka.broker.settings.config import BrokerConfig
@@ -66,6 +68,7 @@ if TYPE_CHECKING:
     from minikafka.producer.producer import Producer
     from minikafka.program import Program
     from minikafka.simulator.process import Process
+    from minikafka.simulator.snapshot import NodeLayout, Snapshot
 
 
 _SCHEDULED_CALL = object()
@@ -78,6 +81,13 @@ MAX_START_MS = 300_000
 
 class Deadlock(Exception):
     """A blocking call can never return: no events are scheduled, or a cluster does not start."""
+
+
+class Copy(NamedTuple):
+    """The result of `Simulator.cluster_like`."""
+
+    hosts: list[SimulatedBroker]
+    not_copied: Sequence[str]
 
 
 class Simulator:
@@ -202,6 +212,48 @@ class Simulator:
 
         Returns their machines when the cluster is ready, brokers first.
         """
+        from minikafka.simulator.snapshot import NodeLayout
+
+        for kind, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
+            if type(count) is not int or count < least:
+                raise ValueError(f"{kind} must be an integer of at least {least}, not {count!r}")
+        if len(racks) > brokers:
+            raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
+        racked = dict(enumerate(racks, 1))
+        nodes = [
+            NodeLayout(n, racked.get(n), True, n <= 3 and not controllers)
+            for n in range(1, brokers + 1)
+        ]
+        nodes += [NodeLayout(brokers + n + 1, None, False, True) for n in range(controllers)]
+        return self._start_cluster(nodes, name, configs)
+
+    def cluster_like(
+        self, source: Snapshot | Admin | FilePath | str, topics: Iterable[str] = (), name: str = ""
+    ) -> Copy:
+        """Start a copy of a real cluster, with its nodes, racks, topics, replicas and main configs.
+
+        `source` is an address, an `Admin`, a `Snapshot`, or a snapshot's file. With `topics`, only
+        these are copied. The result lists what was `not_copied`. The real cluster is only read.
+        """
+        from minikafka.admin import NewTopic
+        from minikafka.simulator.snapshot import FAST_FAILOVER, Snapshot
+
+        snapshot = Snapshot.of(source, topics)
+        configs = {FAST_FAILOVER: "false", **snapshot.configs}
+        configs = {key.replace(".", "_"): value for key, value in configs.items()}
+        hosts = self._start_cluster(list(snapshot.nodes), name, configs)
+        with self.admin(cluster=name, client_id=f"{name or 'the'}-copier") as admin:
+            new = [
+                NewTopic(t, configs=it.configs, replicas=it.replicas)
+                for t, it in snapshot.topics.items()
+            ]
+            admin.create_topics(new)
+        return Copy(hosts, snapshot.not_copied)
+
+    @recorded
+    def _start_cluster(
+        self, nodes: Sequence[NodeLayout], name: str, given: dict[str, Any]
+    ) -> list[SimulatedBroker]:
         from minikafka.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
         from minikafka.broker.settings.config import BrokerConfig
         from minikafka.broker.settings.listeners import Endpoint, Listener
@@ -210,31 +262,26 @@ class Simulator:
 
         if not isinstance(name, str) or not (name == "" or name.isalnum()):
             raise ValueError(f"name must have only letters and digits, not {name!r}")
-        for kind, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
-            if type(count) is not int or count < least:
-                raise ValueError(f"{kind} must be an integer of at least {least}, not {count!r}")
-        if len(racks) > brokers:
-            raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
+        brokers, configs = sum(node.is_broker for node in nodes), dict(given)
         configs.setdefault("offsets_topic_replication_factor", min(brokers, 3))
         configs.setdefault("transaction_state_log_replication_factor", min(brokers, 3))
         prefix = name and f"{name}-"
-        names = [f"{prefix}broker-{number + 1}" for number in range(brokers)]
-        names += [f"{prefix}controller-{brokers + number + 1}" for number in range(controllers)]
-        voting = range(brokers, len(names)) if controllers else range(min(brokers, 3))
-        voters = fixed_voters({each + 1: f"{names[each]}:9093" for each in voting})
+        voters = fixed_voters(
+            {it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller}
+        )
         cluster_id = uuid_text(random_uuid(self.random_for(f"{prefix}cluster")))
         quorum_keys = configs.keys() & QuorumConfig.DEFAULTS.keys()
         quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
         hosts = []
-        for number, node in enumerate(names):
-            rack = {"broker_rack": racks[number]} if number < len(racks) else {}
-            config = BrokerConfig.of(node_id=number + 1, **rack, **configs)
+        for node in nodes:
+            rack = {} if node.rack is None else {"broker_rack": node.rack}
+            config = BrokerConfig.of(node_id=node.id, **rack, **configs)
             at = Endpoint("", 9093)
-            own = (Listener(CONTROLLER, at, at),) if number in voting else ()
+            own = (Listener(CONTROLLER, at, at),) if node.is_controller else ()
             membership = Membership(
-                voters, own, number < brokers, cluster_id=cluster_id, quorum=quorum
+                voters, own, node.is_broker, cluster_id=cluster_id, quorum=quorum
             )
-            hosts.append(self._member(node, config, membership))
+            hosts.append(self._member(prefix + node.name, config, membership))
             hosts[-1].cluster = name
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(

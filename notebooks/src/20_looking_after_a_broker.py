@@ -22,7 +22,8 @@
 # - set a quota for a client, and predict how long the client has to wait,
 # - say what is lost in a power cut, and weigh the costs and benefits of `flush.messages`,
 # - read the broker's log, and make it more detailed,
-# - say how a hostile connection affects other clients.
+# - say how a hostile connection affects other clients,
+# - watch a real cluster, read its alarms, and find its weak topics before they fail.
 #
 # The cells build on each other. To begin further down, or after a kernel restart, select a cell and
 # choose **Run ▸ Run All Above Selected Cell** first.
@@ -312,6 +313,49 @@ said, heard[-4:]
 # a hundred thousand times.
 
 # %% [markdown]
+# ## What would happen to my cluster?
+#
+# You can rehearse a failure without touching the cluster. `rehearse` reads its brokers, racks,
+# replicas and configs, and builds a copy in the simulator. There each broker and each rack loses
+# power in turn. This *snapshot* describes three brokers, each in its own rack, and two topics.
+
+# %%
+predict(
+    "20.strict",
+    "Both topics have three replicas. ledger has min.insync.replicas = 3, and orders has 2. "
+    "Which one refuses writes while a broker is down?",
+    ["neither", "ledger", "orders", "both"],
+)
+
+# %%
+from minikafka.lab import rehearse
+from minikafka.simulator.snapshot import NodeLayout, Snapshot, TopicLayout
+
+snapshot = Snapshot(
+    [NodeLayout(id, rack, is_controller=True) for id, rack in enumerate("abc", 1)],
+    {
+        "ledger": TopicLayout([[2, 3, 1]], {"min.insync.replicas": "3"}),
+        "orders": TopicLayout([[2, 1, 3]], {"min.insync.replicas": "2"}),
+    },
+)
+rehearsal = rehearse(snapshot)
+reveal("20.strict", " and ".join(rehearsal.weak_topics))
+
+# %% [markdown]
+# <details><summary>The answer, and why</summary>
+#
+# ledger. It needs all three replicas for each write, so it has none to spare. orders only pauses
+# until the controller has fenced the dead broker.
+# </details>
+
+# %% jupyter={"outputs_hidden": true}
+rehearsal["broker 2"]
+
+# %% [markdown]
+# The pause follows Apache Kafka's rules. `rehearsal["broker 2"].theatre()` shows the case. For a
+# running cluster, pass its address instead of a snapshot, or run `minikafka rehearse -b ADDRESS`.
+
+# %% [markdown]
 # ## Exercises
 #
 # The exercises need only this cell, even after a kernel restart.
@@ -396,6 +440,32 @@ check("20.3", keep)
 # The broker's config is the default for all topics. The topic's config has the same name without
 # the `log.` prefix.
 # </details>
+#
+# ### 4 · The weak topic
+#
+# `SHOP` is a snapshot of six brokers in three racks. All its topics have three replicas, but one is
+# weak. Find it with `rehearse(SHOP)`, and look at `SHOP.nodes` and `SHOP.topics`. Then mend it with
+# `SHOP.with_topic(name, replicas=[[…], …])`, which lists the brokers of each partition.
+
+# %%
+from minikafka.lab import rehearse
+from minikafka.lab.exercises.chapter_20 import SHOP
+
+mended = SHOP
+
+check("20.4", mended)
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# mended = SHOP.with_topic("payments", replicas=[[3, 1, 2], [5, 4, 6], [1, 6, 5]])
+# ```
+#
+# Partition 1 of payments was on brokers 5 and 2, which are both in rack b. Without that rack, only
+# one replica was left, and `min.insync.replicas` is 2. On a real cluster, `minikafka reassign` moves
+# the replica.
+# </details>
 
 # %% [markdown]
 # ## What real Kafka does differently
@@ -413,6 +483,7 @@ check("20.3", keep)
 # Every config value has a source, and the most specific source wins. A quota slows a client down:
 # the response carries a throttle time, and the broker ignores the connection for that time. A power
 # cut loses unflushed records from the end of the log. Each log line is a trace event. A malformed
-# frame closes only its own connection.
+# frame closes only its own connection. Alarms show a failure that has happened, and a rehearsal
+# shows what the next one would do.
 #
 # **That was the last chapter.** [Contents and your progress](index.ipynb)

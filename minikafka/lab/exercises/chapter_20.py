@@ -1,4 +1,4 @@
-"""Exercises for chapter 20, looking after a broker: quotas and configs."""
+"""Exercises for chapter 20, looking after a broker: quotas, configs and placement."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from typing import Any
 
 from minikafka.admin import Admin, NewTopic
 from minikafka.lab.exercises.verdict import HOUR_MS, Judge, Verdict, accepted, not_yet
+from minikafka.lab.rehearsal import rehearse
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.snapshot import NodeLayout, Snapshot, TopicLayout
 
 
 def _throttle_time(answer: Any) -> Verdict:
@@ -85,8 +87,38 @@ def _two_retention_times(answer: Callable[[Admin], None]) -> Verdict:
     return accepted("audit keeps everything. Other topics, even new ones, keep an hour's worth.")
 
 
+SHOP = Snapshot(
+    [NodeLayout(n + 1, "abc"[n % 3], is_controller=n < 3) for n in range(6)],
+    {
+        "clicks": TopicLayout([[1, 2, 3], [5, 6, 4], [3, 4, 5]]),
+        "orders": TopicLayout([[2, 3, 4], [6, 1, 5], [4, 5, 6]]),
+        "payments": TopicLayout([[3, 1, 2], [5, 2, 6], [1, 6, 5]]),
+        "stock": TopicLayout([[4, 2, 6], [6, 5, 1]]),
+    },
+    {"min.insync.replicas": "2"},
+)
+"""Six brokers in three racks. One partition has two replicas in the same rack."""
+
+
+def _weak_topic(answer: Any) -> Verdict:
+    """20.4: the shop's cluster, mended without weakening a guarantee."""
+    if not isinstance(answer, Snapshot):
+        return not_yet("pass a snapshot, such as SHOP.with_topic(…).")
+    if answer == SHOP:
+        return not_yet("run rehearse(SHOP). Which failure makes a topic refuse writes?")
+    sizes = [{t: [*map(len, it.replicas)] for t, it in s.topics.items()} for s in (answer, SHOP)]
+    if answer.nodes != SHOP.nodes or sizes[0] != sizes[1]:
+        return not_yet("keep the nodes, the topics, and their numbers of partitions and replicas.")
+    if weak := rehearse(answer).weak_topics:
+        return not_yet(f"{weak[0]} is still weak. Which racks hold its replicas?")
+    if any(answer.setting(topic, "min.insync.replicas", "1") == "1" for topic in answer.topics):
+        return not_yet("with min.insync.replicas = 1, a record may be on only one broker.")
+    return accepted("each partition now keeps two replicas, whichever rack fails.")
+
+
 EXERCISES: dict[str, Judge] = {
     "20.1": _throttle_time,
     "20.2": _quota_with_exception,
     "20.3": _two_retention_times,
+    "20.4": _weak_topic,
 }

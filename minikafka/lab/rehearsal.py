@@ -1,0 +1,295 @@
+"""What would happen to a real cluster? Each broker and each rack loses power in a simulated copy.
+
+    write a record ─► power fails ─► write and read, until it works ─► power returns ─► read
+                                      └ how long did that take?                  └ is it there?
+
+Each partition with a replica on the failed nodes gets these probes, with `acks=all`. Partitions
+with the same replicas and configs behave alike, so one of them stands for all.
+
+Not done: two failures at once, and replicas that lag when the failure comes. Unclean elections lose
+records only then, so they are reported from the config. A machine without power is silent, but here
+its connections close, as when a process is killed. Clients and minikafka's controller can therefore
+notice the failure sooner than in reality.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from math import inf
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from minikafka.admin import Admin
+from minikafka.client.arguments import TopicPartition
+from minikafka.consumer.consumer import Consumer
+from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.snapshot import FAILURE_CONFIGS, Snapshot, TopicLayout
+
+if TYPE_CHECKING:
+    from minikafka.viz.widgets.theatre import Theatre
+
+STEP_MS = 100
+PATIENT: dict[str, Any] = {"delivery_timeout_ms": 1 << 30, "max_block_ms": 1 << 30, "linger_ms": 0}
+OLD, LAST, NEW = b"old", b"last", b"new"
+"""The records: one long before the failure, one just before it, and one after it."""
+
+
+class Outcome(NamedTuple):
+    """How long writes and reads failed. `inf` means until the nodes return."""
+
+    no_writes_ms: float = 0
+    no_reads_ms: float = 0
+    loses_records: bool = False
+
+    @property
+    def is_weak(self) -> bool:
+        return self.loses_records or inf in self
+
+    def __str__(self) -> str:
+        if not self.is_weak:
+            return f"writes pause for {self[0] / 1_000:.1f} s, reads for {self[1] / 1_000:.1f} s"
+        facts = ["refuses writes"] * (self[0] == inf) + ["is unreadable"] * (self[1] == inf)
+        harm = [f"{' and '.join(facts)} until the power returns"] * bool(facts)
+        return ", and ".join(harm + ["can lose acknowledged records"] * self.loses_records)
+
+
+class Finding(NamedTuple):
+    """A weakness, and the setting to blame. The topic None stands for the whole cluster."""
+
+    topic: str | None
+    harm: str
+    setting: str
+    reason: str
+
+
+def _lines(findings: Iterable[Finding]) -> list[str]:
+    """Topics with the same weakness share an entry."""
+    topics: dict[tuple[str, ...], list[str]] = {}
+    for finding in findings:
+        topics.setdefault(finding[1:], []).append(finding.topic or "the cluster")
+    return [
+        f"  ✗ {', '.join(names)}: {harm}\n      {setting}: {reason}"
+        for (harm, setting, reason), names in topics.items()
+    ]
+
+
+@dataclass(frozen=True)
+class Case:
+    """One failure. `outcomes` has each topic's worst partition, or zeros if none was affected."""
+
+    name: str
+    nodes: tuple[int, ...]
+    outcomes: Mapping[str, Outcome]
+    findings: tuple[Finding, ...]
+    snapshot: Snapshot
+    shown: TopicPartition | None
+
+    def __repr__(self) -> str:
+        lines = [f"{self.name} fails", *_lines(self.findings)]
+        if paused := {t: it for t, it in self.outcomes.items() if any(it) and not it.is_weak}:
+            which = ", ".join(paused) if len(paused) <= 3 else f"{len(paused)} topics"
+            lines.append(f"  ✓ {which}: {_worst(paused.values())}")
+        return "\n".join(lines if len(lines) > 1 else [*lines, "  ✓ no topic is affected"])
+
+    def theatre(self) -> Theatre:
+        """This failure in the theatre, with the partition that suffers most."""
+        from minikafka.viz.widgets.theatre import Theatre
+
+        if self.shown is None:
+            raise ValueError(f"{self.name} has no replica, so there is nothing to show")
+        name, number = self.shown
+        topic = self.snapshot.topics[name]
+        name = name.lstrip("_") or "topic"  # a client cannot write to an internal topic
+        layout = TopicLayout(topic.replicas[: number + 1], _failure_configs(topic))
+        story = partial(_drill, replace(self.snapshot, topics={name: layout}), self.nodes)
+        return Theatre(story, partitions=[f"{name}-{number}"], title=f"{self.name} loses power")
+
+
+@dataclass(frozen=True)
+class Rehearsal:
+    """`rehearsal["broker 1"]` and `rehearsal["rack a"]` are its cases."""
+
+    snapshot: Snapshot
+    cases: tuple[Case, ...]
+    risks: tuple[Finding, ...]
+    """Weaknesses that need a second fault, which is not rehearsed."""
+
+    @property
+    def findings(self) -> list[Finding]:
+        return [*(finding for case in self.cases for finding in case.findings), *self.risks]
+
+    @property
+    def weak_topics(self) -> list[str]:
+        return sorted({finding.topic for finding in self.findings if finding.topic})
+
+    def __getitem__(self, name: str) -> Case:
+        name = _case_name(self.snapshot, name)
+        return next(case for case in self.cases if case.name == name)
+
+    def __repr__(self) -> str:
+        timing = "Apache Kafka's" if self.snapshot.has_kafkas_timing else "minikafka's"
+        lines = [*map(repr, self.cases)]
+        lines += ["after a second fault"] * bool(self.risks) + _lines(self.risks)
+        lines += ["", f"The times follow {timing} rules."]
+        lines += [f"Not copied: {note}." for note in self.snapshot.not_copied]
+        weak = ", ".join(self.weak_topics) or "none"
+        lines.append(f"Weak topics: {weak}." if self.findings else "No weakness was found.")
+        return "\n".join(lines)
+
+
+def failures(snapshot: Snapshot) -> dict[str, tuple[int, ...]]:
+    """The nodes that fail in each case: each node alone, and each rack."""
+    cases = {node.name.replace("-", " "): (node.id,) for node in snapshot.nodes}
+    racks = sorted({node.rack for node in snapshot.nodes if node.rack})
+    return cases | {f"rack {r}": tuple(n.id for n in snapshot.nodes if n.rack == r) for r in racks}
+
+
+def _case_name(snapshot: Snapshot, given: str) -> str:
+    names = list(failures(snapshot))
+    for name in names:
+        if given in (name, name.replace(" ", "-", 1)):
+            return name
+    raise ValueError(f"there is no case {given!r}; choose from {', '.join(names)}")
+
+
+def rehearse(
+    source: Snapshot | Admin | Path | str,
+    topics: Iterable[str] = (),
+    on_case: Callable[[], object] = lambda: None,
+) -> Rehearsal:
+    """Rehearse the failures of the cluster at an address, or of a snapshot (`Snapshot.of`)."""
+    snapshot, cases = Snapshot.of(source, topics), []
+    played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node
+    for name, nodes in failures(snapshot).items():
+        if nodes not in played:
+            played[nodes] = rehearse_case(snapshot, name)
+        cases.append(replace(played[nodes], name=name))
+        on_case()
+    unclean = "unclean.leader.election.enable"
+    reason = "if the in-sync replicas fail, one that lacks their records becomes the leader"
+    risks = [
+        Finding(name, "can lose acknowledged records", unclean, reason)
+        for name, topic in snapshot.topics.items()
+        if snapshot.setting(name, unclean, "") == "true" and max(map(len, topic.replicas)) > 1
+    ]
+    return Rehearsal(snapshot, tuple(cases), tuple(risks))
+
+
+def _failure_configs(topic: TopicLayout) -> dict[str, str]:
+    return {name: topic.configs[name] for name in FAILURE_CONFIGS if name in topic.configs}
+
+
+def rehearse_case(snapshot: Snapshot, name: str) -> Case:
+    """Rehearse one failure, such as "broker 1" or "rack a"."""
+    name = _case_name(snapshot, name)
+    nodes = failures(snapshot)[name]
+    kinds: dict[Any, dict[tuple[int, ...], list[TopicPartition]]] = {}
+    for topic, layout in snapshot.topics.items():
+        for number, replicas in enumerate(layout.replicas):
+            if set(replicas) & set(nodes):
+                kind = kinds.setdefault((*_failure_configs(layout).items(), len(replicas)), {})
+                kind.setdefault(tuple(replicas), []).append(TopicPartition(topic, number))
+    stand_ins = {f"t{i}": TopicLayout([*kinds[key]], dict(key[:-1])) for i, key in enumerate(kinds)}
+    found = _drill(replace(snapshot, topics=stand_ins), nodes, Simulator(trace=False))
+    by_topic: dict[str, dict[TopicPartition, Outcome]] = {topic: {} for topic in snapshot.topics}
+    for stand_in, kind in zip(stand_ins, kinds.values(), strict=True):
+        for number, partitions in enumerate(kind.values()):
+            for tp in partitions:
+                by_topic[tp.topic][tp] = found[TopicPartition(stand_in, number)]
+    findings, worst = [], {}
+    if _quorum_loss(snapshot, nodes):
+        harm = "has no controller, so it elects no leaders and changes no topics"
+        findings.append(Finding(None, harm, *_quorum_loss(snapshot, nodes)))
+    outcomes = {topic: _worst(each.values()) for topic, each in by_topic.items()}
+    for topic, each in by_topic.items():
+        if each:
+            tp = max(sorted(each), key=lambda tp: each[tp][::-1])
+            worst[tp] = each[tp][::-1]
+            if outcomes[topic].is_weak:
+                findings.append(Finding(topic, str(outcomes[topic]), *_blame(snapshot, nodes, tp)))
+    shown = max(worst, key=lambda tp: worst[tp], default=None)
+    return Case(name, nodes, outcomes, tuple(findings), snapshot, shown)
+
+
+def _worst(outcomes: Iterable[Outcome]) -> Outcome:
+    return Outcome(*map(max, zip(Outcome(), *outcomes, strict=True)))
+
+
+def _quorum_loss(snapshot: Snapshot, nodes: Sequence[int]) -> tuple[str, ...]:
+    voters = snapshot.controllers
+    lost = len(set(voters) & set(nodes))
+    reason = f"{lost} of {len(voters)} controllers fail together, and a majority must remain"
+    return ("controller.quorum.voters", reason) if 2 * lost >= len(voters) else ()
+
+
+def _blame(snapshot: Snapshot, nodes: Sequence[int], tp: TopicPartition) -> tuple[str, ...]:
+    """The setting that made a partition weak, and the reason."""
+    replicas = snapshot.topics[tp.topic].replicas[tp.partition]
+    count, left = len(replicas), len(set(replicas) - set(nodes))
+    min_isr = int(snapshot.setting(tp.topic, "min.insync.replicas", "1"))
+    if count == 1:
+        return "replication.factor", f"{tp} has only one replica"
+    if left and min_isr >= count:
+        return "min.insync.replicas", f"it is {min_isr}, so {tp} needs all its {count} replicas"
+    if left < min_isr:
+        lost = f"{count - left} of its {count}" if left else "all its"
+        return "broker.rack", f"{tp} has {lost} replicas in this rack; reassign it"
+    return _quorum_loss(snapshot, nodes) or ("no single setting", f"open {tp} in the theatre")
+
+
+def _drill(
+    snapshot: Snapshot, nodes: Sequence[int], sim: Simulator
+) -> dict[TopicPartition, Outcome]:
+    """Let the nodes lose power, and measure each partition."""
+    topics = snapshot.topics
+    partitions = [TopicPartition(t, n) for t in topics for n in range(len(topics[t].replicas))]
+    if not partitions:
+        return {}
+    hosts = sim.cluster_like(snapshot).hosts
+    writer = sim.producer(client_id="writer", **PATIENT)
+    reader = sim.consumer(client_id="reader", auto_offset_reset="earliest")
+    reader.beginning_offsets(partitions)  # so that it knows the leaders, as a running client does
+    for value, pause_ms in (OLD, 1_000), (LAST, 0):
+        for tp in partitions:
+            writer.send(tp.topic, value, partition=tp.partition)
+        writer.flush()
+        sim.run(pause_ms)
+    node = hosts[0].node
+    election_ms = node.quorum.config.controller_quorum_fetch_timeout_ms
+    patience_ms = 2 * node.static.broker_session_timeout_ms + 3 * election_ms
+    failed = [host for host in hosts if host.node.static.node_id in nodes]
+    for host in failed:
+        host.crash()
+
+    writes = {tp: writer.send(tp.topic, NEW, partition=tp.partition) for tp in partitions}
+    reader.assign(partitions)
+    seen: dict[TopicPartition, set[bytes | None]] = {tp: set() for tp in partitions}
+    write_ms, read_ms = dict.fromkeys(partitions, inf), dict.fromkeys(partitions, inf)
+    for ms in range(STEP_MS, patience_ms, STEP_MS):
+        _read(sim, reader, seen)
+        for tp, write in writes.items():
+            if write.done() and not write.error():
+                write_ms[tp] = min(write_ms[tp], ms)
+            if seen[tp]:
+                read_ms[tp] = min(read_ms[tp], ms)
+        if inf not in (*write_ms.values(), *read_ms.values()):
+            break
+
+    for host in failed:
+        host.restart()
+    for _ in range(0, 2 * patience_ms, STEP_MS):
+        if all(values & {LAST, NEW} for values in seen.values()):
+            break
+        _read(sim, reader, seen)
+    if sim.trace is not None:
+        sim.run(3_000)  # for the theatre
+    return {tp: Outcome(write_ms[tp], read_ms[tp], LAST not in seen[tp]) for tp in partitions}
+
+
+def _read(sim: Simulator, reader: Consumer, seen: Mapping[Any, set[bytes | None]]) -> None:
+    sim.run(STEP_MS)
+    while records := reader.poll():
+        for record in records:
+            seen[record.topic, record.partition].add(record.value)

@@ -1,0 +1,243 @@
+"""The layout of a real cluster, from which the simulator builds a copy (`sim.cluster_like`).
+
+    {"version": 1,
+     "nodes": [{"id": 1, "rack": "a", "is_broker": true, "is_controller": true}, …],
+     "configs": {"broker.session.timeout.ms": "9000", …},
+     "topics": {"orders": {"replicas": [[1, 2, 3], [2, 3, 1]], "configs": {…}}},
+     "not_copied": ["…"]}
+
+Taking one sends only requests that read. It holds no address and no record, and only the configs
+that are listed here, so it holds no secret. People may edit it, so loading checks every field.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+
+from minikafka.admin import Admin
+from minikafka.admin.answers import ConfigEntry, ConfigSource, TopicDescription
+from minikafka.config import most_similar
+from minikafka.log.config import LogConfig
+
+MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
+
+FAST_FAILOVER = "fast.failover.enable"
+"""Only minikafka has this config. Without it, the copy uses Apache Kafka's timing."""
+BROKER_CONFIGS = (
+    *("broker.session.timeout.ms", "broker.heartbeat.interval.ms", FAST_FAILOVER),
+    *("replica.lag.time.max.ms", "replica.fetch.wait.max.ms", "replica.fetch.backoff.ms"),
+    *("controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"),
+    *("min.insync.replicas", "unclean.leader.election.enable", "auto.create.topics.enable"),
+    *("default.replication.factor", "num.partitions"),
+    *("offsets.topic.replication.factor", "transaction.state.log.replication.factor"),
+)
+FAILURE_CONFIGS = (
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+    "flush.messages",
+    "flush.ms",
+)
+"""The topic configs that decide what a failure does."""
+TOPIC_CONFIGS = (
+    *FAILURE_CONFIGS,
+    "cleanup.policy",
+    "retention.ms",
+    "retention.bytes",
+    "max.message.bytes",
+)
+
+
+@dataclass(frozen=True)
+class NodeLayout:
+    id: int
+    rack: str | None = None
+    is_broker: bool = True
+    is_controller: bool = False
+
+    @property
+    def name(self) -> str:
+        return f"{'broker' if self.is_broker else 'controller'}-{self.id}"
+
+
+@dataclass(frozen=True)
+class TopicLayout:
+    """`replicas` lists the brokers of each partition, the preferred leader first."""
+
+    replicas: Sequence[Sequence[int]]
+    configs: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A cluster's nodes, topics and configs. Raises ValueError if they do not fit together."""
+
+    nodes: Sequence[NodeLayout]
+    topics: Mapping[str, TopicLayout]
+    configs: Mapping[str, str] = field(default_factory=dict)
+    not_copied: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        ids = [node.id for node in self.nodes]
+        for node in self.nodes:
+            has_roles = {type(node.is_broker), type(node.is_controller)} == {bool}
+            is_valid = type(node.id) is int and node.id >= 0 and isinstance(node.rack, str | None)
+            if not (is_valid and has_roles and (node.is_broker or node.is_controller)):
+                raise ValueError(f"{node} needs an id, and must be a broker or a controller")
+        brokers = {node.id for node in self.nodes if node.is_broker}
+        if len(set(ids)) < len(ids) or not brokers or not self.controllers:
+            raise ValueError("a cluster needs a broker, a controller, and an id for each node")
+        if len(ids) > MAX_NODES:
+            raise ValueError(f"at most {MAX_NODES} nodes can be simulated, not {len(ids)}")
+        _check_configs("the cluster", self.configs, BROKER_CONFIGS)
+        for name, topic in self.topics.items():
+            _check_configs(f"topic {name}", topic.configs, TOPIC_CONFIGS)
+            LogConfig.of(topic.configs)
+            for number, replicas in enumerate(topic.replicas or [()]):
+                if not replicas or len(brokers.intersection(replicas)) < len(replicas):
+                    why = f"must be different ones of the brokers {sorted(brokers)}"
+                    raise ValueError(f"the replicas of {name}-{number} {why}, not {replicas}")
+
+    @property
+    def controllers(self) -> list[int]:
+        return [node.id for node in self.nodes if node.is_controller]
+
+    @property
+    def has_kafkas_timing(self) -> bool:
+        return str(self.configs.get(FAST_FAILOVER)).lower() != "true"
+
+    def setting(self, topic: str, name: str, default: str) -> str:
+        return str(self.topics[topic].configs.get(name, self.configs.get(name, default))).lower()
+
+    @classmethod
+    def of(cls, source: Snapshot | Admin | Path | str, topics: Iterable[str] = ()) -> Snapshot:
+        """A snapshot of an address, of an `Admin`'s cluster, or from a file that ends in .json.
+
+        With `topics`, it has only these. Raises ValueError if it is too large to simulate.
+        """
+        topics = [topics] if isinstance(topics, str) else list(topics)
+        if isinstance(source, Path) or (isinstance(source, str) and source.endswith(".json")):
+            source = cls.load(source)
+        if isinstance(source, Snapshot):
+            chosen = _chosen({name: len(it.replicas) for name, it in source.topics.items()}, topics)
+            return replace(source, topics={name: source.topics[name] for name in chosen})
+        if isinstance(source, Admin):
+            return _take(source, topics)
+        with Admin(source) as admin:
+            return _take(admin, topics)
+
+    def with_topic(
+        self, name: str, replicas: Sequence[Sequence[int]] | None = None, **configs: object
+    ) -> Snapshot:
+        """A copy in which a topic has other replicas or configs, to try a remedy."""
+        [name] = _chosen(dict.fromkeys(self.topics, 0), [name])
+        old = self.topics[name]
+        changed = {key.replace("_", "."): str(value).lower() for key, value in configs.items()}
+        topic = TopicLayout(
+            old.replicas if replicas is None else replicas, {**old.configs, **changed}
+        )
+        return replace(self, topics={**self.topics, name: topic})
+
+    def save(self, path: Path | str) -> None:
+        text = json.dumps({"version": 1, **asdict(self)}, ensure_ascii=False)
+        Path(path).write_text(text.replace("}, ", "},\n ") + "\n", encoding="utf-8")
+
+    @classmethod
+    def load(cls, path: Path | str) -> Snapshot:
+        with Path(path).open("rb") as file:
+            data = file.read(MAX_FILE_BYTES + 1)
+        try:
+            if len(data) > MAX_FILE_BYTES:
+                raise ValueError(f"it is larger than {MAX_FILE_BYTES >> 20} MB")
+            fields = json.loads(data)
+            if fields.pop("version") != 1:
+                raise ValueError("its version is not 1")
+            nodes = [NodeLayout(**node) for node in fields.pop("nodes")]
+            topics = {name: TopicLayout(**topic) for name, topic in fields.pop("topics").items()}
+            return cls(nodes, topics, **fields)
+        except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
+            why = f"it lacks {error}" if isinstance(error, KeyError) else error
+            raise ValueError(f"{path} is not a valid snapshot: {why}") from None
+
+
+def _check_configs(owner: str, configs: Mapping[str, str], known: Sequence[str]) -> None:
+    for name in configs.keys() - known:
+        hint = f"; did you mean {near}?" if (near := most_similar(name, known)) else ""
+        raise ValueError(f"{owner} has the config {name}, which a snapshot cannot hold{hint}")
+
+
+def _chosen(counts: Mapping[str, int], topics: Sequence[str]) -> list[str]:
+    if missing := [name for name in topics if name not in counts]:
+        raise ValueError(f"there is no topic {missing[0]}")
+    chosen = sorted(set(topics) or counts)
+    if (count := sum(counts[name] for name in chosen)) > MAX_PARTITIONS:
+        how = "choose some topics with --topics, or topics=[…] in Python"
+        raise ValueError(
+            f"{count:,} partitions are more than the limit of {MAX_PARTITIONS:,}; {how}"
+        )
+    return chosen
+
+
+def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
+    cluster, quorum = admin.describe_cluster(), admin.describe_quorum()
+    names = list(admin.list_topics(internal=True))
+    found = admin.describe_topics(_chosen(dict.fromkeys(names, 0), wanted)) if names else {}
+    _chosen({name: len(topic.partitions) for name, topic in found.items()}, wanted)
+    entries = admin.describe_configs([("topic", name) for name in found])
+    topics = {
+        name: TopicLayout(
+            [list(partition.replicas) for partition in topic.partitions],
+            _values(entries["topic", name], TOPIC_CONFIGS),  # type: ignore[index]
+        )
+        for name, topic in found.items()
+    }
+    entries = admin.describe_configs([("broker", str(id)) for id in sorted(cluster.brokers)])
+    first, *others = (_values(each, BROKER_CONFIGS, True) for each in entries.values())
+    voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}
+    placed = {id for topic in topics.values() for replicas in topic.replicas for id in replicas}
+    brokers = placed | cluster.brokers.keys()
+    nodes = [
+        NodeLayout(n, cluster.racks.get(n), n in brokers, n in voters)
+        for n in sorted(brokers | voters)
+    ]
+    notes = _notes(nodes, cluster.brokers, found.values())
+    if differ := sorted({name for other in others for name, _ in other.items() ^ first.items()}):
+        notes.append(
+            f"the brokers differ in {', '.join(differ)}; broker {min(cluster.brokers)} counts"
+        )
+    if len(topics) < len(names):
+        notes.append(f"{len(names) - len(topics)} other topics")
+    return Snapshot(nodes, topics, first, notes)
+
+
+def _values(
+    entries: Mapping[str, ConfigEntry], names: Sequence[str], is_broker: bool = False
+) -> dict[str, str]:
+    """A topic's default is left out, because the copy's brokers have the same one."""
+    return {
+        name: entry.value
+        for name in names
+        if (entry := entries.get(name)) and entry.value is not None
+        if is_broker or entry.source is not ConfigSource.DEFAULT_CONFIG
+    }
+
+
+def _notes(
+    nodes: Sequence[NodeLayout], alive: Mapping[int, str], topics: Iterable[TopicDescription]
+) -> list[str]:
+    """What the copy lacks, or has differently."""
+    notes = ["records, groups, quotas, security, hardware, and the network's speed"]
+    if down := [node.id for node in nodes if node.is_broker and node.id not in alive]:
+        notes.append(f"the racks of the brokers {down}, which are down; they run in the copy")
+    if apart := [node.id for node in nodes if not node.is_broker]:
+        notes.append(f"the racks and configs of the controllers {apart}, which no broker reports")
+    partitions = [partition for topic in topics for partition in topic.partitions]
+    if count := sum(len(each.in_sync_replicas) < len(each.replicas) for each in partitions):
+        notes.append(f"that {count} partitions are under-replicated; the copy is healthy")
+    if count := sum(each.leader != each.replicas[0] for each in partitions):
+        notes.append(
+            f"the current leaders of {count} partitions; their first replicas lead the copy"
+        )
+    return notes

@@ -1,0 +1,183 @@
+"""Copies of a cluster, and the failures that are rehearsed on them."""
+
+import json
+from dataclasses import replace
+from math import inf
+
+import pytest
+
+import minikafka as mk
+from minikafka.lab import rehearse
+from minikafka.simulator.snapshot import NodeLayout, Snapshot, TopicLayout
+from minikafka.viz import Theatre
+
+SOUND = Snapshot(
+    [NodeLayout(10 + n, "abc"[n % 3], is_controller=n < 3) for n in range(6)],
+    {"orders": TopicLayout([[10, 11, 12], [14, 15, 13]])},
+    {"min.insync.replicas": "2"},
+)
+PLANTED = {
+    "single": TopicLayout([[13]]),
+    "one-rack": TopicLayout([[10, 11], [10, 13]], {"min.insync.replicas": "1"}),
+    "strict": TopicLayout([[13, 14, 15]], {"min.insync.replicas": "3"}),
+    "unclean": TopicLayout([[10, 11, 12]], {"unclean.leader.election.enable": "true"}),
+    "__consumer_offsets": TopicLayout([[15]]),
+}
+
+
+@pytest.fixture(scope="module")
+def planted():
+    return rehearse(replace(SOUND, topics={**SOUND.topics, **PLANTED}))
+
+
+def test_a_sound_cluster_only_pauses_and_apache_kafka_pauses_for_its_session_timeout():
+    result = rehearse(SOUND)
+    assert not result.findings
+    assert len(result.cases) == 9
+    assert all(6_000 < case.outcomes["orders"].no_writes_ms < 16_000 for case in result.cases)
+    ours = rehearse(replace(SOUND, configs={**SOUND.configs, "fast.failover.enable": "true"}))
+    assert all(case.outcomes["orders"].no_writes_ms < 3_000 for case in ours.cases)
+
+
+def test_each_planted_weakness_is_named_with_its_setting(planted):
+    assert {(finding.topic, finding.setting) for finding in planted.findings} == {
+        ("single", "replication.factor"),
+        ("__consumer_offsets", "replication.factor"),
+        ("one-rack", "broker.rack"),
+        ("strict", "min.insync.replicas"),
+        ("unclean", "unclean.leader.election.enable"),
+    }
+    assert planted["broker 13"].outcomes["single"] == (inf, inf, True)
+    assert planted["broker 14"].outcomes["single"] == (0, 0, False)
+    assert planted["rack-a"].outcomes["one-rack"] == (inf, inf, True)
+    assert not planted["broker 10"].outcomes["one-rack"].is_weak
+    no_writes_ms, no_reads_ms, loses_records = planted["broker 13"].outcomes["strict"]
+    assert (no_writes_ms, no_reads_ms < inf, loses_records) == (inf, True, False)
+
+
+@pytest.mark.parametrize("are_brokers", [True, False])
+def test_two_of_three_controllers_in_one_rack_are_named(are_brokers):
+    nodes = [
+        replace(node, is_controller=are_brokers and node.id in (10, 11, 13)) for node in SOUND.nodes
+    ]
+    nodes += [] if are_brokers else [NodeLayout(n, "aab"[n], False, True) for n in range(3)]
+    result = rehearse(replace(SOUND, nodes=nodes))
+    assert [case.name for case in result.cases if case.findings] == ["rack a"]
+    assert {finding.setting for finding in result.findings} == {"controller.quorum.voters"}
+    assert result["rack a"].outcomes["orders"].no_writes_ms == inf
+
+
+@pytest.mark.parametrize(
+    ("case", "shown"), [("rack a", "one-rack-1"), ("broker 15", "consumer_offsets-0")]
+)
+def test_a_case_opens_in_the_theatre_with_its_worst_partition(planted, case, shown):
+    theatre = planted[case].theatre()
+    assert theatre.partitions == [shown]
+    assert len(theatre.sim.trace.of("crashed")) == len(planted[case].nodes)
+
+
+def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_path):
+    real = mk.Simulator()
+    real.cluster_like(replace(SOUND, topics=PLANTED))
+    before = len(real.trace)
+    snapshot = Snapshot.of(real.admin(client_id="rehearse"))
+    sent = {
+        e.what.body.NAME
+        for e in real.trace.events[before:]
+        if (e.node, e.kind) == ("rehearse", "sent")
+    }
+    assert sent == {
+        "ApiVersions",
+        "Metadata",
+        "DescribeCluster",
+        "DescribeQuorum",
+        "DescribeConfigs",
+    }
+    assert snapshot.nodes == SOUND.nodes
+    assert snapshot.has_kafkas_timing
+    for name, topic in PLANTED.items():
+        assert snapshot.topics[name].replicas == topic.replicas
+        assert snapshot.topics[name].configs == {"min.insync.replicas": "2"} | topic.configs
+
+    snapshot.save(tmp_path / "s.json")
+    (tmp_path / "saved.json").write_text((tmp_path / "s.json").read_text(), encoding="utf-16")
+    sim = mk.Simulator()
+    sim.cluster_like(tmp_path / "saved.json")
+    assert Snapshot.of(sim.admin()) == snapshot
+
+
+def test_a_run_on_a_copy_can_be_forked_in_the_theatre():
+    sim = mk.Simulator()
+    sim.cluster_like(SOUND)
+    sim.producer().send("orders", b"tea")
+    sim.run(3_000)
+    assert Theatre(sim, acts=["2 s: kill broker-14"]).sim.trace.of("killed")
+
+
+def test_what_cannot_be_copied_is_named():
+    real = mk.Simulator()
+    hosts = real.cluster(3, controllers=1)
+    real.admin().create_topics([mk.NewTopic("a", 3, 3), mk.NewTopic("b")])
+    hosts[2].kill()
+    real.run(5_000)
+    notes = "\n".join(mk.Simulator().cluster_like(real.admin(), topics=["a"]).not_copied)
+    for part in (
+        "brokers [3], which are down",
+        "controllers [4]",
+        "3 partitions are under",
+        "1 other",
+    ):
+        assert part in notes
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        (lambda s: s.pop("nodes"), "it lacks 'nodes'"),
+        (lambda s: s.update(version=2), "version is not 1"),
+        (lambda s: s["nodes"][0].update(id="x"), "needs an id"),
+        (lambda s: s["nodes"][0].update(rak="a"), "rak"),
+        (lambda s: s["topics"]["orders"].update(replicas=[[10, 10]]), "replicas of orders-0"),
+        (lambda s: s["topics"]["orders"].update(replicas=[[7]]), "replicas of orders-0"),
+        (lambda s: s["topics"]["orders"].update(replicas=[[10]] * 2_001), "--topics"),
+        (lambda s: s["topics"]["orders"].update(configs={"flush.ms": "soon"}), "flush.ms"),
+        (lambda s: s["configs"].update({"min.insync.replica": "1"}), "did you mean"),
+        (lambda s: s["configs"].update({"min.insync.replicas": "0"}), "at least 1"),
+    ],
+)
+def test_a_bad_snapshot_is_refused_with_the_cause(call, tmp_path, change, why):
+    SOUND.save(path := tmp_path / "s.json")
+    fields = json.loads(path.read_text())
+    change(fields)
+    path.write_text(json.dumps(fields))
+    done = call("rehearse", str(path))
+    assert (done.code, done.output) == (2, "")
+    assert why in done.errors
+
+
+def test_the_command_reads_a_real_broker_and_its_snapshot_works_without_it(
+    call, tmp_path, monkeypatch
+):
+    path = str(tmp_path / "shop.json")
+    with mk.local_broker() as broker, mk.Admin(broker.address) as admin:
+        admin.create_topics([mk.NewTopic("orders", 2)])
+        live = call("rehearse", "-b", broker.address)
+        assert call("rehearse", "-b", broker.address, "--save", path).code == 0
+        assert call("rehearse", "-b", broker.address, "--topics", "order").code == 2
+    assert live.code == 1
+    assert "replication.factor: orders-0 has only one replica" in live.output
+    assert call("rehearse", path) == live
+    [row] = map(json.loads, call("rehearse", path, "--json").output.splitlines())
+    assert row["topics"]["orders"] == {
+        "no_writes_ms": None,
+        "no_reads_ms": None,
+        "loses_records": True,
+    }
+
+    opened = []
+    monkeypatch.setattr("click.launch", opened.append)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    call("rehearse", path, "--open", "broker-1")
+    [page] = tmp_path.glob("*.html")
+    assert opened == [page.as_uri()]
+    assert "broker 1 loses power" in page.read_text(encoding="utf-8")
