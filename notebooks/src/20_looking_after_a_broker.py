@@ -463,8 +463,8 @@ check("20.4", mended)
 # ```
 #
 # Partition 1 of payments was on brokers 5 and 2, which are both in rack b. Without that rack, only
-# one replica was left, and `min.insync.replicas` is 2. On a real cluster, `minikafka reassign` moves
-# the replica.
+# one replica was left, and `min.insync.replicas` is 2. On a real cluster, `minikafka reassign`
+# moves the replica.
 # </details>
 
 # %% [markdown]

@@ -97,7 +97,9 @@ def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_pat
     assert snapshot.has_kafkas_timing
     for name, topic in PLANTED.items():
         assert snapshot.topics[name].replicas == topic.replicas
-        assert snapshot.topics[name].configs == {"min.insync.replicas": "2"} | topic.configs
+        wanted = {"min.insync.replicas": "2"} | topic.configs
+        wanted |= {"cleanup.policy": "compact"} if name == "__consumer_offsets" else {}
+        assert snapshot.topics[name].configs == wanted
 
     snapshot.save(tmp_path / "s.json")
     (tmp_path / "saved.json").write_text((tmp_path / "s.json").read_text(), encoding="utf-16")
