@@ -281,7 +281,13 @@ def bench_connect(rounds: int, alone: bool, file: IO[str] | None) -> None:
 
 
 @bench.command("streams")
-@click.option("--records", type=click.IntRange(min=10_000), default=100_000, show_default=True)
+@click.option(
+    "--records",
+    type=click.IntRange(min=10_000),
+    default=100_000,
+    show_default=True,
+    help="The size of the input.",
+)
 @click.option("--alone", is_flag=True, help="Measure only minikafka.streams.")
 @results_file
 def bench_streams(records: int, alone: bool, file: IO[str] | None) -> None:

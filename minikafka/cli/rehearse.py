@@ -34,7 +34,7 @@ def rehearse(
     json_: bool,
     configs: tuple[tuple[str, str], ...],
 ) -> None:
-    """Find out what the failure of each broker and each rack would do.
+    """Find out what each broker's or rack's failure would do.
 
     The failures happen in a simulated copy of the cluster, or of a saved SNAPSHOT. The real cluster
     is only read. The exit code is 1 if a weakness is found.

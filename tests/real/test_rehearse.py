@@ -105,7 +105,11 @@ def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_pat
     (tmp_path / "saved.json").write_text((tmp_path / "s.json").read_text(), encoding="utf-16")
     sim = mk.Simulator()
     sim.cluster_like(tmp_path / "saved.json")
-    assert Snapshot.of(sim.admin()) == snapshot
+    again = Snapshot.of(sim.admin())
+    assert (again.nodes, again.configs) == (snapshot.nodes, snapshot.configs)
+    for name, topic in snapshot.topics.items():  # its brokers now set their defaults explicitly
+        configs = {"unclean.leader.election.enable": "false"} | topic.configs
+        assert again.topics[name] == TopicLayout(topic.replicas, configs)
 
 
 def test_a_run_on_a_copy_can_be_forked_in_the_theatre():
