@@ -100,8 +100,8 @@ values(sim, "orders")[-1]
 # commands as processes. It needs sockets, so the website shows its stored output.
 
 # %%
-with mk.local_broker(**QUICK) as real:
-    mk.Admin(real.address).create_topics([mk.NewTopic("orders")])
+with mk.local_broker(**QUICK) as real, mk.Admin(real.address) as admin:
+    admin.create_topics([mk.NewTopic("orders")])
     allowed = f"--set=allowed.paths={shop.folder}"
     with (
         http_server("connect", "-b", real.address, allowed) as connect,
@@ -152,7 +152,15 @@ reveal("13.a", choices[min(2, rows.count((3, "water")))])
 rows
 
 # %% [markdown]
-# The sink is a consumer in the group `connect-copy`. Its new process started where this rule says:
+# Both connectors have repeated their last step. The source has sent order 3 again, so the log has
+# it at the offsets 2 and 3. Press play to see the second write after the restart.
+
+# %%
+LogStrip(sim.trace, topics=["orders"], title="Three orders, four records")
+
+# %% [markdown]
+# The sink is a consumer in the group `connect-copy`. Its committed offset was still 2, so it has
+# inserted that record again, and then the new one. This rule chose where it started:
 
 # %%
 show_rule("starting_point")
@@ -164,6 +172,8 @@ show_rule("starting_point")
 # %%
 UPSERT = SINK | {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id"}
 sim, shop, copy, worker = pipeline(UPSERT)
+shop.run("INSERT INTO orders VALUES (2, 'scone')")
+sim.run(2_000)
 crash(sim, shop, copy, worker)
 
 # %% [markdown]
@@ -187,8 +197,8 @@ for change in [
 predict("13.b", "How many of the four changes reach the copy?", [1, 2, 3, 4])
 
 # %%
-reveal("13.b", sum(dict(shop.rows("orders")).get(id) == dict(copy.rows("orders")).get(id)
-                   for id in (1, 3, 4, 5)))  # fmt: skip
+original, copied = dict(shop.rows("orders")), dict(copy.rows("orders"))
+reveal("13.b", sum(original.get(id) == copied.get(id) for id in (1, 3, 4, 5)))
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
@@ -225,8 +235,6 @@ for change, event in [
     shop.run(f"{change}; INSERT INTO outbox (id, item) VALUES ({event})")  # one transaction
     sim.run(2_000)
 
-LogStrip(sim.trace, topics=["outbox"], title="The outbox has a record for each change")
-
 # %% [markdown]
 # The source has found the new table by itself. A reader that applies the events in order gets the
 # shop's table, with the update and the delete:
@@ -241,7 +249,7 @@ print("shop:  ", shop.rows("orders"))
 # %% [markdown]
 # A polled outbox can still miss a late commit. But the database has a log of its own, which has
 # every change, and tells when each transaction committed. **Change data capture** reads that log.
-# `PostgresConnector` does this for PostgreSQL.
+# minikafka's `PostgresConnector` does this for PostgreSQL.
 #
 # ## A second region takes over
 #
@@ -266,13 +274,13 @@ def regions(latency_ms, sync_s):
     sim.process(Worker(connectors), name="mirror", cluster="west")
     for ends in ("mirror", "east-broker-1"), ("east-broker-1", "mirror"):
         sim.network.set_link(*ends, mk.Link(latency_us=1_000 * latency_ms))
-    sim.run(10_000)
+    sim.run(10_000 + 30 * latency_ms)  # the mirror needs some round trips to start
     return sim
 
 
 # %% [markdown]
-# The till sends 50 orders a second, and billing commits after every poll. After the 400th order,
-# the east fails, and billing starts again in the west.
+# The till sends about 50 orders a second, and billing commits after every poll. After the 400th
+# order, the east fails, and billing starts again in the west.
 
 
 # %%
@@ -317,8 +325,8 @@ reveal("13.c", amounts[(result["lost"] > 0) + (result["lost"] > 30)])
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# A few: those of about the last round trip. A mirror is only a consumer. The east acknowledges an
-# order without waiting for it, even with `acks=all`.
+# A few: those since the mirror's last fetch, which can be a whole round trip ago. A mirror is only
+# a consumer. The east acknowledges an order without waiting for it, even with `acks=all`.
 # </details>
 
 # %%
@@ -333,7 +341,8 @@ reveal("13.d", amounts[(result["read twice"] > 0) + (result["read twice"] > 30)]
 # More than 30. The west knows an offset that is some seconds old, and billing has read 50 orders in
 # each of these seconds.
 # </details>
-#
+
+# %% [markdown]
 # The two numbers have different causes. The link decides how much is lost, and the interval mostly
 # decides how much is repeated:
 
@@ -361,7 +370,7 @@ from minikafka.lab import check
 # ### 1 · Mend the sink
 #
 # This sink upserts, and still stores an order twice when the *source* repeats it after a crash. Its
-# key is the record's topic, partition and offset. The table has the columns `id` and `item`.
+# key is the record's topic, partition and offset. The shop's table has the columns `id` and `item`.
 
 # %%
 sink_settings = {"insert.mode": "upsert", "pk.mode": "kafka"}
