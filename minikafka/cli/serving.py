@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -10,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import Address
-from minikafka.runtime.system import STOP_SIGNALS
+from minikafka.runtime.system import STOP_SIGNALS, YOUNG_OBJECTS
 
 if TYPE_CHECKING:
     from minikafka.program import Program
@@ -67,6 +68,7 @@ def run_until_stopped(program: Program[object], server: str) -> None:
             for number, handler in handlers.items():
                 signal.signal(number, handler)
 
+    gc.set_threshold(YOUNG_OBJECTS)
     try:
         asyncio.run(main())
     except CannotListen as error:

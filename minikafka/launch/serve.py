@@ -20,16 +20,12 @@ from minikafka.disk.files import RealFiles
 from minikafka.loggers import Level, Loggers
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.runtime.accepting import CannotListen, own_name, written
-from minikafka.runtime.system import on_stop_signals, raise_descriptor_limit
+from minikafka.runtime.system import YOUNG_OBJECTS, on_stop_signals, raise_descriptor_limit
 from minikafka.runtime.tcp import Driver, log_event
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:
     from minikafka.broker.settings.cluster_file import Membership
-
-YOUNG_OBJECTS = 10_000
-"""The garbage collector's threshold. With Python's default, it would run several times in a busy
-turn and scan requests that are about to be freed anyway."""
 
 OTHER_DESCRIPTORS = 24
 """Descriptors other than log files and connections: standard streams, listeners, the poller, …"""

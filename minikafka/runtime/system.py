@@ -210,6 +210,10 @@ monotonic_ns: Callable[[], int] = _time.perf_counter_ns if IS_WINDOWS else _time
 LONGEST_WAIT_S = 0.1 if IS_WINDOWS else 3600.0
 """On Windows, Ctrl-C does not interrupt the wait for a lock, so long waits are divided."""
 
+YOUNG_OBJECTS = 10_000
+"""The garbage collector's threshold in a server. With Python's default, it would run several times
+in a busy turn, and scan requests and records that are about to be freed anyway."""
+
 STOP_SIGNALS = [
     getattr(signal, name)
     for name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
