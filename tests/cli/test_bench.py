@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.bench import calibrate, connect, load, microseconds, transactions
+from minikafka.bench import calibrate, load, microseconds, transactions
 from minikafka.bench.broker import Plan, report, summary
 from minikafka.bench.stage import Load
 from minikafka.cli.main import main
@@ -29,12 +29,6 @@ def test_the_load_sends_and_reads_every_record(monkeypatch: pytest.MonkeyPatch) 
         assert times == sorted(times) and times[0] > 0
         with mk.Consumer(broker.address) as consumer:
             assert consumer.end_offsets([("load", 0)])["load", 0] == 25_500 + 100 + 1
-
-
-def test_a_worker_is_measured() -> None:
-    plan = connect.Plan(rounds=1, beside_apache=False, records=5_000, rows=10, warm_rounds=0)
-    printed = connect.report(connect.run(plan, lambda: None))
-    assert all(title in printed for title in connect.MEASURES.values())
 
 
 def test_transactions_are_measured_for_every_size() -> None:
