@@ -144,6 +144,13 @@ CHAPTERS = [
         "keep an exact copy of a table, use an outbox, and say what a region’s failover loses.",
     ),
     Chapter(
+        "14",
+        "14_streams.ipynb",
+        "Streams: tables, state and time",
+        "Two instances count words. One is killed, and its counts return. A record is too late.",
+        "count and join with state that survives a kill, and say when a window closes.",
+    ),
+    Chapter(
         "20",
         "20_looking_after_a_broker.ipynb",
         "Looking after a broker",

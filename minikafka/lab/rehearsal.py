@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.admin import Admin
 from minikafka.client.arguments import TopicPartition
 from minikafka.consumer.consumer import Consumer
+from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.snapshot import FAILURE_CONFIGS, Snapshot, TopicLayout
 
@@ -248,13 +249,14 @@ def _drill(
     if not partitions:
         return {}
     hosts = sim.cluster_like(snapshot).hosts
-    writer = sim.producer(client_id="writer", **PATIENT)
+    writers = _writers(sim, snapshot, nodes, partitions)
     reader = sim.consumer(client_id="reader", auto_offset_reset="earliest")
     reader.beginning_offsets(partitions)  # so that it knows the leaders, as a running client does
     for value, pause_ms in (OLD, 1_000), (LAST, 0):
         for tp in partitions:
-            writer.send(tp.topic, value, partition=tp.partition)
-        writer.flush()
+            writers[tp].send(tp.topic, value, partition=tp.partition)
+        for writer in writers.values():
+            writer.flush()
         sim.run(pause_ms)
     node = hosts[0].node
     election_ms = node.quorum.config.controller_quorum_fetch_timeout_ms
@@ -263,7 +265,7 @@ def _drill(
     for host in failed:
         host.crash()
 
-    writes = {tp: writer.send(tp.topic, NEW, partition=tp.partition) for tp in partitions}
+    writes = {tp: writers[tp].send(tp.topic, NEW, partition=tp.partition) for tp in partitions}
     reader.assign(partitions)
     seen: dict[TopicPartition, set[bytes | None]] = {tp: set() for tp in partitions}
     write_ms, read_ms = dict.fromkeys(partitions, inf), dict.fromkeys(partitions, inf)
@@ -286,6 +288,20 @@ def _drill(
     if sim.trace is not None:
         sim.run(3_000)  # for the theatre
     return {tp: Outcome(write_ms[tp], read_ms[tp], LAST not in seen[tp]) for tp in partitions}
+
+
+def _writers(
+    sim: Simulator, snapshot: Snapshot, nodes: Sequence[int], partitions: Sequence[TopicPartition]
+) -> dict[TopicPartition, Producer]:
+    """A write that waits blocks its connection, so only similar partitions share a producer."""
+    producers: dict[tuple[str, int], Producer] = {}
+    writers = {}
+    for tp in partitions:
+        fate = tp.topic, len(set(snapshot.topics[tp.topic].replicas[tp.partition]) - set(nodes))
+        if fate not in producers:
+            producers[fate] = sim.producer(client_id=f"writer-{len(producers) + 1}", **PATIENT)
+        writers[tp] = producers[fate]
+    return writers
 
 
 def _read(sim: Simulator, reader: Consumer, seen: Mapping[Any, set[bytes | None]]) -> None:

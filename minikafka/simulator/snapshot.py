@@ -26,6 +26,8 @@ MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
 
 FAST_FAILOVER = "fast.failover.enable"
 """Only minikafka has this config. Without it, the copy uses Apache Kafka's timing."""
+NO_EFFECT = "Has no effect here."
+"""Only minikafka describes some of Kafka's configs like this."""
 BROKER_CONFIGS = (
     *("broker.session.timeout.ms", "broker.heartbeat.interval.ms", FAST_FAILOVER),
     *("replica.lag.time.max.ms", "replica.fetch.wait.max.ms", "replica.fetch.backoff.ms"),
@@ -195,6 +197,9 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
     }
     entries = admin.describe_configs([("broker", str(id)) for id in sorted(cluster.brokers)])
     first, *others = (_values(each, BROKER_CONFIGS, True) for each in entries.values())
+    if any(it.documentation == NO_EFFECT for each in entries.values() for it in each.values()):
+        for configs in first, *others:  # minikafka reports this config only if it was set
+            configs.setdefault(FAST_FAILOVER, "true")
     voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}
     placed = {id for topic in topics.values() for replicas in topic.replicas for id in replicas}
     brokers = placed | cluster.brokers.keys()

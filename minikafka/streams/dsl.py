@@ -81,6 +81,12 @@ class StreamsBuilder:
         reads = _topic(topic, key_serde, value_serde, timestamp=timestamp_extractor, is_table=True)
         return KStream(self, self._source(reads)).to_table(name=name)
 
+    def __repr__(self) -> str:
+        return repr(self.build()) if self._nodes else "StreamsBuilder()"
+
+    def _repr_svg_(self) -> str | None:
+        return self.build()._repr_svg_() if self._nodes else None
+
     def build(self) -> Topology:
         return Topology(list(self._nodes), self._codec)
 

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from minikafka.streams import drawing
 from minikafka.streams.serdes import SERDES, Codec, Serde
 
 Forward = Callable[[Any, Any, int], object]
@@ -154,6 +155,9 @@ class Topology:
             count = max(self.task_count(writer[name], counts) for name in names)
             counts |= dict.fromkeys(names, count)
         return counts
+
+    def _repr_svg_(self) -> str:
+        return drawing.svg(self.parts, repr(self))
 
     def __repr__(self) -> str:
         lines = []

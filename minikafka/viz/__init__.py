@@ -30,6 +30,7 @@ from minikafka.viz.picture import picture
 
 if TYPE_CHECKING:
     from minikafka.viz.widgets.compaction import Compaction
+    from minikafka.viz.widgets.event_time import EventTime
     from minikafka.viz.widgets.group_view import GroupView
     from minikafka.viz.widgets.log_strip import LogStrip
     from minikafka.viz.widgets.microscope import Microscope
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Compaction",
+    "EventTime",
     "GroupView",
     "LogStrip",
     "Microscope",
@@ -56,6 +58,7 @@ __all__ = [
 
 _WIDGETS = {
     "Compaction": "compaction",
+    "EventTime": "event_time",
     "GroupView": "group_view",
     "LogStrip": "log_strip",
     "Microscope": "microscope",

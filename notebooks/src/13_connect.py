@@ -464,4 +464,4 @@ check("13.3", cancel)
 # into rows, and change data capture sees both. A mirror is always behind: a failover loses the
 # newest records, and repeats those since the last copied offset.
 #
-# **Next:** [20 · Looking after a broker](20_looking_after_a_broker.ipynb)
+# **Next:** [14 · Streams: tables, state and time](14_streams.ipynb)

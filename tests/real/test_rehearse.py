@@ -55,6 +55,14 @@ def test_each_planted_weakness_is_named_with_its_setting(planted):
     assert (no_writes_ms, no_reads_ms < inf, loses_records) == (inf, True, False)
 
 
+def test_a_topic_that_refuses_writes_does_not_spoil_the_verdict_on_another():
+    topics = {
+        "strict": TopicLayout([[12, 10, 11]], {"min.insync.replicas": "3"}),
+        "usual": TopicLayout([[10, 12, 11]]),
+    }
+    assert rehearse(replace(SOUND, nodes=SOUND.nodes[:3], topics=topics)).weak_topics == ["strict"]
+
+
 @pytest.mark.parametrize("are_brokers", [True, False])
 def test_two_of_three_controllers_in_one_rack_are_named(are_brokers):
     nodes = [
@@ -171,6 +179,7 @@ def test_the_command_reads_a_real_broker_and_its_snapshot_works_without_it(
         assert call("rehearse", "-b", broker.address, "--save", path).code == 0
         assert call("rehearse", "-b", broker.address, "--topics", "order").code == 2
     assert live.code == 1
+    assert "The times follow minikafka's rules." in live.output
     assert "replication.factor: orders-0 has only one replica" in live.output
     assert call("rehearse", path) == live
     [row] = map(json.loads, call("rehearse", path, "--json").output.splitlines())

@@ -45,8 +45,14 @@ def topology():
 
 class Story:
     def __init__(self, seed, folder, guarantee="exactly_once_v2"):
-        self.random, self.sim = random, sim = Random(seed), mk.Simulator(seed)
-        self.brokers = sim.cluster(3, default_replication_factor=3, min_insync_replicas=2)
+        self.random, self.sim = random, sim = Random(seed), mk.Simulator(seed, trace=False)
+        self.brokers = sim.cluster(
+            3,
+            default_replication_factor=3,
+            min_insync_replicas=2,
+            offsets_topic_num_partitions=2,
+            transaction_state_log_num_partitions=2,
+        )
         with sim.admin() as admin:
             admin.create_topics([mk.NewTopic("lines", PARTITIONS), *map(mk.NewTopic, OUTPUTS)])
         store = [{}, {"default_dsl_store": "sqlite"}][seed % 3 > 0]

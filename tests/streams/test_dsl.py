@@ -6,6 +6,7 @@ from collections import Counter
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import NamedTuple
+from xml.etree import ElementTree
 
 import pytest
 
@@ -22,6 +23,7 @@ from minikafka.streams import (
     Windowed,
 )
 from minikafka.streams.serdes import Codec
+from tests.streams.story import topology
 
 JSON = {"key_serde": "json", "value_serde": "json"}
 STORES = pytest.mark.parametrize("store", ["in_memory", "sqlite"])
@@ -270,3 +272,12 @@ def test_inputs_whose_keys_cannot_meet_are_refused():
     builder.stream("a").join(builder.table("b", key_serde="string"), max)
     with pytest.raises(StreamsError, match=r"not co-partitioned.*key serdes.*b has string"):
         builder.build()
+
+
+def test_a_topology_draws_each_node_and_each_edge():
+    builder = topology()
+    nodes = [node for part in builder.build().parts for node in part]
+    drawing = ElementTree.fromstring(builder._repr_svg_())
+    assert {"lines", "words-repartition", "words", "with 4 stores"} <= {it.text for it in drawing}
+    assert sum(it.tag.endswith("path") for it in drawing) == sum(len(it.parents) for it in nodes)
+    assert "words <- source-2, stores words" in repr(builder)

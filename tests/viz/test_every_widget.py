@@ -18,9 +18,11 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.admin import NewTopic
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.simulator import Simulator
+from minikafka.streams import TimeWindows
 from minikafka.trace import Trace
 from minikafka.viz import (
     Compaction,
+    EventTime,
     GroupView,
     LogStrip,
     Microscope,
@@ -88,6 +90,7 @@ def till(sim: Simulator, acks: int | str) -> None:
 
 WIDGETS: dict[str, Callable[[Trace], Any]] = {
     "Compaction": lambda _: Compaction(prices().trace, "prices"),
+    "EventTime": lambda _: EventTime([(8, 19), (12, 13)], TimeWindows(10, grace_ms=1)),
     "GroupView": lambda _: GroupView([(500, "kill", "B"), (900, "join", "C")], seconds=8),
     "LogStrip": lambda trace: LogStrip(trace, caption="seed 7", settings="`segment.ms` = 1"),
     "Microscope": lambda _: Microscope(

@@ -34,6 +34,7 @@ from minikafka.lab.exercises import (
     chapter_11,
     chapter_12,
     chapter_13,
+    chapter_14,
     chapter_20,
 )
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
@@ -54,6 +55,7 @@ EXERCISES: dict[str, Judge] = {
     **chapter_11.EXERCISES,
     **chapter_12.EXERCISES,
     **chapter_13.EXERCISES,
+    **chapter_14.EXERCISES,
     **chapter_20.EXERCISES,
 }
 
