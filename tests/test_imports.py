@@ -11,7 +11,7 @@ PACKAGE = Path(__file__).parent.parent / "minikafka"
 LAYERS = [
     *("rules", "disk", "record", "wire", "log", "raft", "metadata", "replica"),
     *("controller", "coordinator", "group", "transaction"),
-    *("runtime", "client", "producer", "consumer", "admin", "PROGRAM"),
+    *("runtime", "client", "producer", "consumer", "admin", "watch", "PROGRAM"),
     *("streams", "connect", "connect/connectors"),
     *("broker/settings", "broker/storage", "broker", "broker/apis", "simulator", "launch"),
     "web",

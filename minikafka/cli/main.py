@@ -176,6 +176,7 @@ _FILES = {
     "records": ["consume", "dump-log"],
     "mirror": ["mirror"],
     "rest": ["rest"],
+    "watch": ["watch"],
     "connect": ["connect"],
     "lab": ["lab"],
     "chaos": ["chaos"],

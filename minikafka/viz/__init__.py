@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Any
 from minikafka.viz.picture import picture
 
 if TYPE_CHECKING:
+    from minikafka.viz.widgets.cluster_watch import ClusterWatch
     from minikafka.viz.widgets.compaction import Compaction
     from minikafka.viz.widgets.event_time import EventTime
     from minikafka.viz.widgets.group_view import GroupView
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
     from minikafka.viz.widgets.wire_explorer import WireExplorer
 
 __all__ = [
+    "ClusterWatch",
     "Compaction",
     "EventTime",
     "GroupView",
@@ -57,6 +59,7 @@ __all__ = [
 ]
 
 _WIDGETS = {
+    "ClusterWatch": "cluster_watch",
     "Compaction": "compaction",
     "EventTime": "event_time",
     "GroupView": "group_view",

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from minikafka.log.dump import escaped
+from minikafka.viz import theme
 from minikafka.viz.shapes import Picture, Shape
 
 WIDGETS = Path(__file__).parent / "widgets"
@@ -29,8 +30,11 @@ class NoQuickJS(ImportError):
     """A still picture, or its description, cannot be made on this machine."""
 
 
-SHARED = ("drawing", "glyphs", "transactions", "frame", "player", "bytes")
-BORROWED = {"two_theatres": [path.stem for path in sorted(WIDGETS.glob("theatre.*.js"))]}
+SHARED = ("drawing", "glyphs", "transactions", "alarms", "frame", "player", "bytes")
+BORROWED = {
+    "two_theatres": [path.stem for path in sorted(WIDGETS.glob("theatre.*.js"))],
+    "cluster_watch": ["theatre.layout", "theatre.picture", "theatre.state"],
+}
 """The parts that each widget borrows from other widgets."""
 
 
@@ -42,6 +46,12 @@ def module(widget: str) -> str:
     shared = [WIDGETS / f"{name}.js" for name in (*SHARED, *BORROWED.get(widget, ()))]
     own = [*sorted(WIDGETS.glob(f"{widget}.*.js")), WIDGETS / f"{widget}.js"]
     return "\n".join(path.read_text(encoding="utf-8") for path in [*shared, *own])
+
+
+def style_sheet(widget: str) -> str:
+    """The colours, the shared styles, and the widget's own if it has any."""
+    paths = [WIDGETS / f"{name}.css" for name in ("chrome", "bytes", widget)]
+    return theme.css() + "".join(each.read_text(encoding="utf-8") for each in paths if each.exists())
 
 
 def still(widget: str, **arguments: Any) -> Picture:

@@ -72,12 +72,18 @@ def page(
     """
     attributes = f' data-theme="{scheme}"' if scheme else ""
     attributes += f' data-size="{size}"' if size else ""
+    state = own_state(widget.get_state())
+    return page_of(str(widget._esm), str(widget._css), state, title, attributes)
+
+
+def page_of(module: str, css: str, state: dict[str, Any], title: str, attributes: str = "") -> str:
+    """The HTML of a page with a widget's module. This needs no package of the `lab` extra."""
     return _PAGE.format(
         attributes=attributes,
         title=escape(title),
-        css=widget._css,
-        state=in_script(own_state(widget.get_state())),
-        module=in_script(str(widget._esm)),
+        css=css,
+        state=in_script(state),
+        module=in_script(module),
         mount=MOUNT,
     )
 

@@ -15,18 +15,14 @@ from __future__ import annotations
 
 import html
 from base64 import b64encode
-from pathlib import Path
 from typing import Any
 
 import anywidget
 import traitlets
 
-from minikafka.viz import theme
-from minikafka.viz.engine import NoQuickJS, module
+from minikafka.viz.engine import NoQuickJS, module, style_sheet
 from minikafka.viz.static import themed, with_line_below
 from minikafka.viz.widgets import cells
-
-HERE = Path(__file__).parent
 
 LookFor = tuple[str, str, str]
 """A "Look for" item: the anchor of its call-out, its first words, and the rest."""
@@ -55,7 +51,7 @@ class Widget(anywidget.AnyWidget):
         if files:
             # Pass text, not a path, because anywidget would start a thread to watch the file.
             cls._esm = module(files)
-            cls._css = theme.css() + "".join(map(_style, ("chrome", "bytes", files)))
+            cls._css = style_sheet(files)
         super().__init_subclass__(**more)
 
     def open(self) -> None:
@@ -118,8 +114,3 @@ class Played(Widget):
     story = traitlets.Dict().tag(sync=True)
     moment = traitlets.Int(-1).tag(sync=True)
     look_for: traitlets.List[list[str]] = traitlets.List().tag(sync=True)
-
-
-def _style(name: str) -> str:
-    path = HERE / f"{name}.css"
-    return path.read_text(encoding="utf-8") if path.exists() else ""

@@ -115,10 +115,10 @@ function drawController(p, state, layout, broker, isSelected) {
   p.circle(x, y, r, { fill: "surface", stroke: isDead ? "lost" : "rule", stroke_width: isLeader ? 3 : 1.5, ...(isDead || isDeposed ? { stroke_dasharray: "4 3" } : {}) });
   if (isLeader) crown(p, x, y - r + 9, isDeposed ? "edge" : "rule");
   p.text(x, y - 1, broker.id, "ink", 14, { bold: 1, text_anchor: "middle" });
-  const role = isDead ? "down" : broker.life === PAUSED ? "paused" : { Unattached: "no leader", Prospective: "pre-vote" }[broker.role] ?? broker.role.toLowerCase();
+  const role = isDead ? broker.trouble ?? "down" : broker.life === PAUSED ? "paused" : { Unattached: "no leader", Prospective: "pre-vote" }[broker.role] ?? broker.role.toLowerCase();
   p.text(x, y + 12, fitting([role], 2 * r + 6, 11), isDead ? "lost-text" : "ink-2", 11, { text_anchor: "middle", halo: "surface" });
   const term = `term ${broker.term}`;
-  if (!isDead) ribbon(p, x - (textWidth(term, 11) + 10) / 2, y + r - 2, term);
+  if (!isDead && broker.term !== null) ribbon(p, x - (textWidth(term, 11) + 10) / 2, y + r - 2, term);
   const below = y + r + 28, room = layout.width / state.voters.length - 10;
   if (isStanding(broker)) {
     const votes = votesFor(state, broker), kind = broker.role === "Candidate" ? "votes" : "pre-votes";
@@ -163,7 +163,8 @@ function drawBroker(p, state, layout, broker, isSelected) {
   if (isSelected) p.rect(x - 3, y - 3, w + 6, h + 6, { rx: 9, ...HIGHLIGHT });
   p.rect(x, y, w, h, { rx: 6, fill: "surface", ...(isDead ? { stroke: "lost", stroke_width: 1.6, stroke_dasharray: "5 3" }
     : { stroke: isPaused ? "edge" : "ink-2", stroke_width: 1.8 }) });
-  const status = isDead ? [`down since ${clockText(broker.lifeSince)}`, "down"] : isPaused ? ["paused"] : state.isIsolated(broker.name) ? ["isolated"] : [];
+  const status = broker.trouble ? [broker.trouble] // a watched cluster does not tell why a broker is silent
+    : isDead ? [`down since ${clockText(broker.lifeSince)}`, "down"] : isPaused ? ["paused"] : state.isIsolated(broker.name) ? ["isolated"] : [];
   const name = w < 150 && status.length ? broker.id : `broker ${broker.id}`, used = textWidth(name, 14, true) + 18;
   p.text(x + 10, y + 19, name, "ink", 14, { bold: 1 });
   if (status.length) p.text(x + used, y + 19, fitting(status, w - used - 8, 11, true), "lost-text", 11, { bold: 1 });

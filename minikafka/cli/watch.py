@@ -1,0 +1,36 @@
+"""`minikafka watch`: a live picture of a cluster, as a web page (watch/, web/watch.py)."""
+
+from __future__ import annotations
+
+import click
+
+from minikafka.cli.common import bootstrap
+from minikafka.cli.reach import reach
+from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+
+
+@click.command()
+@bootstrap
+@listen_option(8090)
+@allow_host
+def watch(server: str, listen: str, hosts: tuple[str, ...]) -> None:
+    """Show a cluster live in a web page, until SIGTERM or Ctrl-C.
+
+    The page shows alarms, the quorum, leaders, ISRs, offsets, groups and lag, and keeps the last
+    five minutes. The command only reads, and works with Apache Kafka too.
+    """
+    with needs('pip install ".[rest]"'):
+        from minikafka.web.server import serve
+        from minikafka.web.watch import routes
+    from minikafka.viz.engine import module, style_sheet
+    from minikafka.viz.page import page_of
+    from minikafka.watch.watcher import Watcher
+
+    def on_ready(url: str) -> None:
+        click.echo(f"minikafka watch ready at {url}")
+
+    reach(server)
+    state = {"title": "minikafka watch", "settings": f"`{server}`", "source": "view"}
+    page = page_of(module("cluster_watch"), style_sheet("cluster_watch"), state, "minikafka watch")
+    with Watcher(server) as watcher:
+        run_until_stopped(lambda app: serve(routes(watcher, page), listen, on_ready, hosts), server)

@@ -1,0 +1,88 @@
+"""A real cluster as a live widget, with the picture of `minikafka watch`.
+
+    watch = ClusterWatch("127.0.0.1:9092")
+    watch.alarms["UnderReplicatedPartitions"]
+
+A thread sends each new moment to the browser, also while a cell runs. It ends when the widget is
+closed, which happens when its cell runs again.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from contextlib import suppress
+from typing import Any
+
+import traitlets
+
+from minikafka.node import WorldStopped
+from minikafka.viz.engine import run
+from minikafka.viz.static import still_svg
+from minikafka.viz.widgets.base import Widget
+from minikafka.watch.watcher import ROWS, Watcher
+
+PAUSE_S = 0.1
+FIRST_VIEW_S = 4.0
+"""How long a new widget waits for a complete picture, which a saved notebook then keeps."""
+
+
+class ClusterWatch(Widget, files="cluster_watch"):
+    """Watches a cluster. It shows the partitions and groups whose names contain `filter`."""
+
+    view = traitlets.Dict().tag(sync=True)
+    query = traitlets.Dict().tag(sync=True)
+    invitation = "Run this cell to watch a cluster"
+    _watcher: Watcher | None = None
+
+    def __init__(self, bootstrap_servers: str, *, filter: str = "", caption: str = "") -> None:
+        self._servers = bootstrap_servers
+        self._watcher = watcher = Watcher(bootstrap_servers)
+        query: dict[str, Any] = {"at_ms": None, "text": filter, "rows": ROWS}
+        deadline = time.monotonic() + FIRST_VIEW_S
+        while None in watcher.view()["alarms"].values() and time.monotonic() < deadline:
+            time.sleep(PAUSE_S)
+        super().__init__(
+            view=watcher.view(**query),
+            query=query,
+            title="A real cluster",
+            settings=f"`{bootstrap_servers}`",
+            caption=caption,
+        )
+        self._start(watcher)
+
+    def __repr__(self) -> str:
+        return f"ClusterWatch({self._servers!r})"
+
+    @property
+    def alarms(self) -> dict[str, int | None]:
+        """The alarms at the moment that is shown, by name. None means unknown."""
+        return dict(self.view["alarms"])
+
+    def open(self) -> None:
+        super().open()
+        if self._watcher is None:
+            self._watcher = Watcher(self._servers)
+            self._start(self._watcher)
+
+    def close(self) -> None:
+        """Stop watching, until the widget is displayed again."""
+        watcher, self._watcher = self._watcher, None
+        if watcher is not None:
+            watcher.close()
+        super().close()
+
+    def _start(self, watcher: Watcher) -> None:
+        def follow() -> None:
+            with suppress(WorldStopped):
+                while True:
+                    self.view = watcher.view(**self.query)  # sent only if it has changed
+                    time.sleep(PAUSE_S)
+
+        threading.Thread(target=follow, name=repr(self), daemon=True).start()
+
+    def svg(self, width: int = 720) -> str:
+        return still_svg("cluster_watch", width=width, view=self.view)
+
+    def text(self) -> str:
+        return str(run("cluster_watch", "describeWatch", view=self.view))
