@@ -62,6 +62,7 @@ from minikafka.metadata.image import (
     TOPIC_RESOURCE,
     MetadataImage,
     TopicImage,
+    is_unclean_election,
 )
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.peers import NO_PEERS, Peers
@@ -188,6 +189,7 @@ class Broker(Node):
         self._changed: dict[Partition, int] = {}  # this turn's changes and their causes
         self.request_counts: dict[int, int] = {}
         """The number of requests handled, by API key."""
+        self.unclean_elections = 0  # in the metadata that this node has followed
         self._is_open = False  # whether the partitions are open
         self._loading: MetadataImage | None = None  # the image of a snapshot being loaded
         self._producer_ids = range(0)  # the unused ids of the reserved block
@@ -588,6 +590,7 @@ class Broker(Node):
         for record in records:
             if type(record) is ClientQuotaRecord:
                 self._emit_quota_change(record)
+            self.unclean_elections += is_unclean_election(record)
         created = [record.topic_id for record in records if type(record) is TopicRecord]
         expanded = {record.topic_id for record in records if type(record) is PartitionRecord}
         for topic_id in changed:
@@ -687,6 +690,11 @@ class Broker(Node):
                 self._producer_ids = range(first, first + PRODUCER_ID_BLOCK)
 
         self.decisions.propose(self.controller.plan_producer_ids(), now, reserved)
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the partitions are open. A node of a cluster first waits for the metadata."""
+        return self._is_open
 
     def statistics(self) -> BrokerStatistics:
         """A snapshot of the broker's state, for figures, tests and the command line."""

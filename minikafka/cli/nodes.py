@@ -79,6 +79,12 @@ LARGEST_PORT = (1 << 16) - 1
     show_default=True,
     help="The brokers' log level. The log goes to standard error.",
 )
+@click.option(
+    "--metrics-port",
+    type=click.IntRange(min=1, max=LARGEST_PORT),
+    help="Serve node 1's Prometheus metrics at this port, under /metrics. The other nodes use the "
+    "subsequent ports.",
+)
 @settings
 def cluster(
     count: int,
@@ -87,6 +93,7 @@ def cluster(
     base_port: int,
     data: Path,
     log_level: str,
+    metrics_port: int | None,
     configs: tuple[tuple[str, str], ...],
 ) -> None:
     """Run a local cluster until SIGTERM or Ctrl-C.
@@ -96,6 +103,7 @@ def cluster(
     ports, quorum = lay_out(count, controllers, dedicated, base_port)
     check_ports([*ports.values(), *quorum.values()])
     nodes = sorted(ports.keys() | quorum.keys())
+    metrics = metrics_ports(nodes, metrics_port, [*ports.values(), *quorum.values()])
     files = {node: data / str(node) / "server.properties" for node in nodes}
     try:
         texts = {
@@ -115,7 +123,7 @@ def cluster(
     running: dict[int, Node] = {}
     try:
         for node in nodes:
-            running[node] = start(node, ports, quorum, files[node], log_level)
+            running[node] = start(node, ports, quorum, files[node], log_level, metrics.get(node))
         for each in list(running.values()):
             if wait_until_ready(running, each.address, signals):
                 click.echo(f"{each.name}  pid {each.process.pid}  {each.address}{each.also}")
@@ -162,30 +170,51 @@ def lay_out(
     return ports, quorum
 
 
+def metrics_ports(nodes: Sequence[int], first: int | None, taken: Sequence[int]) -> dict[int, int]:
+    """The metrics ports by node id. Fails if one of them is not available."""
+    if first is None:
+        return {}
+    ports = dict(enumerate(range(first, first + len(nodes)), nodes[0]))
+    if shared := sorted({*ports.values()} & {*taken}):
+        raise click.UsageError(f"a node uses port {shared[0]}; choose another --metrics-port")
+    check_ports(list(ports.values()), "--metrics-port")
+    return ports
+
+
 class Node(NamedTuple):
-    """A node and its process. `also` shows the controller address of a node with both roles."""
+    """A node and its process. `also` shows its other addresses, and `command` restarts it."""
 
     name: str
     address: str
     also: str
-    file: Path
+    command: list[str]
     process: subprocess.Popen[bytes]
 
 
 def start(
-    node: int, ports: Mapping[int, int], quorum: Mapping[int, int], file: Path, log_level: str
+    node: int,
+    ports: Mapping[int, int],
+    quorum: Mapping[int, int],
+    file: Path,
+    log_level: str,
+    metrics_port: int | None = None,
 ) -> Node:
     """Start a node's process."""
+    words, also = command(file), ""
+    if metrics_port is not None:
+        words += ["--metrics", f"{HOST}:{metrics_port}"]
+        also = f"  metrics http://{HOST}:{metrics_port}/metrics"
     process = subprocess.Popen(
-        [sys.executable, "-m", *command(file), "--log-level", log_level, "--attached"],
+        [sys.executable, "-m", *words, "--log-level", log_level, "--attached"],
         stdin=subprocess.PIPE,  # nothing is ever written to it
         stdout=subprocess.DEVNULL,
         **OWN_GROUP,  # only `minikafka cluster` gets Ctrl-C; it stops nodes in order
     )
     if node not in ports:
-        return Node(f"controller {node}", f"{HOST}:{quorum[node]}", "", file, process)
-    also = f"  controller {HOST}:{quorum[node]}" if node in quorum else ""
-    return Node(f"broker {node}", f"{HOST}:{ports[node]}", also, file, process)
+        return Node(f"controller {node}", f"{HOST}:{quorum[node]}", also, words, process)
+    if node in quorum:
+        also = f"  controller {HOST}:{quorum[node]}{also}"
+    return Node(f"broker {node}", f"{HOST}:{ports[node]}", also, words, process)
 
 
 def command(file: Path) -> list[str]:
@@ -200,18 +229,18 @@ def voters(text: str) -> str:
     return next((line for line in text.splitlines() if "quorum.voters" in line), "")
 
 
-def check_ports(ports: list[int]) -> None:
+def check_ports(ports: list[int], option: str = "--base-port") -> None:
     """Fail if a port is in use. This runs before any process starts."""
     span = f"the cluster needs ports {ports[0]} to {ports[-1]}"
     if ports[-1] > LARGEST_PORT:
-        raise click.UsageError(f"{span}; choose a lower --base-port")
+        raise click.UsageError(f"{span}; choose a lower {option}")
     for port in ports:
         try:
             socket.create_server((HOST, port)).close()
         except OSError as error:
             raise click.ClickException(
                 f"cannot listen on {HOST}:{port}: {error_text(error.errno or 0)}; {span}: "
-                "choose another --base-port"
+                f"choose another {option}"
             ) from error
 
 
@@ -255,7 +284,7 @@ def watch(running: dict[int, Node], signals: list[int]) -> None:
         for number, node in list(running.items()):
             if node.process.poll() is not None:
                 del running[number]
-                start = command_line(command(node.file))
+                start = command_line(node.command)
                 warn(f"{node.name} {ended(node.process)}; start it again with `{start}`")
         if not running:
             raise click.ClickException("all nodes have exited")

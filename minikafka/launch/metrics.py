@@ -7,19 +7,27 @@
       kafka_server_request_seconds_bucket{api="Fetch",le="0.5"} 37.0
       kafka_server_errors_total{api="Produce",error="MESSAGE_TOO_LARGE"} 1.0
       kafka_log_end_offset{topic="orders",partition="0"} 4711.0
+      kafka_server_replicamanager_underreplicatedpartitions 0.0
 
 Without `--metrics`, a broker only counts the requests per API. With it, the driver reports every
 request and response to a `Meter`, which records sizes, errors and latency. Latency runs from the
 arrival of the complete request until the response is queued for its socket, so it includes the time
-that a fetch waits for data. All other metrics come from the broker's `statistics()` at the time of
-the scrape.
+that a fetch waits for data. All other metrics are read from the broker at the time of the scrape.
 
-Not done: Kafka's several hundred JMX metrics, their names, and the phases of a request (queue,
-local, remote). Rates and percentiles are left to Prometheus.
+As in Kafka, a broker reports the alarms (alarms.py) of the partitions that it leads, and counts the
+ISR changes that it has proposed. A replica that the controller removes, because it has fenced its
+broker, is not counted as a shrink. Each controller reports the alarms of the whole cluster.
+
+Differs: Kafka's brokers do not report consumer lag. Here a group's coordinator does, for the
+partitions of which it has an in-sync replica.
+
+Not done: Kafka's other JMX metrics, and the phases of a request (queue, local, remote). Rates and
+percentiles are left to Prometheus.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
@@ -27,6 +35,7 @@ from prometheus_client import CollectorRegistry, start_http_server
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.process_collector import ProcessCollector
 
+from minikafka import alarms
 from minikafka.node import WorldStopped
 from minikafka.runtime.accepting import server_socket
 from minikafka.runtime.meter import Meter
@@ -44,6 +53,8 @@ PER_PARTITION: tuple[tuple[str, str, Callable[[PartitionStatistics], int]], ...]
     ("kafka_log_size_bytes", "Size of all segments.", lambda p: p.size_bytes),
     ("kafka_log_segments", "Segments.", lambda p: len(p.segments)),
 )
+OF_BROKERS = (alarms.UNDER_REPLICATED, alarms.UNDER_MIN_ISR, alarms.ISR_SHRINKS, alarms.ISR_EXPANDS)
+OF_CONTROLLERS = (alarms.OFFLINE, alarms.ACTIVE_CONTROLLERS, alarms.UNCLEAN_ELECTIONS)
 
 
 def serve_metrics(
@@ -75,7 +86,8 @@ class _Collector:
 
     def describe(self) -> Iterator[Metric]:
         """Yield the metric families without values. The registry looks them up by name."""
-        return _families({}, 0, 0, 0, ())
+        yield from _families({}, 0, 0, 0, ())
+        yield from _alarm_families(dict.fromkeys((*OF_BROKERS, *OF_CONTROLLERS), 0), {})
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metric families from one consistent snapshot."""
@@ -86,14 +98,73 @@ class _Collector:
         try:
             if not self._driver.has_started:
                 return
-            now = self._broker.statistics()
+            now = self._broker.statistics() if self._broker.is_open else None
+            values, lags = alarms_of(self._broker), lags_of(self._broker)
             counts = dict(self._broker.request_counts)
             connections = self._driver.connection_count
         finally:
             self._driver.unlock()
-        yield from _families(
-            counts, connections, now.parked_requests, now.fetch_sessions, now.partitions
-        )
+        if now is not None:
+            yield from _families(
+                counts, connections, now.parked_requests, now.fetch_sessions, now.partitions
+            )
+        yield from _alarm_families(values, lags)
+
+
+def alarms_of(broker: Broker) -> dict[alarms.Alarm, int]:
+    """The alarms that a node with this one's roles reports."""
+    values: Counter[alarms.Alarm] = Counter()
+    membership = getattr(broker, "membership", None)  # a stand-alone broker has both roles
+    reported: list[alarms.Alarm] = []
+    if broker.is_open and (membership is None or membership.is_broker):
+        reported += OF_BROKERS
+        for each in broker.replicas:
+            if each.leadership is not None:
+                min_isr = each.log.config.min_insync_replicas
+                values.update(
+                    alarms.raised_by(True, len(each.image.replicas), len(each.isr), min_isr)
+                )
+        values[alarms.ISR_SHRINKS] = broker.replicas.isr_shrinks
+        values[alarms.ISR_EXPANDS] = broker.replicas.isr_expands
+    if membership is None or membership.listeners:
+        reported += OF_CONTROLLERS
+        for topic in broker.image.topics.values():
+            values[alarms.OFFLINE] += sum(each.leader < 0 for each in topic.partitions.values())
+        values[alarms.ACTIVE_CONTROLLERS] = int(broker.is_controller)
+        values[alarms.UNCLEAN_ELECTIONS] = broker.unclean_elections
+    return {alarm: values[alarm] for alarm in reported}
+
+
+def lags_of(broker: Broker) -> dict[tuple[str, str, str], int]:
+    """The lag of the groups that this broker coordinates, by group, topic and partition."""
+    if not broker.is_open:
+        return {}
+    ends = {
+        (each.topic, each.index): each.high_watermark
+        for each in broker.replicas
+        if broker.config.node_id in each.isr
+    }
+    return {
+        (group, topic, str(index)): alarms.lag(ends[topic, index], committed.value.offset)
+        for shard in broker.groups.shards.values()
+        if shard.is_loaded
+        for group in shard.offsets
+        for (topic, index), committed in shard.offsets.of(group).items()
+        if (topic, index) in ends
+    }
+
+
+def _alarm_families(
+    values: dict[alarms.Alarm, int], lags: dict[tuple[str, str, str], int]
+) -> Iterator[Metric]:
+    for alarm, value in values.items():
+        kind = CounterMetricFamily if alarm in alarms.COUNTERS else GaugeMetricFamily
+        yield kind(alarm.metric, alarm.meaning, value)
+    labels = ["consumergroup", "topic", "partition"]
+    family = GaugeMetricFamily(alarms.LAG.metric, alarms.LAG.meaning, labels=labels)
+    for key, lag in lags.items():
+        family.add_metric(key, lag)
+    yield family
 
 
 def _families(

@@ -26,6 +26,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from minikafka.wire.messages.metadata_records import (
     NO_LEADER_CHANGE,
+    RECOVERING,
     AbortTransactionRecord,
     AccessControlEntryRecord,
     BeginTransactionRecord,
@@ -185,6 +186,11 @@ def changed(message: M, **changes: Any) -> M:
 def is_active(broker: RegisterBrokerRecord | None) -> bool:
     """Whether a broker may lead partitions: registered, not fenced, not shutting down."""
     return broker is not None and not (broker.fenced or broker.in_controlled_shutdown)
+
+
+def is_unclean_election(record: object) -> bool:
+    """Whether this record elects a leader that may lack committed records."""
+    return type(record) is PartitionChangeRecord and record.leader_recovery_state == RECOVERING
 
 
 def has_online(broker: RegisterBrokerRecord, directory: bytes) -> bool:

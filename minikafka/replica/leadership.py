@@ -86,6 +86,7 @@ class Proposal(NamedTuple):
     broker_epochs: tuple[int, ...]
     leader_epoch: int
     partition_epoch: int
+    expands: bool = False
 
 
 class Leadership:
@@ -170,7 +171,9 @@ class Leadership:
             self.followers[each].broker_epoch if each in self.followers else broker_epoch
             for each in isr
         )
-        proposal = self.proposal = Proposal(isr, tuple(epochs), leader_epoch, self.partition_epoch)
+        proposal = self.proposal = Proposal(
+            isr, tuple(epochs), leader_epoch, self.partition_epoch, len(isr) > len(self.isr)
+        )
         self.maximal_isr = frozenset((*self.isr, *isr))
         return proposal
 

@@ -101,6 +101,7 @@ class ReplicaManager:
         self._lost_power = lost_power  # unflushed writes of the previous run may be missing
         self.node_id = config.node_id
         self.cluster: Cluster | None = None  # None until `join`
+        self.isr_shrinks = self.isr_expands = 0  # this broker's accepted proposals
         self.fetchers: dict[int, Fetcher] = {}  # by leader
         window_us = config.replication_quota_window_size_seconds * 1_000_000
         windows = window_us, config.replication_quota_window_num
@@ -449,6 +450,9 @@ class ReplicaManager:
         leadership = partition.leadership
         if leadership is None:
             return True
+        if result.error_code == ErrorCode.NONE:
+            self.isr_expands += proposal.expands
+            self.isr_shrinks += not proposal.expands
         before = leadership.isr
         is_settled = leadership.on_result(proposal, result)
         if leadership.isr != before:

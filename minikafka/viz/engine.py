@@ -51,7 +51,9 @@ def module(widget: str) -> str:
 def style_sheet(widget: str) -> str:
     """The colours, the shared styles, and the widget's own if it has any."""
     paths = [WIDGETS / f"{name}.css" for name in ("chrome", "bytes", widget)]
-    return theme.css() + "".join(each.read_text(encoding="utf-8") for each in paths if each.exists())
+    return theme.css() + "".join(
+        each.read_text(encoding="utf-8") for each in paths if each.exists()
+    )
 
 
 def still(widget: str, **arguments: Any) -> Picture:

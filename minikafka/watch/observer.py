@@ -53,6 +53,8 @@ RESPONSES_US = 150 * MS
 """How long after the start of a round its result is reported."""
 FRESH_US = 1_500 * MS
 SLOW_ROUNDS = 10
+STARTING_ROUNDS = 4
+"""The first rounds find the brokers, connect, and find the leaders. They are not reported."""
 LANE = "watch"
 QUORUM_LANE = "quorum"  # without an active controller, this request waits at the broker
 LAST_FETCH_BY_NAME = 9  # OffsetFetch 10 has topic ids
@@ -112,7 +114,9 @@ class Observer(ClientNode):
             self._report_at = None
             self._report(now)
         if now >= self._ask_at:
-            self._ask_at, self._report_at = now + ROUND_US, now + RESPONSES_US
+            is_starting = self._round < STARTING_ROUNDS
+            self._ask_at = now + (RESPONSES_US if is_starting else ROUND_US)
+            self._report_at = None if is_starting else now + RESPONSES_US
             self._start_round(now)
         self.wake_at(self._report_at or self._ask_at)
 
@@ -129,7 +133,9 @@ class Observer(ClientNode):
             source = sources[self._round % len(sources)]
             everything = MetadataRequest(topics=None, allow_auto_topic_creation=False)
             self._ask(now, source, everything, partial(self._on_metadata, source))
-        voters = describe_quorum.TopicData(quorum.METADATA_TOPIC, [describe_quorum.PartitionData(0)])
+        voters = describe_quorum.TopicData(
+            quorum.METADATA_TOPIC, [describe_quorum.PartitionData(0)]
+        )
         for broker in idle:
             self._ask(now, broker, ListGroupsRequest(), partial(self._on_groups, broker))
             self._ask_offsets(now, broker)
@@ -254,7 +260,7 @@ class Observer(ClientNode):
             self._ask(now, broker, OffsetFetchRequest(groups=wanted), self._on_commits)
 
     def _forget_deleted_groups(self, now: int) -> None:
-        """A group that nobody lists may also have lost its coordinator. Then it stays, as unknown."""
+        """A group that nobody lists stays, as unknown, if it may have lost its coordinator."""
         listings = self.listings.fresh(now)
         if any(listings.get(broker) is None for broker in self.listed):
             return

@@ -2,7 +2,7 @@
 //
 //     query { at_ms, text, rows } ─► the kernel, or the server at `source` ─► view ─► picture
 
-const POLL_MS = 200, FETCH_LIMIT_MS = 3000, STEP_MS = 500, FIRST_ROWS = 8, MOST_ROWS = 512;
+const POLL_MS = 200, FETCH_LIMIT_MS = 3000, ROUND_MS = 500, FIRST_ROWS = 8, MOST_ROWS = 512;
 
 export function still({ view, width }) {
   const { height, shapes } = drawWatch(view, width);
@@ -48,10 +48,10 @@ class ClusterWatch {
 
   onKey(event) {
     if (event.target === this.filter || hasModifier(event) || !this.model.get("view")) return;
-    const { time_ms, first_ms } = this.model.get("view"), at = this.query.at_ms ?? time_ms + STEP_MS / 2;
+    const { time_ms, first_ms } = this.model.get("view"), at = this.query.at_ms ?? time_ms + ROUND_MS / 2;
     actOn(event, {
       " ": event.target.matches("button") ? null : () => this.toggle(),
-      ArrowLeft: () => this.seek(Math.max(first_ms, at - STEP_MS)), ArrowRight: () => this.seek(at + STEP_MS),
+      ArrowLeft: () => this.seek(Math.max(first_ms, at - ROUND_MS)), ArrowRight: () => this.seek(at + ROUND_MS),
       Home: () => this.seek(first_ms), End: () => this.ask({ at_ms: null }),
       f: () => document.fullscreenElement ? document.exitFullscreen() : this.root.requestFullscreen(),
     }[event.key]);
@@ -103,7 +103,7 @@ class ClusterWatch {
     Object.assign(this.slider, { min: first_ms, max: last_ms, value: at_ms ?? last_ms });
     this.slider.style.setProperty("--mk-part", `${100 * (this.slider.value - first_ms) / length}%`);
     this.clock.textContent = isLive ? "live" : `${((last_ms - time_ms) / 1000).toFixed(1)} s ago`;
-    const marks = new Picture(1000), step = 1000 * STEP_MS / length;
+    const marks = new Picture(1000), step = 1000 * ROUND_MS / length;
     marks.path(alarming_ms.flatMap(at => ["M", 1000 * (at - first_ms) / length - step, 6, "h", 1.1 * step]), { stroke: "lost", stroke_width: 4 });
     patch(this.marks, marks.shapes);
     this.more.hidden = rows >= Math.min(MOST_ROWS, Math.max(partition_count, group_count));

@@ -3,7 +3,7 @@
 //     ( 1 )  ( 2 )  ( 3 )        the quorum
 //     ┌────┐ ┌────┐ ┌────┐       brokers
 //     orders-0  ♛ 2  ISR  ▢▢▢|   a row for each partition
-//     billing   ▷ a   ▷ b        groups: each member with its partitions
+//     billing   ▷ a   ▷ b        groups: each member with its partitions; beside the rows if there is room
 
 const ROW_TALL = 27, BROKER_TALL = 48, OWNED_TALL = 17, MAX_MEMBERS = 24, MAX_OWNED = 6;
 const PARTITION_STATES = [["offline"], ["under min ISR", "< min ISR"], ["under-replicated", "under-repl."]]; // as OF_PARTITIONS in alarms.py
@@ -11,9 +11,10 @@ const orUnknown = value => value === null ? "unknown" : thousands(value);
 
 function drawWatch(view, width) {
   const p = new Picture(width);
-  let y = 0;
-  for (const part of [watchQuorum, watchBrokers, watchPartitions, watchGroups]) p.group(() => { y = part(p, view, y); });
-  p.height = y;
+  const top = watchBrokers(p, view, watchQuorum(p, view));
+  const split = width >= 1000 && view.groups.length ? Math.round(width * 0.58) : 0; // a projector has no room for groups below
+  const bottom = watchPartitions(p, view, top, split || width);
+  p.height = Math.max(bottom, split ? watchGroups(p, view, top, split + 28, width) : watchGroups(p, view, bottom, 0, width));
   return p;
 }
 
@@ -44,24 +45,24 @@ function watchBrokers(p, { brokers, is_known }, top) {
   return top + rows * (BROKER_TALL + GAP);
 }
 
-function watchHeading(p, y, title, shown, count, note = "") {
-  const words = shown < count ? `${shown} of ${thousands(count)}` : count ? "" : "none";
-  p.text(0, y + 14, title, "ink", 12, { bold: 1 });
-  p.text(textWidth(title, 12, true) + 8, y + 14, words, "ink-2", 11);
-  p.text(p.width - 2, y + 14, note, "lost-text", 12, { bold: 1, text_anchor: "end" });
+function watchHeading(p, x, y, title, shown, count) {
+  const words = shown < count ? `the first ${shown} of ${thousands(count)}` : count ? "" : "none";
+  p.text(x, y + 14, title, "ink", 12, { bold: 1 });
+  p.text(x + textWidth(title, 12, true) + 8, y + 14, words, "ink-2", 11);
   return y + 22;
 }
 
-function watchPartitions(p, { partitions, partition_count, is_known }, top) {
-  let y = watchHeading(p, top, "partitions", partitions.length, partition_count, is_known ? "" : "no broker answers: last known state");
-  const isNarrow = p.width < 640, names = partitions.map(([, topic, index]) => `${topic}-${index}`);
-  const nameWide = Math.min(p.width * 0.24, Math.max(70, ...names.map(name => textWidth(name, 12, true)))) + 14;
+function watchPartitions(p, { partitions, partition_count, is_known }, top, right) {
+  let y = watchHeading(p, 0, top, "partitions", partitions.length, partition_count);
+  if (!is_known) p.text(right - 2, top + 14, "last known state", "lost-text", 12, { bold: 1, text_anchor: "end" });
+  const isNarrow = right < 600, names = partitions.map(([, topic, index]) => `${topic}-${index}`);
+  const nameWide = Math.min(right * 0.24, Math.max(70, ...names.map(name => textWidth(name, 12, true)))) + 14;
   const isrWide = Math.min(isNarrow ? 90 : 130, 26 + 21 * Math.max(0, ...partitions.map(row => row[5].length)));
   const idWide = textWidth(`${Math.max(0, ...partitions.map(row => row[3]))}`, 12, true);
   partitions.forEach(([rank, , , leader, epoch, replicas, isr, start, high], i) => p.group(() => {
     const line = y + 18, trouble = PARTITION_STATES[rank], stateWide = isNarrow ? 76 : 116;
     let x = nameWide;
-    p.line(0, y, p.width, y, { stroke: "line" });
+    p.line(0, y, right, y, { stroke: "line" });
     p.text(0, line, shortened(names[i], nameWide - 10, 12, true), is_known ? "ink" : "ink-3", 12, { bold: 1 });
     if (leader < 0) cross(p, x + 7, line - 4, 4.5); else crown(p, x + 7, line - 4, is_known ? "rule" : "edge");
     p.text(x + 18, line, leader < 0 ? "" : `${leader}`, "ink", 12, { bold: 1 });
@@ -71,17 +72,17 @@ function watchPartitions(p, { partitions, partition_count, is_known }, top) {
     drawIsr(p, { replicas: inSync }, x, line, isrWide);
     x += isrWide + 8;
     if (trouble) p.text(x, line, fitting(trouble, stateWide, 11, true), "lost-text", 11, { bold: 1 });
-    watchOffsets(p, x + stateWide, y + 4, start, high);
+    watchOffsets(p, x + stateWide, right, y + 4, start, high);
     y += ROW_TALL;
   }));
   return y + 6;
 }
 
 // The last committed offsets of a log, up to the post of its high watermark.
-function watchOffsets(p, x, y, start, high) {
+function watchOffsets(p, x, right, y, start, high) {
   const words = `HW ${orUnknown(high)}`, tall = 19;
-  p.text(p.width - 2, y + 14, fitting([words, high === null ? "?" : `${high}`], p.width - x, 11, true), high === null ? "ink-3" : "commit-text", 11, { bold: 1, text_anchor: "end" });
-  const cell = Math.max(CELL, textWidth(`${high}`, 11) + 7), post = p.width - Math.max(76, textWidth(words, 11, true) + 10);
+  p.text(right - 2, y + 14, fitting([words, high === null ? "?" : `${high}`], right - x, 11, true), high === null ? "ink-3" : "commit-text", 11, { bold: 1, text_anchor: "end" });
+  const cell = Math.max(CELL, textWidth(`${high}`, 11) + 7), post = right - Math.max(76, textWidth(words, 11, true) + 10);
   if (high === null || post - x < cell) return;
   const count = Math.min(Math.floor((post - x - 6) / cell), high - (start ?? high));
   for (let n = 1; n <= count; n++) {
@@ -92,23 +93,24 @@ function watchOffsets(p, x, y, start, high) {
   p.line(post, y - 2, post, y + tall + 2, { stroke: "commit", stroke_width: 2.6 });
 }
 
-function watchGroups(p, { groups, group_count }, top) {
-  let y = watchHeading(p, top, "groups", groups.length, group_count);
+function watchGroups(p, { groups, group_count }, top, left, right) {
+  const wide = right - left;
+  let y = watchHeading(p, left, top, "groups", groups.length, group_count);
   for (const { name, state, epoch, lag, members, unowned } of groups) p.group(() => {
-    const title = shortened(name, p.width * 0.35, 13, true), used = textWidth(title, 13, true) + 10;
+    const title = shortened(name, wide * 0.35, 13, true), lagWords = `lag ${orUnknown(lag)}`, lagWide = textWidth(lagWords, 13, true) + 16;
     const count = plural(members.length, "member") + (members.length > MAX_MEMBERS ? `, ${MAX_MEMBERS} shown` : "");
     const facts = state === null ? ["unknown: its coordinator does not answer", "unknown"] : [...(epoch === null ? [] : [`${state} · ${count} · epoch ${epoch}`]), `${state} · ${count}`, state];
-    p.line(0, y, p.width, y, { stroke: "line" });
-    p.text(0, y + 19, title, "ink", 13, { bold: 1 });
-    p.text(used, y + 19, fitting(facts, p.width - used - 110, 12), state === null ? "lost-text" : "ink-2", 12);
-    p.text(p.width - 2, y + 19, `lag ${orUnknown(lag)}`, "read-text", 13, { bold: 1, text_anchor: "end" });
+    p.line(left, y, right, y, { stroke: "line" });
+    p.text(left, y + 19, title, "ink", 13, { bold: 1 });
+    p.text(right - lagWide, y + 19, fitting(facts, wide - textWidth(title, 13, true) - lagWide - 16, 12), state === null ? "lost-text" : "ink-2", 12, { text_anchor: "end" });
+    p.text(right - 2, y + 19, lagWords, "read-text", 13, { bold: 1, text_anchor: "end" });
     y += 28;
     const tags = [...members.slice(0, MAX_MEMBERS), ...(unowned.length ? [[null, unowned]] : [])];
-    const columns = Math.max(1, Math.floor(p.width / 195)), w = (p.width + GAP) / columns - GAP;
+    const columns = Math.max(1, Math.floor(wide / 195)), w = (wide + GAP) / columns - GAP;
     for (let first = 0; first < tags.length; first += columns) {
       const row = tags.slice(first, first + columns);
       const h = 30 + OWNED_TALL * Math.min(MAX_OWNED, Math.max(1, ...row.map(([, owned]) => owned.length)));
-      row.forEach((each, i) => watchMember(p, { x: i * (w + GAP), y, w, h }, each, state !== null));
+      row.forEach((each, i) => watchMember(p, { x: left + i * (w + GAP), y, w, h }, each, state !== null));
       y += h + 8;
     }
   });

@@ -20,7 +20,7 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
-from minikafka.viz.engine import run, still
+from minikafka.viz.engine import WIDGETS, run, still
 from minikafka.viz.forks import Forks
 from minikafka.viz.replay import (
     Act,
@@ -35,7 +35,6 @@ from minikafka.viz.replay import (
 from minikafka.viz.scene import Price
 from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.twins import sides_of
-from minikafka.viz.widgets.base import HERE
 from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 
 
@@ -133,4 +132,4 @@ class TwoTheatres(Stage, files="two_theatres"):
         return {"stories": self.stories, "names": self.names, "time": self.at_ms * 1_000}
 
 
-TwoTheatres._css += (HERE / "theatre.css").read_text(encoding="utf-8")  # the shared controls
+TwoTheatres._css += (WIDGETS / "theatre.css").read_text(encoding="utf-8")  # the shared controls

@@ -1,0 +1,74 @@
+"""The page of `minikafka watch`, the widget, and the metrics of `minikafka cluster`."""
+
+import subprocess
+import sys
+import threading
+from random import Random
+from urllib.error import HTTPError
+from urllib.request import urlopen
+
+import pytest
+
+import minikafka as mk
+from minikafka import alarms
+from minikafka.bench.cluster_servers import Cluster
+from tests.viz.conftest import browser  # noqa: F401
+
+from .watching import eventually, kill_the_controller_under_a_page, scrape, watching
+
+pytest.importorskip("starlette", reason="needs the rest extra")
+
+
+def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):  # noqa: F811
+    page, errors = browser.new_page(), []
+    page.on("pageerror", errors.append)
+    with Cluster(tmp_path, offsets_topic_num_partitions="3") as cluster:
+        kill_the_controller_under_a_page(cluster, page)
+    assert not errors
+
+
+def test_a_bad_query_is_explained():
+    with mk.local_broker() as broker, watching(broker.address) as url:
+        with pytest.raises(HTTPError) as caught:
+            urlopen(f"{url}/view?rows=many", timeout=30)
+        with caught.value as response:
+            assert (response.code, b"whole numbers" in response.read()) == (400, True)
+
+
+def test_the_widget_follows_the_cluster_until_it_is_closed():
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka.viz import ClusterWatch
+
+    with mk.local_broker() as broker, mk.Admin(broker.address) as admin:
+        widget = ClusterWatch(broker.address, filter="ord")
+        admin.create_topics([mk.NewTopic("orders"), mk.NewTopic("notes")])
+        eventually(lambda: "orders-0: leader 1, ISR 1, HW 0" in widget.text())
+        assert "notes" not in widget.svg()
+        assert widget.alarms["ActiveControllerCount"] == 1
+        widget.close()
+        eventually(lambda: repr(widget) not in [each.name for each in threading.enumerate()])
+        widget.open()
+        widget.query = {"at_ms": None, "text": "", "rows": 8}
+        eventually(lambda: "notes-0" in widget.text())
+        widget.close()
+
+
+def test_each_node_of_a_cluster_serves_the_alarms_of_its_role(tmp_path, call):
+    pytest.importorskip("prometheus_client", reason="needs the metrics extra")
+    first = Random().randrange(15_000, 19_000, 10)
+    start = ["cluster", "--data", str(tmp_path), "--brokers=1", "--controllers=1", "--dedicated"]
+    start += [f"--base-port={first}"]
+    taken = call(*start, f"--metrics-port={first + 1}")
+    assert taken.code == 2 and "choose another --metrics-port" in taken.errors
+    command = [sys.executable, "-m", "minikafka", *start, f"--metrics-port={first + 2}"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as running:
+        try:
+            lines = [running.stdout.readline() for _ in range(3)]
+            broker, controller = (scrape(line.split()[-1]) for line in lines[:2])
+        finally:
+            running.terminate()
+    assert broker["kafka_server_replicamanager_underreplicatedpartitions"] == 0
+    assert broker["kafka_server_replicamanager_isrshrinks_total"] == 0
+    assert controller["kafka_controller_kafkacontroller_activecontrollercount"] == 1
+    assert controller["kafka_controller_controllerstats_uncleanleaderelections_total"] == 0
+    assert alarms.OFFLINE.metric not in broker and alarms.UNDER_MIN_ISR.metric not in controller
