@@ -3,7 +3,7 @@
     python tools/size.py [FOLDER …]      (default: minikafka tests)
 
 Only code is counted, so that nobody cuts an explanation to save a line. A line counts if it has a
-token other than a comment or a docstring. The package's folders are also added up as three parts,
+token other than a comment or a docstring. The package's folders are also added up as four parts,
 and its JavaScript and CSS are counted separately.
 """
 
@@ -21,6 +21,7 @@ MECHANISMS = {
     *("broker", "consumer", "controller", "group", "log", "metadata", "producer", "raft"),
     *("replica", "coordinator", "transaction"),
 }
+APPLICATIONS = {"connect", "streams", "web"}
 TOOLS = {"bench", "cli", "lab", "testing", "viz"}
 """The other folders carry the mechanisms: wire, records, drivers, the clients' base and admin."""
 
@@ -68,15 +69,17 @@ def sizes(root: Path) -> Counter[str]:
 
 
 def parts(counts: Counter[str]) -> dict[str, int]:
-    """The package's folders, added up as three parts."""
+    """The package's folders, added up as four parts."""
     by_name = {Path(folder).name: count for folder, count in counts.items()}
     rules = by_name["rules"]
     mechanisms = sum(by_name[name] for name in MECHANISMS)
     tools = sum(by_name[name] for name in TOOLS)
-    rest = counts.total() - rules - mechanisms
+    applications = sum(by_name[name] for name in APPLICATIONS)
+    rest = counts.total() - rules - mechanisms - applications
     return {
         "the rules": rules,
         "Kafka's mechanisms": mechanisms,
+        "Streams, Connect and the HTTP servers": applications,
         f"the rest: {rest - tools:,} carry the mechanisms, {tools:,} are tools": rest,
     }
 
