@@ -42,6 +42,7 @@ from typing import NamedTuple
 from minikafka.client.arguments import TopicPartition
 from minikafka.ruleset import OUR_RULES, RuleSet
 from minikafka.wire.errors import MalformedFrame
+from minikafka.wire.messages import common
 from minikafka.wire.messages.consumer_protocol import (
     ConsumerProtocolAssignment,
     ConsumerProtocolSubscription,
@@ -290,10 +291,7 @@ def assignment_bytes(partitions: Iterable[TopicPartition]) -> bytes:
 
 
 def by_topic(partitions: Iterable[TopicPartition]) -> list[TopicPartitions]:
-    topics: dict[str, list[int]] = {}
-    for topic, partition in partitions:
-        topics.setdefault(topic, []).append(partition)
-    return [TopicPartitions(topic, indexes) for topic, indexes in topics.items()]
+    return [TopicPartitions(*each) for each in common.by_topic(partitions)]
 
 
 def flat(topics: Iterable[TopicPartitions]) -> list[TopicPartition]:

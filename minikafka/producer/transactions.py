@@ -36,6 +36,7 @@ from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import add_partitions_to_txn, txn_offset_commit
 from minikafka.wire.messages.add_offsets_to_txn import AddOffsetsToTxnRequest
+from minikafka.wire.messages.common import by_topic
 from minikafka.wire.messages.end_txn import EndTxnRequest
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 
@@ -112,18 +113,16 @@ class TransactionalSender(SenderNode):
         """`member` is a consumer's GroupMetadata."""
         self._resumes("send_offsets_to_transaction")  # a retry sends them again: they may differ
         self._require_transaction("send_offsets_to_transaction")
-        topics: dict[str, list[Any]] = {}
-        for (topic, index), each in offsets.items():
-            topics.setdefault(topic, []).append(
-                txn_offset_commit.TxnOffsetCommitRequestPartition(
-                    index, each.offset, each.leader_epoch, each.metadata
-                )
-            )
+        row = txn_offset_commit.TxnOffsetCommitRequestPartition
+        topics = by_topic(
+            (topic, row(index, each.offset, each.leader_epoch, each.metadata))
+            for (topic, index), each in offsets.items()
+        )
         group_id, (name, producer_id, epoch) = member.group_id, self._ids
         body = txn_offset_commit.TxnOffsetCommitRequest(
             name, group_id, producer_id, epoch,
             member.generation_id, member.member_id, member.group_instance_id,
-            [txn_offset_commit.TxnOffsetCommitRequestTopic(*each) for each in topics.items()],
+            [txn_offset_commit.TxnOffsetCommitRequestTopic(*each) for each in topics],
         )  # fmt: skip
         group = self._groups.setdefault(group_id, Coordinator(self, group_id))
         steps = [Step(group, body, _ignore)]
@@ -232,12 +231,7 @@ class TransactionalSender(SenderNode):
         if not new:
             super()._send_due(now)
         elif not self._steps:
-            topics: dict[str, list[int]] = {}
-            for topic, index in new:
-                topics.setdefault(topic, []).append(index)
-            listed = [
-                add_partitions_to_txn.AddPartitionsToTxnTopic(*each) for each in topics.items()
-            ]
+            listed = [add_partitions_to_txn.AddPartitionsToTxnTopic(*it) for it in by_topic(new)]
             body = add_partitions_to_txn.AddPartitionsToTxnRequest([], *self._ids, listed)
             self._steps.append(Step(self._coordinator, body, lambda _: self._added.update(new)))
 

@@ -67,8 +67,9 @@ if TYPE_CHECKING:
     from minikafka.consumer.consumer import Consumer
     from minikafka.producer.producer import Producer
     from minikafka.program import Program
+    from minikafka.simulator.clusters import NodeLayout
     from minikafka.simulator.process import Process
-    from minikafka.simulator.snapshot import NodeLayout, Snapshot
+    from minikafka.simulator.snapshot import Snapshot
 
 
 _SCHEDULED_CALL = object()
@@ -212,20 +213,9 @@ class Simulator:
 
         Returns their machines when the cluster is ready, brokers first.
         """
-        from minikafka.simulator.snapshot import NodeLayout
+        from minikafka.simulator.clusters import numbered
 
-        for kind, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
-            if type(count) is not int or count < least:
-                raise ValueError(f"{kind} must be an integer of at least {least}, not {count!r}")
-        if len(racks) > brokers:
-            raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
-        racked = dict(enumerate(racks, 1))
-        nodes = [
-            NodeLayout(n, racked.get(n), True, n <= 3 and not controllers)
-            for n in range(1, brokers + 1)
-        ]
-        nodes += [NodeLayout(brokers + n + 1, None, False, True) for n in range(controllers)]
-        return self._start_cluster(nodes, name, configs)
+        return self._start_cluster(numbered(brokers, controllers, racks), name, configs)
 
     def cluster_like(
         self, source: Snapshot | Admin | FilePath | str, topics: Iterable[str] = (), name: str = ""
@@ -252,36 +242,15 @@ class Simulator:
 
     @recorded
     def _start_cluster(
-        self, nodes: Sequence[NodeLayout], name: str, given: dict[str, Any]
+        self, nodes: Sequence[NodeLayout], name: str, configs: dict[str, Any]
     ) -> list[SimulatedBroker]:
-        from minikafka.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
-        from minikafka.broker.settings.config import BrokerConfig
-        from minikafka.broker.settings.listeners import Endpoint, Listener
-        from minikafka.raft.config import QuorumConfig
-        from minikafka.wire.types import random_uuid, uuid_text
+        from minikafka.simulator.clusters import members
 
         if not isinstance(name, str) or not (name == "" or name.isalnum()):
             raise ValueError(f"name must have only letters and digits, not {name!r}")
-        brokers, configs = sum(node.is_broker for node in nodes), dict(given)
-        configs.setdefault("offsets_topic_replication_factor", min(brokers, 3))
-        configs.setdefault("transaction_state_log_replication_factor", min(brokers, 3))
-        prefix = name and f"{name}-"
-        voters = fixed_voters(
-            {it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller}
-        )
-        cluster_id = uuid_text(random_uuid(self.random_for(f"{prefix}cluster")))
-        quorum_keys = configs.keys() & QuorumConfig.DEFAULTS.keys()
-        quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
-        hosts = []
-        for node in nodes:
-            rack = {} if node.rack is None else {"broker_rack": node.rack}
-            config = BrokerConfig.of(node_id=node.id, **rack, **configs)
-            at = Endpoint("", 9093)
-            own = (Listener(CONTROLLER, at, at),) if node.is_controller else ()
-            membership = Membership(
-                voters, own, node.is_broker, cluster_id=cluster_id, quorum=quorum
-            )
-            hosts.append(self._member(prefix + node.name, config, membership))
+        hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
+        for member in members(nodes, prefix, configs, self.random_for(f"{prefix}cluster")):
+            hosts.append(self._member(*member))
             hosts[-1].cluster = name
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(

@@ -21,6 +21,9 @@ from minikafka.admin import Admin
 from minikafka.admin.answers import ConfigEntry, ConfigSource, TopicDescription
 from minikafka.config import most_similar
 from minikafka.log.config import LogConfig
+from minikafka.simulator.clusters import NodeLayout
+
+__all__ = ["FAILURE_CONFIGS", "FAST_FAILOVER", "NodeLayout", "Snapshot", "TopicLayout"]
 
 MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
 
@@ -50,18 +53,6 @@ TOPIC_CONFIGS = (
     "retention.bytes",
     "max.message.bytes",
 )
-
-
-@dataclass(frozen=True)
-class NodeLayout:
-    id: int
-    rack: str | None = None
-    is_broker: bool = True
-    is_controller: bool = False
-
-    @property
-    def name(self) -> str:
-        return f"{'broker' if self.is_broker else 'controller'}-{self.id}"
 
 
 @dataclass(frozen=True)

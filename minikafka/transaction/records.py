@@ -10,13 +10,14 @@ The format matches Apache Kafka 4.3, so a partition can move between its brokers
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from struct import Struct as Layout
 from typing import Any, NamedTuple
 
 from minikafka.coordinator.shard import UnknownType
 from minikafka.record.builder import BatchBuilder
 from minikafka.wire.errors import MalformedFrame
+from minikafka.wire.messages.common import by_topic
 from minikafka.wire.schema import Message, Struct, decode, encode
 from minikafka.wire.types import array, int8, int16, int32, int64, joined, string
 
@@ -71,14 +72,6 @@ class Transaction(NamedTuple):
     """The producer's transaction version: 2 if it follows KIP-890."""
     last_epoch: int = -1
     """The epoch with which the producer may repeat an InitProducerId. It is not stored."""
-
-
-def by_topic(partitions: Iterable[TopicPartition]) -> list[tuple[str, list[int]]]:
-    """Each topic with its partitions, as the messages list them."""
-    topics: dict[str, list[int]] = {}
-    for topic, index in partitions:
-        topics.setdefault(topic, []).append(index)
-    return list(topics.items())
 
 
 def build_batch(records: Sequence[Transaction], timestamp: int, version: int = 1) -> bytes:

@@ -18,13 +18,14 @@ from typing import Any
 from minikafka.coordinator.context import CoordinatorContext, Reply
 from minikafka.node import MS
 from minikafka.peers import Peers
-from minikafka.transaction.records import TopicPartition, Transaction, by_topic
+from minikafka.transaction.records import TopicPartition, Transaction
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.add_partitions_to_txn import (
     AddPartitionsToTxnRequest,
     AddPartitionsToTxnTopic,
     AddPartitionsToTxnTransaction,
 )
+from minikafka.wire.messages.common import by_topic
 from minikafka.wire.messages.write_txn_markers import (
     WritableTxnMarker,
     WritableTxnMarkerTopic,

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.coordinator.coordinator import gather
 from minikafka.node import Request
-from minikafka.transaction.records import by_topic
 from minikafka.transaction.shard import Shard
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.messages.common import by_topic
 from minikafka.wire.messages.describe_transactions import (
     DescribeTransactionsResponse,
     TopicData,

@@ -1,0 +1,57 @@
+"""The names, configs and roles of the nodes of a simulated cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from random import Random
+from typing import Any
+
+from minikafka.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
+from minikafka.broker.settings.config import BrokerConfig
+from minikafka.broker.settings.listeners import Endpoint, Listener
+from minikafka.raft.config import QuorumConfig
+from minikafka.wire.types import random_uuid, uuid_text
+
+
+@dataclass(frozen=True)
+class NodeLayout:
+    id: int
+    rack: str | None = None
+    is_broker: bool = True
+    is_controller: bool = False
+
+    @property
+    def name(self) -> str:
+        return f"{'broker' if self.is_broker else 'controller'}-{self.id}"
+
+
+def numbered(brokers: int, controllers: int, racks: Sequence[str]) -> list[NodeLayout]:
+    """The nodes for `Simulator.cluster`."""
+    for kind, count, least in ("brokers", brokers, 1), ("controllers", controllers, 0):
+        if type(count) is not int or count < least:
+            raise ValueError(f"{kind} must be an integer of at least {least}, not {count!r}")
+    if len(racks) > brokers:
+        raise ValueError(f"there are {len(racks)} racks for {brokers} brokers")
+    rack_of, voting = dict(enumerate(racks, 1)), 0 if controllers else 3
+    nodes = [NodeLayout(id, rack_of.get(id), True, id <= voting) for id in range(1, brokers + 1)]
+    return nodes + [NodeLayout(brokers + n + 1, None, False, True) for n in range(controllers)]
+
+
+def members(
+    nodes: Sequence[NodeLayout], prefix: str, given: Mapping[str, Any], random: Random
+) -> Iterator[tuple[str, BrokerConfig, Membership]]:
+    """What each node starts with. `given` has configs of brokers and of the quorum."""
+    replicas, configs = min(3, sum(node.is_broker for node in nodes)), dict(given)
+    configs.setdefault("offsets_topic_replication_factor", replicas)
+    configs.setdefault("transaction_state_log_replication_factor", replicas)
+    voters = fixed_voters({it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller})
+    cluster_id = uuid_text(random_uuid(random))
+    quorum_keys = configs.keys() & QuorumConfig.DEFAULTS.keys()
+    quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
+    for node in nodes:
+        rack = {} if node.rack is None else {"broker_rack": node.rack}
+        at = Endpoint("", 9093)
+        own = (Listener(CONTROLLER, at, at),) if node.is_controller else ()
+        membership = Membership(voters, own, node.is_broker, cluster_id=cluster_id, quorum=quorum)
+        yield prefix + node.name, BrokerConfig.of(node_id=node.id, **rack, **configs), membership
