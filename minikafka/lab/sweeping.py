@@ -181,8 +181,10 @@ class _Stopwatch:
             created.send = partial(self._send, sim, created.send)  # type: ignore[method-assign]
             return created
 
-        def process(program: Program[Any], name: str | None = None) -> Any:
-            started = start(program, name)
+        def process(
+            program: Program[Any], name: str | None = None, cluster: str | None = None
+        ) -> Any:
+            started = start(program, name, cluster)
             started.program = partial(self._run, program)  # it is called when time advances
             return started
 

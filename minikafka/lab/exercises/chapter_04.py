@@ -105,7 +105,7 @@ def _send_two(
 ) -> Shop:
     """Send an order, and call `second` later. The order must be acknowledged in time."""
     shop = Shop(rules, partitions=2)
-    sizes = {"batch_size": 200, "buffer_memory": 300}
+    sizes: dict[str, Any] = {"batch_size": 200, "buffer_memory": 300}
     till = shop.sim.producer(client_id="till", linger_ms=linger_ms, **sizes)
     till.partitions_for("orders")
     shop.begin()

@@ -93,7 +93,7 @@ EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal
 # --- the stories for the learner's rule (harm.py) ---
 
 
-def _fetch(rules: Replaced, size_bytes: int, *, is_closed: bool = False, **configs: int) -> Shop:
+def _fetch(rules: Replaced, size_bytes: int, *, is_closed: bool = False, **configs: Any) -> Shop:
     """The log has an order of this size. Poll for it, for at most 300 ms."""
     shop = Shop(rules, configs={"segment.ms": 1})
     till = shop.sim.producer(client_id="till")

@@ -71,6 +71,7 @@ def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool)
         if record.offset == order:
             raise _Crash
 
+    configs: dict[str, Any]
     configs = {"enable_auto_commit": False, "auto_offset_reset": "earliest", "max_poll_records": 5}
     for function in (bill_or_crash, bill):
         with suppress(_Crash), sim.consumer(group_id="billing", **configs) as consumer:

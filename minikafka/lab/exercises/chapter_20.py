@@ -58,7 +58,7 @@ def _times_ms(limit: Callable[[Admin], None]) -> dict[str, float]:
     ):
         began = sim.now
         long = 250 * HOUR_MS
-        long_timeouts = {
+        long_timeouts: dict[str, Any] = {
             "request_timeout_ms": long,
             "delivery_timeout_ms": 2 * long,
             "max_block_ms": long,
