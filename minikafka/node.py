@@ -171,6 +171,9 @@ class Node:
     on_bug: Callable[[Message, Exception], None] | None = None
     """Closes the connection of a request whose handling has raised. Set by the socket driver."""
 
+    resets_connections = False
+    """Whether closing a connection discards its unsent bytes. Otherwise TCP still sends them."""
+
     compression_type = "none"
     compressed_bytes = 0
     """Reports how many bytes a codec has compressed. The simulator needs it, because no message

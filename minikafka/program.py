@@ -325,6 +325,15 @@ class AsyncProducer(_Client, Producer):
         if error is not None:
             raise error
 
+    def send_only_while(self, condition: Callable[[], bool]) -> None:
+        """Check `condition` before each request. Once it is false, all records fail.
+
+        A program with a lease needs this, because after a pause its producer may run before it.
+        From now on, closing a new connection also discards the requests that TCP has not sent.
+        """
+        self._node.resets_connections = self.config.acks != 0
+        self._node.may_send = condition
+
     def begin_transaction(self) -> None:
         """Like `Producer.begin_transaction`. It never waits, so it needs no `await`."""
         if self._app is not None:

@@ -24,6 +24,8 @@ from minikafka.connect.schema import Schema
 if TYPE_CHECKING:
     from minikafka.program import App
 
+NO_LEASE = "the worker has lost contact with its group, so another one may have taken over"
+
 
 class RetriableError(Exception):
     """The other system is unavailable.
@@ -75,6 +77,7 @@ class Context:
         self.all_offsets = all_offsets
         """Returns the partitions and current offsets of all sources in the worker's group."""
         self.rejected: list[tuple[Record, Exception]] = []
+        self.has_lease: Callable[[], bool] = lambda: True
 
     def offset(self, source_partition: Mapping[str, Any]) -> Mapping[str, Any] | None:
         """The offset that was stored for this source partition when the task started."""
@@ -90,6 +93,15 @@ class Context:
         if all(any(part[0] == "." for part in path.relative_to(root).parts) for root in roots):
             raise PermissionError(f"{name} is hidden: add it to the worker's allowed.paths")
         return path
+
+    def require_lease(self) -> None:
+        """Raise RetriableError if another worker may have this task by now. Works in any thread.
+
+        A sink calls it before it commits a transaction. It then holds its locks, so a successor
+        can only write after it.
+        """
+        if not self.has_lease():
+            raise RetriableError(NO_LEASE)
 
     def reject(self, record: Record, error: Exception) -> None:
         """Report a bad record. `errors.tolerance` applies after `put` or `poll` has returned."""

@@ -166,24 +166,28 @@ class Store:
                     raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, f"cannot read {partition}")
                 await self.app.sleep(2)
 
-    async def write(self, topic: str, changes: Mapping[Any, object]) -> int:
+    async def write(self, topic: str, changes: Mapping[Any, object], by: Any = None) -> int:
         """Write values by key, wait for their acknowledgement, and return the last offset."""
         offset = -1
-        for future in [await self.send(topic, key, value) for key, value in changes.items()]:
+        for future in [await self.send(topic, key, value, by) for key, value in changes.items()]:
             offset = (await future.result(TIMEOUT_MS)).offset
         return offset
 
-    async def send(self, topic: str, key: str | bytes, value: object) -> Any:
+    async def send(self, topic: str, key: str | bytes, value: object, by: Any = None) -> Any:
+        """`by` is a producer to use instead of the worker's."""
         data = None if value is None else to_json(value)
-        return await self.producer.send(topic, data, key.encode() if isinstance(key, str) else key)
+        key = key.encode() if isinstance(key, str) else key
+        return await (by or self.producer).send(topic, data, key)
 
-    async def write_offsets(self, name: str, offsets: Iterable[tuple[Any, Any]]) -> None:
+    async def write_offsets(
+        self, name: str, offsets: Iterable[tuple[Any, Any]], by: Any = None
+    ) -> None:
         """Store pairs of source partition and offset."""
         known, changes = self.offsets.get(name, {}), {}
         for partition, offset in offsets:
             entry = known.get(to_json(partition))  # Kafka may have ordered its fields differently
             changes[entry.record.key if entry else to_json([name, partition])] = offset
-        await self.write(self.config.offset_storage_topic, changes)
+        await self.write(self.config.offset_storage_topic, changes, by)
 
     def offsets_of(self, name: str) -> list[tuple[Any, Any]]:
         entries = self.offsets.get(name, {})

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
-from minikafka.connect.connector import Context, Record, RetriableError, Sink, Source
+from minikafka.connect.connector import NO_LEASE, Context, Record, RetriableError, Sink, Source
 from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.store import create_topic, to_json
@@ -57,8 +57,15 @@ class Task:
 
     async def run(self, app: App) -> None:
         while not self.is_stopping and self.state != "FAILED":
+            await app.until(lambda: self.is_stopping or self.has_lease())
+            if self.is_stopping:
+                return
             attempt = app.spawn(self._attempt)  # a child, so that its clients are closed
-            await app.until(lambda: not attempt.alive)  # noqa: B023
+            await app.until(lambda: not (attempt.alive and self.has_lease()))  # noqa: B023
+            if attempt.alive:
+                self.state, self.trace = "RESTARTING", NO_LEASE
+                attempt.cancel()
+                await app.until(lambda: not attempt.alive)  # noqa: B023
             if self.state == "RESTARTING":
                 self.retry_ms = min(self.retry_ms, self.setup.common.errors_retry_delay_max_ms)
                 await app.until(lambda: self.is_stopping, self.retry_ms)
@@ -68,7 +75,7 @@ class Task:
         try:
             self.setup.check()  # the worker that accepted it may have other plugins
             await self.store.catch_up()
-            if not await self.may_work(app):
+            if self.is_stopping:
                 return
             loop = (SourceLoop if issubclass(self.setup.plugin, Source) else SinkLoop)(self, app)
             try:
@@ -92,11 +99,6 @@ class Task:
         text = "".join(traceback.format_exception(error)) if in_full else text
         return self.setup.passwords.hide(text)[:20_000].encode(errors="replace").decode()
 
-    async def may_work(self, app: App) -> bool:
-        """Wait until the worker is sure that this task is still its own. False means stop."""
-        await app.until(lambda: self.is_stopping or self.has_lease())
-        return not self.is_stopping
-
 
 class Loop:
     """What the two loops have in common. Each attempt has a new loop and a new connector."""
@@ -107,6 +109,7 @@ class Loop:
         offsets = self.store.offsets_of(task.name)
         share = task.number, self.setup.task_count
         self.context = Context(task.name, *share, offsets, directories, self.store.all_offsets)
+        self.context.has_lease = task.has_lease
         self.connector: Any = self.setup.plugin(self.setup.config, self.context, app)
         self.producer: AsyncProducer | None = None
         self._committed_ms = app.now_ms
@@ -127,6 +130,7 @@ class Loop:
         # A record that expired would leave a gap before later ones, so none ever expires.
         configs = {"delivery_timeout_ms": (1 << 31) - 1, **self.setup.clients["producer"]}
         self.producer = self.app.producer(**configs)
+        self.producer.send_only_while(self.task.has_lease)
         return self.producer
 
     def must_commit(self, is_idle: bool) -> bool:
@@ -158,16 +162,22 @@ class SourceLoop(Loop):
     def __init__(self, task: Task, app: App) -> None:
         super().__init__(task, app)
         self._producer = self.new_producer()
+        # A late offset would replace a successor's, so it needs the lease too.
+        self._offset_writer = app.producer(linger_ms=0)
+        self._offset_writer.send_only_while(task.has_lease)
         self._unacknowledged: deque[tuple[Record, Any]] = deque()
         self._offsets: dict[bytes, tuple[Any, Any]] = {}  # of the records since the last commit
         self._partition: tuple[Any, bytes] = (None, b"")  # the latest one, and its JSON
         self._has_news = False
 
+    async def stop(self) -> None:
+        await self._offset_writer.close(0)
+        await super().stop()
+
     async def run(self) -> None:
-        while await self.task.may_work(self.app):
+        while not self.task.is_stopping:
             records = await self.connector.poll()
             rejected = {id(record): error for record, error in self.context.rejected}
-            await self.app.until(self.task.has_lease)
             for record in records:
                 if error := (rejected and rejected.get(id(record))) or await self._send(record):
                     if self.setup.common.errors_tolerance != "all":
@@ -243,10 +253,8 @@ class SourceLoop(Loop):
             if error.code not in TOO_LARGE:
                 raise
         self._take_acknowledged()
-        if not await self.task.may_work(self.app) and not self.task.has_lease():
-            raise RetriableError("another worker may have taken over, so no offsets are stored")
         offsets = [(partition, dict(offset)) for partition, offset in self._offsets.values()]
-        await self.store.write_offsets(self.task.name, offsets)
+        await self.store.write_offsets(self.task.name, offsets, self._offset_writer)
         self._offsets.clear()
 
     async def _commit(self) -> None:
@@ -269,7 +277,7 @@ class SinkLoop(Loop):
         self._discovery_ms = 0.0
 
     async def run(self) -> None:
-        while await self.task.may_work(self.app):
+        while not self.task.is_stopping:
             if self.app.now_ms >= self._discovery_ms:
                 await self._discover()
             if not self._consumer.assignment():
@@ -331,7 +339,7 @@ class SinkLoop(Loop):
         self, records: list[Record], originals: dict[Any, Any], done: Sequence[ConsumerRecord]
     ) -> None:
         if records:
-            await self.app.until(self.task.has_lease)
+            self.context.require_lease()
             await self.connector.put(records)
         for record, error in self.context.rejected:
             await self._reject(originals[id(record)], error, "TASK_PUT")
@@ -372,6 +380,7 @@ class SinkLoop(Loop):
 
     async def _commit(self) -> None:
         if self._offsets:
+            self.context.require_lease()
             await self.connector.flush()
             if self.producer is not None:
                 await self.producer.flush()

@@ -11,7 +11,8 @@ When a worker dies, the group assigns its slots to the others.
 
 **Leases.** A worker that was paused or cut off may have lost its slots without knowing it. It
 therefore commits to the group regularly, which only a member can do. Each commit is a lease for
-one session timeout, and tasks work only during a lease.
+nine tenths of a session timeout. When it ends, the tasks drop their unsent records and close their
+connections, so that no old record follows the newer ones of a successor.
 
 Differs: Kafka's workers have their own group protocol, which balances the tasks exactly and moves
 only some of them. Here all tasks restart in a rebalance. The two kinds of worker cannot be mixed.
@@ -209,7 +210,7 @@ class Member:
 
         def on_answer(offsets: object, error: KafkaError | None) -> None:
             if error is None:
-                self._lease_ms = max(self._lease_ms, now_ms + session_ms)
+                self._lease_ms = max(self._lease_ms, now_ms + session_ms * 0.9)
 
         if self._slots and now_ms >= self._renewed_ms + session_ms / 4:
             self._renewed_ms = now_ms

@@ -73,6 +73,7 @@ class SenderNode(ClientNode):
         """Set when this producer can never send again."""
         self.failure: KafkaError | None = None
         """The first error of a record, until the `flush` of a program has raised it."""
+        self.may_send: Callable[[], bool] | None = None
         self.turn_wanted = False
         """Set when `append` has made a batch ready, or due earlier than planned."""
         self._pending_callbacks: dict[object, None] = {}  # batches and calls with callbacks to run
@@ -263,6 +264,9 @@ class SenderNode(ClientNode):
         self.turn_wanted = False
         accumulator = self.accumulator
         busy = accumulator.busy
+        if busy and self.may_send is not None and not self.may_send():
+            why = f"{self.name} has lost its permission to send"
+            self._fail_fatally(now, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why))
         if busy:
             if accumulator.expiry_at <= now:
                 for batch in accumulator.expired(now):

@@ -25,6 +25,7 @@ import os
 import select
 import signal
 import socket
+import struct
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -171,6 +172,13 @@ MSG_MORE = getattr(socket, "MSG_MORE", 0)
 
 CONNECTING = (0, errno.EINPROGRESS, errno.EWOULDBLOCK) if IS_WINDOWS else (0, errno.EINPROGRESS)
 """The results of `connect_ex` that are not failures."""
+
+
+def reset_on_close(sock: socket.socket) -> None:
+    """Discard the unsent bytes when the socket is closed, or its process is killed."""
+    with suppress(OSError):  # the peer may have reset it already
+        linger = struct.pack("HH" if IS_WINDOWS else "ii", 1, 0)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
 
 
 def sendmsg_of(sock: socket.socket) -> Callable[[list[Any], tuple[()], int], int]:

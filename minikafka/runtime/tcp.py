@@ -71,6 +71,7 @@ from minikafka.runtime.system import (
     WRITE,
     monotonic,
     open_poller,
+    reset_on_close,
     wakeup_pair,
 )
 from minikafka.trace import NO_CAUSE, Trace
@@ -615,6 +616,8 @@ class Driver:
             self._connector.poll(now)
         elif (opened := self._connector.answered(number, now)) is not None:
             opening, sock = opened
+            if self.node.resets_connections:
+                reset_on_close(sock)
             connection = Connection(sock, opening.channel, FrameReader(MAX_FRAME_BYTES))
             connection.client = ClientConnection(opening.channel)
             self._admit(connection, now)

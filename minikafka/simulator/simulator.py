@@ -377,7 +377,7 @@ class Simulator:
         """Block all messages between two nodes or processes, given by name, until `heal`.
 
         As with TCP, the nodes are not notified, and connections stay open. Messages sent in the
-        meantime arrive afterwards, unless their sender has closed the connection. A name that no
+        meantime arrive afterwards, even if their sender has closed the connection. A name that no
         node has yet causes a warning.
         """
         for name in source, target:
@@ -708,6 +708,8 @@ class Simulator:
             other, direction = path.client, path.to_client
         cause = self.trace.cause if self.trace is not None else NO_CAUSE
         closed = Closed(channel, reason)
+        if by.node.resets_connections and (held := self.network.held.get((by.place, other.place))):
+            held[:] = [each for each in held if not path.carries(each[1], channel)]
         if not self._hold(by.place, other, closed, cause):
             self.push(direction.arrival(self.now, 0), other.deliver, closed, cause)
 

@@ -31,7 +31,7 @@ def outside():
         async def poll(self):
             await self.app.sleep(200)
             task, numbers = self.context.task, range(self.next, system.count)[:5]
-            self.next += len(numbers)
+            system.polled = self.next = self.next + len(numbers)
             return [
                 Record(
                     "numbers",
@@ -156,6 +156,48 @@ def run_with_faults(seed):
 @pytest.mark.parametrize("seed", [1, 2])
 def test_faults_lose_no_record(seed):
     run_with_faults(seed)
+
+
+@pytest.mark.parametrize("fault", ["cut", "cut and kill", "pause"])
+def test_no_old_record_or_offset_follows_those_of_a_successor(fault):
+    (sim, (broker,)), system = cluster(), outside()
+    source = {"connector.class": "Numbers", "producer.override.linger.ms": 100}
+    workers = [start(sim, system, {"n": source}, name) for name in "ab"]
+    system.count = 1
+    sim.run(8_000)
+    owner = workers[0][0].connectors.status("n")["tasks"][0]["worker_id"]
+    process = workers["ab".index(owner)][1]
+    system.count = 2
+    if fault == "pause":  # while the record lingers
+        assert sim.run_until(lambda: system.polled == 2, 1_000)
+        sim.run(10)
+        process.pause()
+    else:
+        sim.cut(owner, broker.name)
+        sim.run(1_000)
+        if fault == "cut and kill":
+            process.kill()
+    system.count = 4
+    sim.run(15_000)
+    process.resume() if fault == "pause" else sim.heal()
+    sim.run(5_000)
+    assert [json.loads(each.value)["payload"][1] for each in read(sim, "numbers")] == [0, 1, 2, 3]
+
+
+def test_a_late_offset_does_not_replace_that_of_a_successor():
+    (sim, (broker,)), system = cluster(), outside()
+    workers = [start(sim, system, {"n": {"connector.class": "Numbers"}}, name) for name in "ab"]
+    system.count = 1
+    sim.run(8_000)
+    system.count = 2
+    assert sim.run_until(lambda: len(system.acknowledged) == 2, 1_000)
+    sim.cut(workers[0][0].connectors.status("n")["tasks"][0]["worker_id"], broker.name)
+    system.count = 4
+    sim.run(15_000)
+    sim.heal()
+    sim.run(5_000)
+    offsets = [json.loads(each.value) for each in read(sim, "connect-offsets")]
+    assert offsets == [{"next": 1}, {"next": 4}]
 
 
 def test_the_internal_topics_have_kafkas_formats():

@@ -91,6 +91,7 @@ class Writer(Database):
                 if self.is_sqlite:
                     self.connection.exec_driver_sql("BEGIN IMMEDIATE")
                 self._apply([self._change(each) for each in records])
+                self.context.require_lease()
         except (ValueError, ArithmeticError, sa.exc.StatementError) as error:
             if not _is_refusal(cause := getattr(error, "orig", error)):
                 raise
