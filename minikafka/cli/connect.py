@@ -65,6 +65,8 @@ def connect(
     connectors: dict[str, Any] = {}
     for path in files:
         found = read_settings(path)
+        if "clusters" in found:
+            raise ConfigError(f"{path} is for connect-mirror-maker; use `minikafka mirror FROM TO`")
         config = found["config"] if isinstance(found.get("config"), dict) else found
         name = str(found.get("name") or config.get("name") or path.stem)
         if connectors.setdefault(name, config) is not config:

@@ -121,7 +121,10 @@ class Connector:
     """Defaults for the settings that all connectors have, such as `value.converter`."""
 
     ignored: ClassVar[tuple[str, ...]] = ()
-    """Settings that are accepted and logged, but have no effect. They may contain `*`."""
+    """Settings that are accepted and logged, but have no effect. They may contain `*`.
+
+    `name=value`, with the value in lower case, accepts only that value.
+    """
 
     max_tasks: ClassVar[int] = 1
     """The worker starts `tasks.max` tasks, but no more than this."""

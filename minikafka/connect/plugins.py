@@ -16,16 +16,10 @@ from importlib.metadata import entry_points
 from minikafka.config import ConfigError, most_similar
 from minikafka.connect.connector import Connector, Sink, Source
 
-BUILT_IN = {
-    "files:FileSource": None,
-    "files:FileSink": None,
-    "databases:SqlSource": "connect",
-    "databases:SqlSink": "connect",
-    "databases:PostgresSource": "postgres",
-    "mirror:MirrorSource": None,
-    "mirror:MirrorCheckpoint": None,
-}
-"""Each class in connectors/, and the extra that installs the packages that it needs."""
+BUILT_IN = (
+    "files:FileSource", "files:FileSink", "databases:SqlSource", "databases:SqlSink",
+    "databases:PostgresSource", "mirror:MirrorSource", "mirror:MirrorCheckpoint",
+)  # fmt: skip
 
 log = logging.getLogger("minikafka.connect")
 
@@ -78,12 +72,8 @@ def load(plugin: type[Connector] | str) -> type[Connector]:
 @cache
 def _installed() -> tuple[list[type[Connector]], list[str]]:
     """The classes that can be loaded, and a sentence about each of the others."""
-    classes, missing = [], []
-    for name, extra in BUILT_IN.items():
-        try:
-            classes.append(load(f"minikafka.connect.connectors.{name}"))
-        except ConfigError as error:
-            missing.append(f'{error} (pip install ".[{extra}]")')
+    classes = [load(f"minikafka.connect.connectors.{name}") for name in BUILT_IN]
+    missing = []
     for point in sorted(entry_points(group="minikafka.connectors"), key=lambda each: each.value):
         try:
             classes.append(load(point.value))

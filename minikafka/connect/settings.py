@@ -26,6 +26,7 @@ from minikafka.config import (
     Config,
     ConfigError,
     ConfigTable,
+    OneOf,
     at_least,
     between,
     boolean,
@@ -166,8 +167,13 @@ class Setup:
         own, overrides = self.plugin.Config, [f"{kind}.override." for kind in CLIENTS]
         elsewhere = ("key.converter.", "value.converter.", "transforms.", *overrides)
         ignored = (*CONNECTOR_IGNORED, *self.plugin.ignored)
-        self.ignored = [k for k in given if k not in self.table and _matches(k, ignored)]
-        given = {name: value for name, value in given.items() if name not in self.ignored}
+        self.ignored = [
+            name
+            for name, value in given.items()
+            if f"{name}={value.lower()}" in ignored
+            or (name not in self.table and _matches(name, ignored))
+        ]
+        given = {k: self._value(k, v) for k, v in given.items() if k not in self.ignored}
         merged = {**self.plugin.defaults, **given}
         for name in merged:
             if not name.startswith(elsewhere):
@@ -188,6 +194,13 @@ class Setup:
         }
         if issubclass(self.plugin, Sink):
             self._try("topics", self._check_topics)
+
+    def _value(self, name: str, text: str) -> str:
+        """Other connectors accept a choice in any case, such as `insert.mode=UPSERT`."""
+        if re.search(r"\$\{(file|env|dir|directory):", text):
+            self.errors[name] = f"{name} refers to a config provider; write the value itself"
+        allowed = self.table[name].allowed if name in self.table else None
+        return text.lower() if isinstance(allowed, OneOf) and allowed.allows(text.lower()) else text
 
     def reads(self, topic: str) -> bool:
         """Whether a sink reads this topic."""

@@ -108,7 +108,8 @@ def written_format(request: Request) -> str:
     found = _MEDIA_TYPE.fullmatch(media_type)
     form = found[1] if found else "plain" if media_type == "application/json" else None
     if form not in FORMATS:
-        raise HttpError(415, "write application/json, or Kafka's binary, json or text format (v2)")
+        others = "or Kafka's binary, json or text format (v2)"
+        raise HttpError(415, f"send the header Content-Type: application/json, {others}")
     return form
 
 

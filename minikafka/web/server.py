@@ -24,7 +24,7 @@ import json
 import re
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from math import isfinite
 from typing import Any
 
@@ -78,7 +78,11 @@ async def serve(
 
     async def guarded(scope: Scope, receive: Receive, send: Send) -> None:
         reason = _why_foreign(Headers(scope=scope), names)
-        await (_failure(403, reason) if reason else routed)(scope, receive, send)
+        try:
+            await (_failure(403, reason) if reason else routed)(scope, receive, send)
+        except asyncio.CancelledError:  # uvicorn would log a traceback, and answer 500
+            with suppress(RuntimeError):  # the response may have begun
+                await _failure(503, "the server is stopping")(scope, receive, send)
 
     config = uvicorn.Config(
         guarded, ws="none", lifespan="off", log_config=None, timeout_graceful_shutdown=STOP_S

@@ -207,6 +207,7 @@ def test_two_workers_create_a_name_once(worker):
         ("c.json", "{", "c.json: Expecting"),
         ("c.json", "[]", "must be an object"),
         ("c.json", json.dumps(SINK | {"topic": "t"}), "connector c: .* did you mean topics"),
+        ("c.properties", "clusters = A, B", "use `minikafka mirror"),
         ("c.properties", "=s3cret", "line 1 has no key$"),
     ],
 )

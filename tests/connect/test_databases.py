@@ -251,6 +251,27 @@ def test_bad_records_are_rejected_and_the_others_stored_once(db, sink):
     assert db("SELECT * FROM copy ORDER BY id") == [(1, 1), (2, 2)]
 
 
+def test_a_sink_commits_nothing_after_its_lease(db, sink):
+    db("CREATE TABLE copy (id int PRIMARY KEY)")
+    with sink(db) as writer, pytest.raises(RetriableError, match="taken over"):
+        writer.context.has_lease = lambda: False
+        writer.put(rows({"id": 1}))
+    assert db("SELECT * FROM copy") == []
+
+
+def test_a_url_chooses_the_schema_and_capture_can_leave_it_out(postgres, sink, capture):
+    postgres("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (2)")
+    postgres('CREATE SCHEMA "a b"')
+    try:
+        with sink(postgres, connection_url=f'{postgres.url}&currentSchema="a b"') as writer:
+            writer.put(rows({"id": 1}))
+        postgres('ALTER TABLE "a b".copy REPLICA IDENTITY FULL')
+        with capture(schema_exclude_list="a.*") as reader:
+            assert ops(reader.poll()) == [("r", 2)]
+    finally:
+        postgres('DROP SCHEMA "a b" CASCADE')
+
+
 def test_the_other_modes_of_keys_and_inserts(db, sink):
     with sink(db, pk_mode="kafka", insert_mode="upsert") as writer:
         assert writer.put([Record("t", {"id": 1, "n": 1}, partition=0, offset=4)] * 2) == []

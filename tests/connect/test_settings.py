@@ -11,6 +11,10 @@ from minikafka.connect.passwords import Passwords
 
 SOURCE = {"connector.class": "FileStreamSource", "file": "a", "topic": "t"}
 SINK = {"connector.class": "FileStreamSink", "file": "a", "topics": "t"}
+JDBC = {"connector.class": "JdbcSink", "connection.url": "jdbc:sqlite:a.db", "topics": "t"}
+CAPTURE = {"connector.class": "PostgresConnector", "database.dbname": "a", "topic.prefix": "a"}
+MIRROR = {"connector.class": "MirrorSource", "source.cluster.bootstrap.servers": "127.0.0.1:1"}
+IDENTITY = "org.apache.kafka.connect.mirror.IdentityReplicationPolicy"
 
 
 @pytest.mark.parametrize(
@@ -38,6 +42,9 @@ def test_the_usual_class_names(name):
         (SOURCE | {"tasks.max": 0}, "must be from 1"),
         (SOURCE | {"name": "other"}, "has the name other"),
         (SOURCE | {"file": "x" * 100_000}, "at most"),
+        (SOURCE | {"file": "${file:/secrets:name}"}, "file refers to a config provider"),
+        (JDBC | {"table.types": "VIEW"}, "table.types"),
+        (MIRROR | {"replication.policy.separator": ""}, "IdentityReplicationPolicy"),
         (SINK | {"topics": None}, "either topics or topics.regex"),
         (SINK | {"topics": None, "topics.regex": "("}, "topics.regex"),
         (SINK | {"errors.deadletterqueue.topic.name": "t"}, "its own dead letter queue"),
@@ -46,6 +53,20 @@ def test_the_usual_class_names(name):
 def test_a_wrong_connector_setting_is_named(config, message):
     with pytest.raises(ConfigError, match=message):
         Worker({"c": config})
+
+
+@pytest.mark.parametrize(
+    "config",
+    [
+        JDBC | {"insert.mode": "UPSERT", "pk.mode": "Record_Key", "table.types": "TABLE"},
+        JDBC | {"connection.url": "jdbc:postgresql://127.0.0.1/a?reWriteBatchedInserts=true"},
+        CAPTURE | {"publication.autocreate.mode": "all_tables", "slot.drop.on.stop": "false"},
+        MIRROR | {"source.cluster.security.protocol": "PLAINTEXT"},
+        MIRROR | {"replication.policy.class": IDENTITY, "replication.policy.separator": ""},
+    ],
+)
+def test_settings_as_people_have_them_are_accepted(config):
+    Worker({"c": config})
 
 
 def test_kafkas_sample_worker_settings_are_accepted():
@@ -97,12 +118,9 @@ def test_installed_and_missing_plugins(tmp_path, monkeypatch):
     for path, text in files.items():
         path.write_text(text, encoding="utf-8")
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(plugins, "BUILT_IN", {"absent:Absent": "connect"})
     monkeypatch.setattr(plugins, "_installed", plugins._installed.__wrapped__)
     assert plugins.Plugins().find("Mine").__module__ == "my_sink"
-    with pytest.raises(
-        ConfigError, match=r'Absent .* \(pip install ".\[connect\]"\).* bad is broken'
-    ):
+    with pytest.raises(ConfigError, match=r"Absent.* bad is broken"):
         plugins.Plugins().find("Absent")
 
 

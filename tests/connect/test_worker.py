@@ -1,6 +1,7 @@
 """Workers in the simulator."""
 
 import json
+import socket
 import subprocess
 import sys
 from collections import defaultdict
@@ -198,6 +199,24 @@ def test_a_late_offset_does_not_replace_that_of_a_successor():
     sim.run(5_000)
     offsets = [json.loads(each.value) for each in read(sim, "connect-offsets")]
     assert offsets == [{"next": 1}, {"next": 4}]
+
+
+def test_a_producer_with_a_lease_resets_its_connections():
+    async def send(app):
+        producer = app.producer(max_block_ms=100)
+        producer.send_only_while(lambda: True)
+        with pytest.raises(mk.KafkaError):
+            await producer.send("t", b"")
+        connection, _ = await app.blocking(server.accept)
+        await app.blocking(connection.recv, 1)
+        await producer.close(0)
+        return connection
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        connection = mk.run(send, f"127.0.0.1:{server.getsockname()[1]}")
+    with connection, pytest.raises(ConnectionResetError):
+        while connection.recv(1 << 16):
+            pass
 
 
 def test_the_internal_topics_have_kafkas_formats():

@@ -70,6 +70,22 @@ def test_sweep_times_the_records_of_programs(story):
     assert 30 < row["p50_ms"] < 100
 
 
+def test_sweep_starts_a_program_in_its_cluster():
+    async def write(app):
+        await (await app.producer().send("out", b"tea")).result()
+
+    def two_regions(sim, name):
+        sim.broker()
+        sim.cluster(1, name="west")
+        sim.process(write, name, "west")
+        sim.run(5_000)
+        with sim.admin(cluster="west") as admin:
+            assert "out" in admin.list_topics()
+
+    (row,) = sweep(two_regions, {"name": ["a"]}, seeds=1, workers=1)
+    assert row["acknowledged"] == 1
+
+
 @pytest.mark.parametrize(("ending", "lost"), [("commit", 1), ("abort", 0), (None, 0)])
 def test_only_committed_records_can_be_lost(ending, lost):
     sim = mk.Simulator(seed=1)

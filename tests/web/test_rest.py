@@ -257,6 +257,7 @@ def test_errors_have_confluents_codes(url, topic):
     assert code(requests.get(f"{url}/topics/{topic}/records")) == 40401
     assert code(write(url, "no spaces", [{}])) == 422
     assert code(write(url, topic, [{}], "avro")) == 415
+    assert "Content-Type" in write(url, topic, [{}], "avro").json()["message"]
 
 
 def test_limits_and_a_broker_that_creates_no_topics(start, monkeypatch):

@@ -2,6 +2,8 @@
 
 import asyncio
 import socket
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 
 import pytest
 import requests
@@ -74,6 +76,22 @@ def test_errors_have_one_shape(url):
     )
     assert requests.get(f"{url}/x").json() == {"error_code": 404, "message": "Not Found: GET /x"}
     assert requests.get(url).json()["error_code"] == 405
+
+
+def test_a_request_that_outlasts_the_stop_gets_503(in_thread, monkeypatch, caplog):
+    monkeypatch.setattr("minikafka.web.server.STOP_S", 0)
+    started = Event()
+
+    async def wait(request):
+        started.set()
+        await asyncio.sleep(60)
+
+    with ThreadPoolExecutor() as pool:
+        with in_thread(lambda on_ready: serve([Route("/", wait)], "127.0.0.1:0", on_ready)) as url:
+            response = pool.submit(requests.get, url, timeout=60)
+            assert started.wait(60)
+        assert response.result().status_code == 503
+    assert "Traceback" not in caplog.text
 
 
 def test_a_busy_port_is_named():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Set
 from datetime import UTC, tzinfo
 from typing import Any
@@ -24,8 +25,9 @@ from minikafka.config import (
 from minikafka.group.regex import Regex
 from minikafka.wire.errors import KafkaError
 
-URL_OPTIONS = ("user", "password", "sslmode", "sslrootcert", "ssl", "stringtype")
+URL_OPTIONS = ("user", "password", "sslmode", "sslrootcert", "ssl", "currentSchema")
 """Other options are refused, because some of libpq's read files on the worker's machine."""
+URL_IGNORED = ("stringtype", "ApplicationName", "reWriteBatchedInserts", "tcpKeepAlive")
 
 SESSION: dict[str, Any] = {
     "options": "-c TimeZone=UTC -c DateStyle=ISO -c bytea_output=hex -c extra_float_digits=3",
@@ -52,9 +54,12 @@ def address_of(url: str) -> str | dict[str, Any]:
         raise ConfigError("connection.url has an invalid host or port") from None
     if parts.scheme not in ("postgresql", "postgres", "postgresql+psycopg"):
         raise ConfigError("connection.url must be jdbc:sqlite:FILE or jdbc:postgresql://HOST/NAME")
+    options = {name: text for name, text in options.items() if name not in URL_IGNORED}
     if not options.keys() <= set(URL_OPTIONS):
         raise ConfigError(f"connection.url can only have the options {', '.join(URL_OPTIONS)}")
-    options.pop("stringtype", None)  # strings never have a type here
+    if schemas := options.pop("currentSchema", None):
+        escaped = re.sub(r"[\s\\]", r"\\\g<0>", schemas)  # a space would begin another option
+        options["options"] = f"{SESSION['options']} -c search_path={escaped}"
     if options.pop("ssl", None) == "true":
         options.setdefault("sslmode", "verify-full")
     given = {"dbname": parts.path.lstrip("/"), "user": parts.username, "password": parts.password}
@@ -167,6 +172,7 @@ class PostgresConfig(Config, kind="PostgresConnector"):
     )
     table_exclude_list: tuple[str, ...] = list_((), "Expressions for the tables to leave out.")
     schema_include_list: tuple[str, ...] = list_((), "Expressions for schemas. By default, all.")
+    schema_exclude_list: tuple[str, ...] = list_((), "Expressions for the schemas to leave out.")
     plugin_name: str = string("pgoutput", "The decoder.", one_of("pgoutput"))
     slot_name: str = string("", "The replication slot. By default, each connector has its own.")
     publication_name: str = string("", "The publication. By default, it has the slot's name.")
@@ -193,7 +199,8 @@ class PostgresConfig(Config, kind="PostgresConnector"):
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
         _require(values, "database_dbname")
         _require(values, "topic_prefix")
-        for name in ("table_include_list", "table_exclude_list", "schema_include_list"):
-            matches(values[name], "")
+        for name in values:
+            if name.endswith("_list"):
+                matches(values[name], "")
         if values["slot_name"] and not matches(("[a-z0-9_]{1,63}",), values["slot_name"]):
             raise ConfigError("slot.name must have at most 63 letters, digits and underscores")

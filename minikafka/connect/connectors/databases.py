@@ -28,7 +28,9 @@ T = TypeVar("T")
 
 SQL_IGNORED = (
     "dialect.name", "connection.attempts", "connection.backoff.ms", "quote.sql.identifiers",
-    "table.poll.interval.ms", "max.retries", "retry.backoff.ms",
+    "table.poll.interval.ms", "max.retries", "retry.backoff.ms", "query.retry.attempts",
+    "table.types=table", "timestamp.granularity=connect_logical", "numeric.precision.mapping=false",
+    "transaction.isolation.mode=default", "transaction.isolation.mode=read_committed",
 )  # fmt: skip
 
 SQLITE_UNAVAILABLE = ("BUSY", "LOCKED", "IOERR", "FULL", "CANTOPEN")
@@ -133,6 +135,8 @@ class PostgresSource(_Reader):
     ignored = (
         "heartbeat.*", "max.queue.size*", "snapshot.fetch.size", "database.server.name",
         "schema.history.*", "include.schema.changes", "slot.max.retries", "slot.retry.delay.ms",
+        "database.history*", "publication.autocreate.mode=all_tables", "slot.drop.on.stop=false",
+        "provide.transaction.metadata=false",
     )  # fmt: skip
     _lsn: int | None = None  # of the last offset that `poll` has returned
 

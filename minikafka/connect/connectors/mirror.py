@@ -53,6 +53,7 @@ IGNORED = (
     "target.cluster.bootstrap.servers", "emit.*", "sync.*", "refresh.*", "offset-syncs.*",
     "*.topic.replication.factor", "offset.lag.max", "replication.policy.*", "replication.factor",
     "topics", "topics.exclude", "groups", "groups.exclude",
+    "source.cluster.security.protocol=plaintext", "target.cluster.security.protocol=plaintext",
 )  # fmt: skip
 """MirrorMaker 2's connectors often share their settings, so each accepts those of the others."""
 
@@ -68,8 +69,12 @@ class CommonConfig(Config, kind="mirror"):
             raise ConfigError("source.cluster.bootstrap.servers is required")
         aliases = values["source_cluster_alias"], values["target_cluster_alias"]
         separator = values.get("replication_policy_separator", ".")
-        if aliases[0] == aliases[1] or any(separator in each or not each for each in aliases):
-            raise ConfigError(f"the clusters need two different aliases without {separator!r}")
+        is_wrong = aliases[0] == aliases[1] or any(separator in a or not a for a in aliases)
+        if is_wrong and values.get("replication_policy_class") != IDENTITY:
+            raise ConfigError(
+                f"the clusters need two different aliases without the separator {separator!r}; "
+                f"to keep the topics' names, set replication.policy.class={IDENTITY}"
+            )
         for name in "topics", "topics_exclude", "groups", "groups_exclude":
             for pattern in values.get(name, ()):
                 regular_expression(name.replace("_", "."), pattern)

@@ -163,6 +163,7 @@ class Capture:
         config, name = self.config, f"{schema}.{table}"
         return (
             matches(config.schema_include_list or (".*",), schema)
+            and not matches(config.schema_exclude_list, schema)
             and matches(config.table_include_list or (".*",), name)
             and not matches(config.table_exclude_list, name)
         )
