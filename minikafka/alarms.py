@@ -13,6 +13,7 @@ endpoint, `minikafka watch` and the theatre all use these definitions.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 
@@ -72,6 +73,12 @@ def raised_by(has_leader: bool, replica_count: int, isr_count: int, min_isr: int
         return [OFFLINE]
     needed = {UNDER_MIN_ISR: min(min_isr, replica_count), UNDER_REPLICATED: replica_count}
     return [alarm for alarm, count in needed.items() if isr_count < count]
+
+
+def isr_changes(old: Collection[int], new: Collection[int], leader: int) -> list[Alarm]:
+    """The counters that a change of the ISR increases. A new leader is not an expansion."""
+    is_changed = {ISR_SHRINKS: {*old} - {*new}, ISR_EXPANDS: {*new} - {*old} - {leader}}
+    return [alarm for alarm, replicas in is_changed.items() if replicas]
 
 
 def lag(high_watermark: int, committed_offset: int) -> int:

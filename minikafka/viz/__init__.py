@@ -7,6 +7,7 @@
     microscope.py the timeline of every record in a run, for the timing microscope
     replay.py   a run that accepts faults and can be restored from a short string
     scene.py    the state of a cluster at each moment of a trace, for the theatre
+    alarms.py   Kafka's alarms at each moment of a trace, for the theatre
     twins.py    two settings under the same faults, over many seeds
     group_run.py, group_history.py   a consumer group in the simulator, and who owned what
     frames.py   the bytes of a trace's messages, packed

@@ -17,6 +17,7 @@ from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
+from minikafka.viz.alarms import AlarmHistory
 from minikafka.viz.decisions import Decision, Reasons, parameters_of
 from minikafka.viz.index import QUORUM_FETCH, Index
 from minikafka.viz.scene import Replica, Scene
@@ -68,6 +69,8 @@ class _Details:
             node: Replica(node, METADATA_TOPIC, log_end=[[0, 0]]) for node in scene.quorum
         }
         self._roles: dict[str, str] = {}
+        self._alarms = AlarmHistory()
+        scene.alarms = self._alarms.rows
         scene.raft = list(self._logs.values())
         for ident, event in enumerate(trace):
             if event.kind == "sent":
@@ -120,6 +123,7 @@ class _Details:
         elif body.responses:
             part = body.responses[0].partitions[0]
             self._add_records(ident, event, part.records)
+            self._alarms.on_fetched(event.time, part.records, part.high_watermark)
             is_known = part.high_watermark >= 0
             if is_known and _set(log.high_watermark, event.time, part.high_watermark):
                 self._explain(event, self._reasons.own(ident, "committed_offset", at_once=False))

@@ -206,21 +206,21 @@ class Observer(ClientNode):
     def _count_change(self, key: Key, old: Placement, new: Placement) -> None:
         if new.isr == old.isr:
             return
-        self.changes[alarms.ISR_SHRINKS] += not set(old.isr) <= set(new.isr)
-        if new.leader < 0 or new.leader in old.isr:
-            self.changes[alarms.ISR_EXPANDS] += not set(new.isr) <= set(old.isr)
-        elif key in self._eligible:
+        self.changes.update(alarms.isr_changes(old.isr, new.isr, new.leader))
+        if new.leader < 0 or not set(old.isr).isdisjoint(new.isr):
+            return
+        if key in self._eligible:
             self.changes[alarms.UNCLEAN_ELECTIONS] += new.leader not in self._eligible[key]
         else:  # with a larger ISR, the new leader may have joined it between two rounds
             self.changes[alarms.UNCLEAN_ELECTIONS] += len(old.isr) == len(new.isr) == 1
 
     def _on_eligible(self, now: int, response: Any) -> None:
         """A replica in the ELR has all committed records, so its election is clean (KIP-966)."""
-        self._eligible = {
-            (topic.name, each.partition_index): each.eligible_leader_replicas or []
-            for topic in response.topics
-            for each in topic.partitions
-        }
+        for topic in response.topics:
+            for each in topic.partitions:
+                found = self.partitions.get(key := (topic.name, each.partition_index))
+                if found and found.epoch == each.leader_epoch:  # an election empties the ELR
+                    self._eligible[key] = each.eligible_leader_replicas or []
 
     def _ask_configs(self, now: int, broker: int, topics: list[str]) -> None:
         def on_configs(now: int, response: Any) -> None:

@@ -8,6 +8,8 @@ import pytest
 import minikafka as mk
 from minikafka import alarms
 from minikafka.node import Request
+from minikafka.viz.details import add_details
+from minikafka.viz.scene import scene
 from minikafka.watch import moments
 from minikafka.watch.watcher import Watcher
 
@@ -186,3 +188,18 @@ def test_the_history_is_bounded_in_time_and_in_bytes(monkeypatch):
     monkeypatch.setattr(moments, "KEPT_BYTES", 1)
     sim.run(1_000)
     assert len(watcher.history.moments) == 1 and watcher.view(at_ms=0)["is_known"]
+
+
+def test_the_theatre_has_the_alarms_of_each_moment():
+    strict = mk.NewTopic("strict", 3, 3, {"min.insync.replicas": "3"})
+    sim, hosts, watcher = watched(mk.NewTopic("notes", 3, 1), strict)
+    seen = []
+    for act in (hosts[1].kill, hosts[1].restart):
+        act()
+        sim.run(8_000)
+        seen.append((sim.trace.now, watcher.view()["alarms"]))
+    rows = add_details(scene(sim.trace), sim.trace).alarms
+    assert not any(rows[0][1].values())
+    assert [*seen[0][1].values()][:3] == [1, 3, 3]
+    for time, values in seen:
+        assert [shown for at, shown in rows if at <= time][-1].items() <= values.items()

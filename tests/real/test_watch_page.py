@@ -72,3 +72,14 @@ def test_each_node_of_a_cluster_serves_the_alarms_of_its_role(tmp_path, call):
     assert controller["kafka_controller_kafkacontroller_activecontrollercount"] == 1
     assert controller["kafka_controller_controllerstats_uncleanleaderelections_total"] == 0
     assert alarms.OFFLINE.metric not in broker and alarms.UNDER_MIN_ISR.metric not in controller
+
+
+def test_the_theatre_shows_the_alarms(browser):  # noqa: F811
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka.viz import Theatre
+    from minikafka.viz.page import page
+
+    opened = browser.new_page()
+    opened.set_content(page(Theatre("failover", acts=["5 s: kill broker-3"], at_ms=7_000)))
+    opened.get_by_text("Alarms: 1 raised").click()
+    assert opened.locator(".mk-raised dt").inner_text() == "UnderReplicatedPartitions"

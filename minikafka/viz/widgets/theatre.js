@@ -37,7 +37,7 @@ class Theatre extends ForkingStage {
     super(model, AUTO);
     const [view] = this.views;
     const side = element("aside", { class: "mk-side" }, element("div", { tabindex: "0", role: "group", "aria-label": "Counters, call-outs and legend" },
-      view.counters, view.why.node, view.looks.node, foldingSection("Legend", false, signsOf(view.scene))));
+      view.counters, view.alarmSection, view.why.node, view.looks.node, foldingSection("Legend", false, signsOf(view.scene))));
     this.open(root, view.scene.brokers.length > 5 ? "mk-theatre mk-large" : "mk-theatre", [frameBody(side, view.figure, this.bar, this.now, this.acts), this.forks],
       { partitions: () => this.changeView() });
   }

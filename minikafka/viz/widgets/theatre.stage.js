@@ -47,6 +47,8 @@ class View {
     this.svg.setAttribute("role", "img");
     this.figure = element("figure", { class: "mk-picture" }, this.svg);
     this.counters = element("div", { class: "mk-numbers" });
+    this.alarms = element("dl", { class: "mk-alarms" });
+    this.alarmSection = foldingSection("Alarms", false, this.alarms);
     this.looks = new LookForSection(redraw);
     this.why = new WhySection();
     this.glide = new Glide();
@@ -62,12 +64,21 @@ class View {
     this.ifChanged("size", [picture.width, picture.height, size], sizes => sizeTo(this.svg, ...sizes));
     this.ifChanged("label", describeTheatre(state, this.layout.isPlain).replace(/^.*?: /, ""), label => this.svg.setAttribute("aria-label", label));
     this.ifChanged("price", priceAt(this.scene, time), price => this.showPrice(price));
+    this.ifChanged("alarms", this.layout.isPlain ? null : alarmsAt(state), values => this.showAlarms(values));
   }
 
   ifChanged(name, value, show) {
     const key = JSON.stringify(value);
     if (this.shown[name] !== key) show(value);
     this.shown[name] = key;
+  }
+
+  // The title counts the raised alarms, so that they show while the section is folded.
+  showAlarms(values) {
+    const raised = Object.entries(values ?? {}).filter(each => isRaised(...each)).length;
+    this.alarmSection.hidden = !values;
+    this.alarmSection.querySelector("h3").textContent = raised ? `Alarms: ${raised} raised` : "Alarms";
+    this.alarms.replaceChildren(...alarmRows(values ?? {}));
   }
 
   showPrice({ acknowledged, lost, soFar, leaderless, duplicates, unread }) {

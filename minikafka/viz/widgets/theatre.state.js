@@ -163,6 +163,13 @@ function usualLatency(scene) {
   return scene.usual_us;
 }
 
+// Kafka's alarms (viz/alarms.py), or null if the scene has none. A deposed controller counts until it notices.
+function alarmsAt({ scene, time, voters }) {
+  if (!scene.alarms.length) return null;
+  const active = voters.filter(each => each.role === "Leader" && each.life === UP).length;
+  return { ActiveControllerCount: active, ...valueAt(scene.alarms, time, scene.alarms[0][1]) };
+}
+
 // The cost of the faults up to a given time (Price in scene.py).
 function priceAt(scene, time) {
   const seconds = rows => rows.map(([since, until]) => Math.max(0, Math.min(until, time) - since) / 1e6);
