@@ -12,6 +12,7 @@ import json
 import zlib
 from collections import Counter, deque
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from minikafka import alarms
@@ -180,11 +181,15 @@ class History:
             self.size_bytes -= len(self.moments.popleft().data)
 
 
+@lru_cache(maxsize=4)  # a page asks for the same moment several times
+def _selected(data: bytes, text: str, rows: int) -> Moment:
+    return select(json.loads(zlib.decompress(data)), text, rows)
+
+
 def view_of(moments: list[Kept], at_ms: int | None, text: str, rows: int) -> Moment:
     """What a page shows: the selection at `at_ms` or at the end, and the time line."""
     earlier = [each for each in moments if at_ms is None or each.time_ms <= at_ms]
-    moment = json.loads(zlib.decompress((earlier or moments[:1])[-1].data))
-    return select(moment, text, rows) | {
+    return _selected((earlier or moments[:1])[-1].data, text, rows) | {
         "first_ms": moments[0].time_ms,
         "last_ms": moments[-1].time_ms,
         "alarming_ms": [each.time_ms for each in moments if each.is_alarming],

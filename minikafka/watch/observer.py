@@ -27,6 +27,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from minikafka import alarms
 from minikafka.admin import groups, quorum
 from minikafka.client.config import ClientConfig
+from minikafka.client.connections import Connection
 from minikafka.client.node import ClientNode
 from minikafka.metadata.image import TOPIC_RESOURCE
 from minikafka.node import MS
@@ -49,10 +50,11 @@ Key = tuple[str, int]
 """A topic and a partition index."""
 
 ROUND_US = 500 * MS
-RESPONSES_US = 150 * MS
-"""How long after the start of a round its result is reported."""
+RESPONSES_US = 400 * MS
+"""A round is reported when all its responses have arrived, or else after this time."""
 FRESH_US = 1_500 * MS
 SLOW_ROUNDS = 10
+STARTING_ROUND_US = 150 * MS
 STARTING_ROUNDS = 4
 """The first rounds find the brokers, connect, and find the leaders. They are not reported."""
 LANE = "watch"
@@ -106,16 +108,17 @@ class Observer(ClientNode):
         self._eligible: dict[Key, list[int]] = {}  # the ELR of partitions below min.insync.replicas
         self._report = report
         self._round = 0
+        self._asked: list[Connection] = []  # in this round
         self._ask_at = 0
         self._report_at: int | None = None
 
     def work(self, now: int) -> None:
-        if self._report_at is not None and now >= self._report_at:
+        if self._report_at is not None and (now >= self._report_at or not self._is_waiting()):
             self._report_at = None
             self._report(now)
         if now >= self._ask_at:
             is_starting = self._round < STARTING_ROUNDS
-            self._ask_at = now + (RESPONSES_US if is_starting else ROUND_US)
+            self._ask_at = now + (STARTING_ROUND_US if is_starting else ROUND_US)
             self._report_at = None if is_starting else now + RESPONSES_US
             self._start_round(now)
         self.wake_at(self._report_at or self._ask_at)
@@ -128,6 +131,7 @@ class Observer(ClientNode):
             if self.metadata.knows_brokers:
                 self.addresses |= self.metadata.brokers
         idle = [broker for broker in self.addresses if self._is_idle(now, broker)]
+        self._asked = [self.connections.connection(self.addresses[each], LANE) for each in idle]
         reaching = self.quorums.fresh(now)
         if sources := [broker for broker in idle if broker in reaching] or idle[:1]:
             source = sources[self._round % len(sources)]
@@ -142,6 +146,9 @@ class Observer(ClientNode):
             if self._is_idle(now, broker, QUORUM_LANE):
                 body = describe_quorum.DescribeQuorumRequest([voters])
                 self._ask(now, broker, body, partial(self._on_quorum, broker), QUORUM_LANE)
+
+    def _is_waiting(self) -> bool:
+        return any(connection.in_flight for connection in self._asked)
 
     def _is_idle(self, now: int, broker: int, lane: str = LANE) -> bool:
         connection = self.connections.ready(now, self.addresses[broker], lane)

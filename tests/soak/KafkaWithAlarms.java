@@ -21,9 +21,11 @@ public class KafkaWithAlarms {
 
     /** A line in Prometheus's format, named as the usual exporter rules name it. */
     static String line(ObjectName bean) throws JMException {
+        var server = ManagementFactory.getPlatformMBeanServer();
+        if (!server.isRegistered(bean)) return ""; // a broker has no controller's beans
         String name = bean.getKeyProperty("name");
         String attribute = name.endsWith("PerSec") ? "Count" : "Value";
-        Object value = ManagementFactory.getPlatformMBeanServer().getAttribute(bean, attribute);
+        Object value = server.getAttribute(bean, attribute);
         String metric = String.join("_", bean.getDomain(), bean.getKeyProperty("type"), name);
         return metric.replace('.', '_').replace("PerSec", "_total").toLowerCase() + " " + value + "\n";
     }
@@ -36,8 +38,8 @@ public class KafkaWithAlarms {
                     StringBuilder text = new StringBuilder();
                     for (String bean : BEANS) text.append(line(new ObjectName(bean)));
                     Files.move(Files.writeString(next, text), file, StandardCopyOption.ATOMIC_MOVE);
-                } catch (Exception notStartedYet) {
-                    // try again
+                } catch (Exception error) {
+                    error.printStackTrace();
                 }
             }
         }, 0, 200);

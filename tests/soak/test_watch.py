@@ -16,6 +16,7 @@ from minikafka import alarms
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.bench.servers import free_port, java
 from minikafka.bench.watch import Watch
+from minikafka.cli.nodes import format_only_controller
 from minikafka.watch.watcher import Watcher
 from tests.real.watching import (
     eventually,
@@ -28,6 +29,11 @@ from tests.viz.conftest import browser  # noqa: F401
 
 
 class Ours(MinikafkaNode):
+    def start(self):
+        if self.directory.name == "1":
+            format_only_controller(self.file)
+        super().start()
+
     def command(self):
         self.metrics = f"127.0.0.1:{free_port()}"
         return [*super().command(), "--metrics", self.metrics]
@@ -71,11 +77,18 @@ def test_the_same_failures_raise_the_same_alarms(kind, tmp_path):
         def expect(nodes, *numbers):
             def read():
                 total = sum((Counter(cluster.nodes[node].alarms()) for node in nodes), Counter())
-                return tuple(total[alarm.metric] for alarm in alarms.ALARMS[:7])
+                return tuple(int(total[alarm.metric]) for alarm in alarms.ALARMS[:7])
 
-            eventually(read, lambda found: found == numbers)
+            def is_wanted(found):
+                if kind is Ours:
+                    return found == numbers
+                # Kafka does not count an ISR change whose metadata arrives before the response.
+                is_at_most = found[4] <= numbers[4] and found[5] <= numbers[5]
+                return is_at_most and (found[:4], found[6]) == (numbers[:4], numbers[6])
+
+            found = eventually(read, is_wanted)
             eventually(watcher.view, lambda view: tuple(view["alarms"].values())[:4] == numbers[:4])
-            print(kind.__name__, numbers, watcher.view()["alarms"])
+            print(kind.__name__, found, "watch:", *watcher.view()["alarms"].values())
 
         def create(name, replicas, **configs):
             topic = mk.NewTopic(name, replicas=[replicas], configs=configs)

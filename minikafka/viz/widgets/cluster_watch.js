@@ -106,8 +106,10 @@ class ClusterWatch {
     const marks = new Picture(1000), step = 1000 * ROUND_MS / length;
     marks.path(alarming_ms.flatMap(at => ["M", 1000 * (at - first_ms) / length - step, 6, "h", 1.1 * step]), { stroke: "lost", stroke_width: 4 });
     patch(this.marks, marks.shapes);
+    const focused = document.activeElement;
     this.more.hidden = rows >= Math.min(MOST_ROWS, Math.max(partition_count, group_count));
     this.fewer.hidden = rows <= FIRST_ROWS;
+    if ([this.more, this.fewer].includes(focused) && focused.hidden) this.root.focus({ preventScroll: true });
   }
 
   remove() {
