@@ -33,6 +33,8 @@ def moment_of(seen: Observer, now: int) -> Moment:
     counts: Counter[alarms.Alarm] = Counter()
     partitions = []
     for key, found in seen.partitions.items():
+        if found.leader < 0:
+            ends.pop(key, None)
         min_isr = seen.min_isr.get(key[0], 0)
         raised = alarms.raised_by(found.leader >= 0, len(found.replicas), len(found.isr), min_isr)
         counts.update(raised)
