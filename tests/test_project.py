@@ -27,7 +27,7 @@ MAY_USE_WORLD = (
     *("runtime/", "launch/", "disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
     "testing/",  # starts a broker process
     "web/",  # the HTTP servers
-    "lab/databases.py",  # starts them for chapter 13
+    "lab/processes.py",  # starts servers for the chapters
     "connect/connectors/",  # files and databases
 )
 

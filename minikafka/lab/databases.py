@@ -1,18 +1,13 @@
-"""For chapter 13: a temporary SQLite database, and minikafka's HTTP servers as processes."""
+"""For chapter 13: a temporary SQLite database."""
 
 from __future__ import annotations
 
-import json
-import re
 import shutil
 import sqlite3
-import subprocess
-import sys
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
-from tempfile import TemporaryFile, mkdtemp
+from tempfile import mkdtemp
 from typing import Any
 
 
@@ -42,38 +37,3 @@ class Database:
                 return []
             quoted = table.replace('"', '""')
             return connection.execute(f'SELECT {columns} FROM "{quoted}"').fetchall()
-
-
-@contextmanager
-def http_server(*arguments: str) -> Iterator[Callable[..., Any]]:
-    """Run `minikafka ARGUMENTS` on a free port of this machine during a `with` block.
-
-    Yields `request(method, path, body=None)`, which sends and returns JSON.
-    """
-    from http.client import HTTPConnection
-
-    command = [sys.executable, "-m", "minikafka", *arguments, "--listen", "127.0.0.1:0"]
-
-    def request(method: str, path: str, body: object = None) -> Any:
-        with closing(HTTPConnection(address, timeout=90)) as connection:
-            headers = {"Content-Type": "application/json"}
-            connection.request(method, path, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            text = response.read().decode()
-        if response.status >= 400:
-            raise RuntimeError(f"{method} {path} gave {response.status}: {text}")
-        return json.loads(text or "null")
-
-    with (
-        TemporaryFile() as log,
-        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process,
-    ):
-        try:
-            assert process.stdout is not None
-            if not (ready := re.search(rb"http://(\S+)", process.stdout.readline())):
-                log.seek(0)
-                raise RuntimeError(log.read().decode(errors="replace"))
-            address = ready[1].decode()
-            yield request
-        finally:
-            process.terminate()

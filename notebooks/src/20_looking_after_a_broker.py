@@ -313,6 +313,57 @@ said, heard[-4:]
 # a hundred thousand times.
 
 # %% [markdown]
+# ## Watch a real cluster
+#
+# The next cell starts three real processes, as `minikafka cluster` does. The picture is live. It
+# only sends requests that read, so it works with Apache Kafka too. In a terminal,
+# `minikafka watch -b ADDRESS` shows it as a web page.
+
+# %% tags=["nbval-ignore-output"]
+from minikafka.lab.processes import RealCluster
+from minikafka.viz import ClusterWatch
+
+cluster = RealCluster()
+with mk.Admin(cluster.address) as operator:
+    operator.create_topics([
+        mk.NewTopic("orders", replicas=[[1, 2, 3], [2, 3, 1]]),
+        mk.NewTopic("ledger", replicas=[[1, 2, 3]], configs={"min.insync.replicas": 3}),
+        mk.NewTopic("clicks", replicas=[[2]]),
+    ])  # fmt: skip
+watch = ClusterWatch(cluster.address)
+watch
+
+# %% [markdown]
+# The live widget also shows the **alarms** that operators set on Kafka. Now we kill broker 2.
+# Before you run the cell, work out how many of the four partitions each alarm will count. Then look
+# at the picture above.
+
+# %%
+from time import sleep
+
+cluster.kill(2)
+for _ in range(600):  # until the controller has reacted, and the picture has followed
+    if watch.alarms["OfflinePartitionsCount"] and watch.alarms["ActiveControllerCount"]:
+        break
+    sleep(0.1)
+sleep(1)  # each broker has now reported the change
+names = ["UnderReplicatedPartitions", "UnderMinIsrPartitionCount", "OfflinePartitionsCount"]
+{name: watch.alarms[name] for name in [*names, "ActiveControllerCount"]}
+
+# %% [markdown]
+# - Three partitions are **under-replicated**. They lack a replica, so repair the broker soon.
+# - ledger is also **under its minimum ISR**, so it refuses `acks=all` now.
+# - clicks is **offline**. Its only replica was on broker 2.
+# - One controller is active, as it must be.
+#
+# `cluster.start(2)` brings the broker back. Drag the slider to see the failure again. When you have
+# seen enough, stop the processes:
+
+# %%
+watch.close()
+cluster.close()
+
+# %% [markdown]
 # ## What would happen to my cluster?
 #
 # You can rehearse a failure without touching the cluster. `rehearse` reads its brokers, racks,

@@ -1,0 +1,103 @@
+"""For chapters 13 and 20: minikafka's servers as real processes on this machine."""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory, TemporaryFile
+from typing import Any
+
+from minikafka.launch.node_config import HOST, properties
+from minikafka.runtime.system import OWN_GROUP
+
+
+class RealCluster:
+    """Three processes with temporary data, like those of `minikafka cluster`.
+
+    They end with `close`, or when this Python process ends.
+    """
+
+    def __init__(self) -> None:
+        with ExitStack() as stack:
+            servers = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(6)]
+            free = [server.getsockname()[1] for server in servers]
+        ports, quorum = dict(enumerate(free[:3], 1)), dict(enumerate(free[3:], 1))
+        self.address = ",".join(f"{HOST}:{port}" for port in ports.values())
+        self._folder = TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True)
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        for node in ports:
+            text = properties(node, ports, quorum, Path(self._folder.name, str(node)), {})
+            Path(self._folder.name, f"{node}.properties").write_text(text, encoding="utf-8")
+        self.start(*ports)
+
+    def start(self, *nodes: int) -> None:
+        """Start these nodes, or restart them after `kill`. Waits until they are ready."""
+        self.kill(*nodes)
+        with TemporaryFile() as log:
+            for node in nodes:
+                config = Path(self._folder.name, f"{node}.properties")
+                command = [sys.executable, "-m", "minikafka", "broker", "--attached"]
+                self._processes[node] = subprocess.Popen(
+                    [*command, "--config", str(config)],
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                    stderr=log,
+                    **OWN_GROUP,  # interrupting a cell does not stop it
+                )
+            if not all(self._processes[node].stdout.readline() for node in nodes):  # type: ignore[union-attr]
+                self.kill(*nodes)
+                log.seek(0)
+                raise RuntimeError(log.read().decode(errors="replace"))
+
+    def kill(self, *nodes: int) -> None:
+        for node in nodes:
+            if node not in (1, 2, 3):
+                raise ValueError(f"the nodes are 1, 2 and 3, not {node!r}")
+            if node in self._processes:
+                with self._processes.pop(node) as process:
+                    process.kill()
+
+    def close(self) -> None:
+        self.kill(*self._processes)
+        self._folder.cleanup()
+
+
+@contextmanager
+def http_server(*arguments: str) -> Iterator[Callable[..., Any]]:
+    """Run `minikafka ARGUMENTS` on a free port of this machine during a `with` block.
+
+    Yields `request(method, path, body=None)`, which sends and returns JSON.
+    """
+    from http.client import HTTPConnection
+
+    command = [sys.executable, "-m", "minikafka", *arguments, "--listen", "127.0.0.1:0"]
+
+    def request(method: str, path: str, body: object = None) -> Any:
+        with closing(HTTPConnection(address, timeout=90)) as connection:
+            headers = {"Content-Type": "application/json"}
+            connection.request(method, path, None if body is None else json.dumps(body), headers)
+            response = connection.getresponse()
+            text = response.read().decode()
+        if response.status >= 400:
+            raise RuntimeError(f"{method} {path} gave {response.status}: {text}")
+        return json.loads(text or "null")
+
+    with (
+        TemporaryFile() as log,
+        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process,
+    ):
+        try:
+            assert process.stdout is not None
+            if not (ready := re.search(rb"http://(\S+)", process.stdout.readline())):
+                log.seek(0)
+                raise RuntimeError(log.read().decode(errors="replace"))
+            address = ready[1].decode()
+            yield request
+        finally:
+            process.terminate()
