@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import PurePath
 from typing import Any, Self
 
 from minikafka.admin.machine import AdminConfig
@@ -82,6 +83,8 @@ class StreamsConfig(Config, kind="streams"):
         tables = [cls.TABLE, *(config.TABLE for config in CLIENTS.values())]
         known = ConfigTable("streams", [key for table in tables for key in table])
         values = {known[name].snake: value for name, value in given.items()}
+        if isinstance(values.get("state_dir"), PurePath):
+            values["state_dir"] = str(values["state_dir"])
         if reserved := sorted(RESERVED & values.keys()):
             raise ConfigError(
                 f"{reserved[0].replace('_', '.')} cannot be set for a Streams program"

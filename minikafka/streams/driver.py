@@ -135,7 +135,7 @@ class TopologyTestDriver:
             record = self._waiting.popleft()
             task = self._readers[record.topic]
             task.queues = {record.topic: deque([record])}
-            task.process(lambda topic: False)
+            task.process(is_behind=lambda topic: False, is_time_up=lambda: False)
 
 
 def _or_none(deserialize: Callable[[bytes], Any]) -> Callable[[bytes | None], Any]:

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import partial
+from inspect import iscoroutinefunction
 from typing import Any
 
 from minikafka.client.arguments import INT32_MAX, INT64_MAX, function, whole_number
@@ -37,6 +38,8 @@ OfValue = Callable[[Any], Any]
 def _functions(**given: object) -> None:
     for name, value in given.items():
         function(name, value, "my_function")
+        if iscoroutinefunction(value):
+            raise TypeError(f"{name} cannot be `async def`, because operators do not await")
 
 
 def _topic(name: str, key_serde: str | Serde, value_serde: str | Serde, **more: Any) -> Topic:
@@ -223,7 +226,7 @@ class KStream:
         """
         if isinstance(supplier, Processor):
             raise TypeError("each task needs its own Processor: pass the class, not an instance")
-        _functions(supplier=supplier)
+        _functions(supplier=supplier, process=getattr(supplier, "process", supplier))
         name = self._builder._name("process", store)
         parent = self._node if store is None else self._keyed(name)
         node = Node(name, [parent], partial(processor, supplier, store), is_keyed=bool(store))

@@ -9,7 +9,8 @@ the offsets, so a crash in between repeats work but loses none.
 There is one way to recover, whether a transaction was aborted, its result is unknown, or the group
 has expelled the instance: drop the tasks and the producer, and restore from the last commit.
 
-Differs: an instance has one thread. Start more processes to use more cores.
+Differs: an instance has one thread. Start more processes to use more cores. It retries for as
+long as the cluster is unavailable; there is no `task.timeout.ms`.
 """
 
 from __future__ import annotations
@@ -37,11 +38,19 @@ from minikafka.streams.topology import StreamsError, Topology
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 POLL_MS = 100
+"""The longest wait for records. The tasks also share this much time between two polls, so that slow
+functions do not let the transaction or max.poll.interval.ms expire."""
 MAX_CHANGES = 20_000
 """A commit comes early when this many rows have changed, which bounds the memory for them."""
 PURGE_INTERVAL_MS = 30_000
 
+OTHER_TOPOLOGY = (
+    "an instance with this application_id has other inputs or stores. Stop it first; if it was "
+    "killed, wait for its session.timeout.ms"
+)
+
 EXPELLED = {
+    ErrorCode.GROUP_ID_NOT_FOUND,
     ErrorCode.ILLEGAL_GENERATION,
     ErrorCode.UNKNOWN_MEMBER_ID,
     ErrorCode.REBALANCE_IN_PROGRESS,
@@ -135,6 +144,7 @@ class Instance:
         self._paused: set[TopicPartition] | None = None
         self._has_sent = False  # since the last commit; with exactly-once, a transaction is open
         self._is_polling = self._is_closing = False
+        self._is_busy = False  # a task has run out of time
 
     # --- for the application ---
     def statistics(self) -> StreamsStatistics:
@@ -172,6 +182,8 @@ class Instance:
                 try:
                     await self._step()
                 except KafkaError as error:
+                    if error.code is ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
+                        raise StreamsError(OTHER_TOPOLOGY) from error
                     if not error.code.retriable and error.code not in EXPELLED | ABORTED:
                         raise
                     warn(self._app.name, f"continuing from the last commit after {error}")
@@ -206,6 +218,7 @@ class Instance:
         if self._producer is None:
             await self._start_producer()
         wait_ms = min(POLL_MS, max(0, self._commit_at_ms - now_ms) if self._has_sent else inf)
+        wait_ms = 0 if self._is_busy else wait_ms
         self._is_polling = True
         records = await consumer.poll(0 if self._restorer.waiting else wait_ms)
         self._is_polling = False
@@ -214,17 +227,23 @@ class Instance:
             self._tasks[part_of[record.topic], record.partition].queues[record.topic].append(record)
         if self._restorer.waiting:
             self._committed |= await self._restorer.step(0 if records else wait_ms / 10)
-        changes = 0
-        for task in self._running():
-            task.process(lambda topic: consumer.current_lag((topic, task.partition)) != 0)  # noqa: B023
-            task.punctuate(int(self._app.now_ms))
-            if task.output:
-                await self._send(task.output)
-                task.output.clear()
-            changes += sum(store.change_count for store in task.stores.values())
+        self._is_busy, tasks = False, self._running()
+        for task in tasks:
+            await self._process(task, self._app.now_ms + POLL_MS / len(tasks))
         self._pause_full_queues()
+        changes = sum(store.change_count for task in tasks for store in task.stores.values())
         if self._app.now_ms >= self._commit_at_ms or changes >= MAX_CHANGES:
             await self._commit()
+
+    async def _process(self, task: Task, end_ms: float) -> None:
+        app, lag = self._app, self._consumer.current_lag
+        self._is_busy |= task.process(
+            lambda topic: lag((topic, task.partition)) != 0, lambda: app.now_ms > end_ms
+        )
+        task.punctuate(int(app.now_ms))
+        if task.output:
+            await self._send(task.output)
+            task.output.clear()
 
     def _running(self) -> list[Task]:
         return [task for task in self._tasks.values() if task.is_running]
@@ -263,8 +282,8 @@ class Instance:
         for spec in self._topology.stores(part):
             path = None
             if config.state_dir is not None:
-                folder = Path(config.state_dir.replace("{name}", self._app.name)).resolve()
-                path = folder / config.application_id / f"{spec.name}-{number}.sqlite"
+                folder = Path(config.state_dir.replace("{name}", self._app.name)).expanduser()
+                path = folder.resolve() / config.application_id / f"{spec.name}-{number}.sqlite"
             is_sqlite = config.default_dsl_store == "sqlite"
             rows = SqliteRows(codec, path, self._app.name) if is_sqlite else MemoryRows(spec)
             stores.append(Store(spec, codec, rows))
@@ -323,17 +342,24 @@ class Instance:
         sent: Any = None
         producer, send = self._begin(), Producer.send  # it needs `await` only if it has to wait
         for topic, partition, key, value, time_ms, headers in records:
-            sent = send(
-                producer,
-                topic,
-                value,
-                key,
-                headers=headers,
-                timestamp_ms=time_ms,
-                partition=partition,
-            )
-            if type(sent) is not DeliveryFuture:
-                sent = await sent
+            try:
+                sent = send(
+                    producer,
+                    topic,
+                    value,
+                    key,
+                    headers=headers,
+                    timestamp_ms=time_ms,
+                    partition=partition,
+                )
+                if type(sent) is not DeliveryFuture:
+                    sent = await sent
+            except KafkaError as error:
+                if error.code is ErrorCode.MESSAGE_TOO_LARGE:
+                    raise StreamsError(f"key {key!r:.100} of {topic}: {error}") from None
+                if error.code is ErrorCode.REQUEST_TIMED_OUT:
+                    await self._topics.require_output(self._app, topic)
+                raise
         return sent  # type: ignore[no-any-return]
 
     def _offsets(self) -> dict[TopicPartition, OffsetAndMetadata]:

@@ -7,6 +7,9 @@ class Unique(Processor):
             self.context.forward(key, value)
 
 stream.process(Unique, store="last-values")
+
+Differs: a wall-clock punctuation is due at each multiple of its interval. Kafka Streams counts from
+the call of `schedule`.
 """
 
 from __future__ import annotations

@@ -15,6 +15,7 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
@@ -118,6 +119,7 @@ class Restorer:
                 log.info(
                     "%s: task %s has restored %d of %d", self._app.name, name, *state.progress()
                 )
+            await self._lower_ends()
         return {
             tp: OffsetAndMetadata(offset, metadata_of(state.task.times))
             for state in ready
@@ -129,6 +131,8 @@ class Restorer:
         inputs = [TopicPartition(topic, task.partition) for topic in task.queues]
         committed = await self._group.committed(inputs, self._wait_ms)
         for tp in inputs:  # a commit without a position would not show that we own the task
+            if committed[tp] is None and tp.topic in self._topics.repartitions:
+                self._group.seek_to_beginning(tp)  # whatever auto.offset.reset says
             state.inputs[tp] = await self._group.position(tp, self._wait_ms)
         if stores:
             state.ends = await self._reader("read_uncommitted").end_offsets(stores, self._wait_ms)
@@ -138,6 +142,14 @@ class Restorer:
                 state.starts[tp] = self._first_offset(store, tp, state.ends[tp])
                 reader.seek(tp, state.starts[tp])
         state.times = _times([*committed.values()])
+
+    async def _lower_ends(self) -> None:
+        """A changelog shrinks if all its replicas lose power. Its old end would never come."""
+        if owners := {tp: state for state in self.waiting.values() for tp in state.ends}:
+            with suppress(KafkaError):
+                ends = await self._reader("read_uncommitted").end_offsets(owners, self._wait_ms)
+                for tp, state in owners.items():
+                    state.ends[tp] = min(state.ends[tp], ends[tp])
 
     def _first_offset(self, store: Store, tp: TopicPartition, end: int) -> int:
         """Continue from the store's checkpoint, if that still fits the changelog."""

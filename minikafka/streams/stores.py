@@ -91,6 +91,7 @@ class MemoryRows:
 
     def save(self, checkpoint: Checkpoint) -> None:
         self.checkpoint = checkpoint
+        self.first_due()  # or restoring would keep an item for each window that the changelog had
 
     def clear(self) -> None:
         """Nothing is left from an earlier run."""
@@ -254,6 +255,14 @@ class Store:
                 self._changed.pop(first[0], None)
                 self._expired.append(first[0])
                 yield self._found(*first)
+
+    def postpone(self) -> None:
+        """Make the rows that an exception has left behind due when stream time next advances.
+
+        After a restart, a row that is due counts as handled.
+        """
+        for id, value, timestamp_ms in list(self.expire()):
+            self.put(id, value, timestamp_ms, self.time_ms + 1)
 
     def _found(self, id: Id, row: Row) -> Found:
         return id, self.codec.loads(row[0]) if type(row[0]) is bytes else row[0], row[1]

@@ -102,24 +102,32 @@ class Task:
         self.is_running = True
 
     # --- input ---
-    def process(self, is_behind: Callable[[str], bool]) -> None:
-        """Process the queued records, until an empty queue's partition `is_behind`."""
+    def process(self, is_behind: Callable[[str], bool], is_time_up: Callable[[], bool]) -> bool:
+        """Process the queued records, until an empty queue's partition `is_behind`.
+
+        Returns True if it has stopped early because the time is up.
+        """
         queues = self.queues
         if len(queues) == 1:
             [queue] = queues.values()
             while queue:
                 self._process(queue.popleft(), None)
-            return
+                if is_time_up():
+                    return True
+            return False
         ready = sorted(name for name in queues if queues[name])
         if any(is_behind(name) for name in queues if name not in ready):
-            return
+            return False
         while ready:
             name = min(ready, key=self._rank)
             self._process(queues[name].popleft(), self._heads.pop(name))
+            if is_time_up():
+                return True
             if not queues[name]:
                 if is_behind(name):
-                    return
+                    break
                 ready.remove(name)
+        return False
 
     def _rank(self, name: str) -> tuple[int, bool]:
         if name not in self._heads:
@@ -179,6 +187,8 @@ class Task:
             (topic, None, record.key, record.value, None, [*record.headers, *headers])
         )
         self.totals["dead_letters"] += 1
+        for store in self.stores.values():
+            store.postpone()
 
     def punctuate(self, now_ms: int) -> None:
         self.now_ms = now_ms

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
+from zlib import crc32
 
 from minikafka.admin import NewTopic
 from minikafka.admin.answers import TopicDescription
@@ -28,7 +29,7 @@ EVENT_TIME = {"message.timestamp.type": "CreateTime"}
 class Topics:
     """The topics of one application. It is also the assignor of the application's group."""
 
-    name, is_cooperative = "minikafka-streams", True
+    is_cooperative = True
 
     def __init__(self, topology: Topology, config: StreamsConfig) -> None:
         self._topology, self._config = topology, config
@@ -50,6 +51,9 @@ class Topics:
         }
         for name in *self.repartitions, *self._changelogs:
             checked_name("the name of an internal topic", name)
+        tasks = repr(sorted((self.part_of | self._changelogs).items()))
+        self.name = f"minikafka-streams-{crc32(tasks.encode()):08x}"
+        """The group refuses a member with another name, whose tasks would not fit."""
 
     async def prepare(self, app: App) -> None:
         """Raises StreamsError if an input is missing, or a partition count does not fit."""
@@ -87,6 +91,12 @@ class Topics:
                 )
         self.counts, self.found = counts, found
 
+    async def require_output(self, app: App, topic: str) -> None:
+        """After a send has timed out: trying again would not create a missing topic."""
+        async with app.admin(**self._config.client_configs["admin"]) as admin:
+            if topic not in await admin.list_topics():
+                raise StreamsError(f"create the output topic {topic} first")
+
     def is_known(self, tp: TopicPartition) -> bool:
         return tp.partition < len(self.found[tp.topic].partitions)
 
@@ -95,8 +105,6 @@ class Topics:
 
         A task that moves is first given to nobody, so that its owner commits (KIP-429).
         """
-        if any(set(member.topics) != set(self.part_of) for member in members):
-            raise StreamsError("another instance with this application_id has other inputs")
         assignment: Assignment = {member.member_id: [] for member in members}
         loads = dict.fromkeys(sorted(assignment), 0)
         for part in range(len(self._topology.parts)):

@@ -15,7 +15,7 @@
 #
 # The programs so far handled each record alone. To count words, a program must remember what it
 # has seen, and must not forget it when it is killed. **Kafka Streams** is a library for such
-# programs. `minikafka.streams` has its operators, and gives the same results.
+# programs. `minikafka.streams` has most of its operators, and gives the same results.
 #
 # **After this chapter you can**
 #
@@ -71,7 +71,7 @@ builder
 # %% [markdown]
 # Why is there a topic in the middle? The lines are spread over partitions, so two instances may
 # both see the word "to". `group_by` makes the word the key, and the **repartition topic** brings
-# equal keys together. It uses the rule of every producer:
+# equal keys together. It uses the default rule of Kafka's Java producer:
 
 # %%
 show_rule("partition_of_key")

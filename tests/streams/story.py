@@ -1,7 +1,8 @@
 """Three instances on three brokers, under faults that a seed chooses.
 
 Their topology counts words through a repartition topic, closes windows and sessions, and joins two
-streams. The expected results come from the test driver, one partition after another.
+streams. Some lines are bad, and go to a dead letter topic after they have advanced stream time.
+The expected results come from the test driver, one partition after another.
 """
 
 import ast
@@ -20,12 +21,19 @@ from minikafka.streams import (
 
 PARTITIONS, ROUNDS = 3, 12
 JSON = {"key_serde": "json", "value_serde": "json"}
-OUTPUTS = ["counts", "windows", "sessions", "pairs"]
+OUTPUTS = ["counts", "windows", "sessions", "pairs", "checked"]
 FAST = {
     "session_timeout_ms": 6_000,
     "heartbeat_interval_ms": 1_000,
     "transaction_timeout_ms": 5_000,
 }
+DEAD_LETTERS = {"errors_dead_letter_queue_topic_name": "dead"}
+
+
+def count_good(key, line, count):
+    if line.startswith("w1"):
+        raise ValueError("a bad line")
+    return count + 1
 
 
 def topology():
@@ -40,6 +48,8 @@ def topology():
     sessions.to_stream().to("sessions", **JSON)
     long, short = lines.branch(lambda key, line: len(line) > 8, lambda key, line: True)
     long.outer_join(short, lambda *both: both, JoinWindows(20, grace_ms=10)).to("pairs", **JSON)
+    checked = users.windowed_by(TimeWindows(40), emit="close").aggregate(int, count_good)
+    checked.to_stream().to("checked", **JSON)
     return builder
 
 
@@ -65,6 +75,7 @@ class Story:
             processing_guarantee=guarantee,
             commit_interval_ms=interval_ms,
             **FAST,
+            **DEAD_LETTERS,
             **store,
             **slow,
         )
@@ -94,7 +105,7 @@ class Story:
         self.struck_while_restoring += self.restoring()
         process, broker = random.choice(self.processes), random.choice(self.brokers)
         length_ms = random.choice([50, 2_000, 7_000, 12_000])
-        match random.choice(["kill", "kill", "pause", "close", "cut", "broker"]):
+        match random.choice(["kill", "kill", "pause", "close", "cut", "broker", "power"]):
             case "kill" if process.alive:
                 process.kill()
                 sim.call_later(length_ms, lambda: process.alive or process.restart())
@@ -109,6 +120,9 @@ class Story:
                 sim.call_later(length_ms, lambda: sim.heal(process.name))
             case "broker" if all(each.alive for each in self.brokers):
                 broker.kill()
+                sim.call_later(length_ms, broker.restart)
+            case "power" if all(each.alive for each in self.brokers):
+                broker.crash(torn=True)
                 sim.call_later(length_ms, broker.restart)
 
     def play(self):
@@ -155,7 +169,7 @@ class Story:
     def expected(self):
         results, words = {topic: Counter() for topic in OUTPUTS}, Counter()
         for lines in self.lines:
-            driver = TopologyTestDriver(topology())
+            driver = TopologyTestDriver(topology(), **DEAD_LETTERS)
             for line, user, time_ms in lines:
                 driver.pipe("lines", line, user, timestamp_ms=time_ms)
                 words.update(line.split())

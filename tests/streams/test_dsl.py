@@ -281,3 +281,14 @@ def test_a_topology_draws_each_node_and_each_edge():
     assert {"lines", "words-repartition", "words", "with 4 stores"} <= {it.text for it in drawing}
     assert sum(it.tag.endswith("path") for it in drawing) == sum(len(it.parents) for it in nodes)
     assert "words <- source-2, stores words" in repr(builder)
+
+
+def test_an_async_function_is_refused():
+    class Waiting(Processor):
+        async def process(self, key, value):
+            pass
+
+    stream = StreamsBuilder().stream("in")
+    for method, given in (stream.filter, Waiting().process), (stream.process, Waiting):
+        with pytest.raises(TypeError, match="cannot be `async def`"):
+            method(given)

@@ -2,19 +2,23 @@
 
 import asyncio
 import json
+import tracemalloc
 
 import pytest
 
 import minikafka as mk
+from minikafka.program import App
 from minikafka.streams import StreamsBuilder, StreamsError, TimeWindows
-from tests.streams.story import FAST, JSON, check, check_at_least_once
+from minikafka.streams.stores import Checkpoint, MemoryRows
+from minikafka.streams.topology import StoreSpec
+from tests.streams.story import DEAD_LETTERS, FAST, JSON, check, check_at_least_once
 
 ONCE = {"processing_guarantee": "exactly_once_v2"}
 
 
-def world(**partitions):
-    sim = mk.Simulator(1)
-    sim.broker()
+def world(configs=(), **partitions):
+    sim = mk.Simulator(1, trace=False)
+    sim.broker(**dict(configs))
     with sim.admin() as admin:
         admin.create_topics([mk.NewTopic(name, count) for name, count in partitions.items()])
     return sim
@@ -115,9 +119,19 @@ def test_sqlite_continues_from_its_checkpoint_only_for_the_same_changelog(tmp_pa
     assert len(list(program.store("words").items())) == (0 if is_recreated else 50)
 
 
+def test_state_dir_may_be_in_the_home_folder(tmp_path, monkeypatch):
+    for name in "HOME", "USERPROFILE":
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    sim = world(**{"in": 1, "out": 1})
+    sim.process(counter(default_dsl_store="sqlite", state_dir="~/state"))
+    sim.run(5_000)
+    assert (tmp_path / "state/app/words-0.sqlite").exists()
+
+
 def test_two_instances_cannot_share_a_database(tmp_path):
     sim = world(**{"in": 1, "out": 1})
-    program = counter(default_dsl_store="sqlite", state_dir=str(tmp_path))
+    program = counter(default_dsl_store="sqlite", state_dir=tmp_path)
     a = sim.process(program, name="a")
     sim.run(5_000)
     a.pause()
@@ -192,6 +206,110 @@ def test_a_closed_window_stays_closed_after_a_restart():
         a.kill()
         a.restart()
     assert read(sim, "out") == [(["k", 0, 10], 1), (["k", 10, 20], 1)]
+
+
+def test_a_window_that_a_dead_letter_has_closed_is_emitted_after_a_restart():
+    sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
+    windows = builder.stream("in", **JSON).group_by_key().windowed_by(TimeWindows(10), emit="close")
+    windows.aggregate(int, lambda key, n, total: total + n).to_stream().to("out", **JSON)
+    a = sim.process(builder.program("app", **FAST, **ONCE, **DEAD_LETTERS), name="a")
+    send(sim, "in", [("k", 7, 1), ("k", "bad", 15)])
+    sim.run(5_000)
+    a.kill()
+    a.restart()
+    send(sim, "in", [("k", 1, 16)])
+    sim.run(15_000)
+    assert read(sim, "out") == [(["k", 0, 10], 7)]
+
+
+def test_a_repartition_topic_is_read_from_its_start_even_with_latest():
+    sim, program = world(**{"in": 1, "out": 1}), counter(auto_offset_reset="latest")
+    a = sim.process(program, name="a")
+    sim.run(5_000)
+    send(sim, "in", [(n, "w") for n in range(3)])
+    sim.run(1_000)
+    a.kill()  # before its first commit
+    a.restart()
+    sim.run(15_000)
+    assert program.store("words").get("w") == 3
+
+
+def test_a_slow_function_does_not_delay_commits_for_a_whole_poll(monkeypatch):
+    sim, builder, calls = world(a=2, b=2, c=1, out=1), StreamsBuilder(), []
+    clock = App.now_ms.fget  # each call takes a second
+    monkeypatch.setattr(App, "now_ms", property(lambda app: clock(app) + 1_000 * len(calls)))
+    for stream in builder.stream("a").merge(builder.stream("b")), builder.stream("c"):
+        stream.peek(lambda key, value: calls.append(sim.now)).to("out")
+    for topic in "abc":
+        send(sim, topic, [(n, n) for n in range(20)])
+    sim.process(builder.program("app", **ONCE))
+    sim.run(8_000)
+    assert len(read(sim, "out")) == len(calls) == 60
+    assert max(map(calls.count, calls)) <= 3  # one for each task, and then a commit
+
+
+@pytest.mark.parametrize("has_same_inputs", [False, True])
+def test_an_instance_with_another_topology_is_refused(has_same_inputs):
+    sim, builder = world(**{"in": 2, "out": 1}), StreamsBuilder()
+    stream = builder.stream("in")
+    if has_same_inputs:
+        stream.repartition(name="words")
+    a = sim.process(counter(), name="a")
+    sim.run(5_000)
+    b = sim.process(builder.program("app"), name="b")
+    sim.run(5_000)
+    assert a.alive
+    assert "has other inputs or stores" in str(b.error)
+
+
+def test_a_missing_output_topic_stops_the_program():
+    sim = world({"auto_create_topics_enable": False}, **{"in": 1})
+    send(sim, "in", [(0, "w")])
+    process = sim.process(counter(max_block_ms=1_000))
+    sim.run(8_000)
+    assert "create the output topic out" in str(process.error)
+
+
+def test_a_row_that_is_too_large_for_its_changelog_is_named():
+    sim, builder = world(**{"in": 1}), StreamsBuilder()
+    builder.stream("in", **JSON).group_by_key().reduce(str.__add__, name="text")
+    send(sim, "in", [("kim", "w" * 600)] * 2)
+    process = sim.process(builder.program("app", **ONCE, max_request_size=1_000))
+    sim.run(5_000)
+    assert "key b'kim' of app-text-changelog: MESSAGE_TOO_LARGE" in str(process.error)
+
+
+@pytest.mark.parametrize("keeps_group", [False, True])
+def test_restoring_ends_if_a_power_cut_has_shortened_the_changelog(keeps_group):
+    sim = world(**{"in": 1, "out": 1})
+    program = counter(commit_interval_ms=100, batch_size=100, max_partition_fetch_bytes=300)
+    a = sim.process(program, name="a")
+    send(sim, "in", [(n, f"w{n}") for n in range(100)])
+    sim.run(5_000)
+    if keeps_group:
+        with sim.admin() as admin:
+            admin.alter_configs({("topic", "__consumer_offsets"): {"flush.messages": 1}})
+    a.kill()
+    a.restart()
+    sim.run(1)
+    assert sim.run_until(lambda: any(t.restored for t in program["a"].statistics().tasks), 20_000)
+    [broker] = sim.broker_hosts()
+    broker.crash()
+    broker.restart()
+    sim.run(30_000)
+    assert len(tasks(program, "a")) == 2
+
+
+def test_restoring_needs_no_memory_for_windows_that_have_expired():
+    rows = MemoryRows(StoreSpec("windows"))
+    tracemalloc.start()
+    for start in range(10_000):
+        rows.put(("k", start, 0), (1, start, start + 10))
+        rows.delete(("k", start, 0))
+        rows.save(Checkpoint())
+    size_bytes, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert size_bytes < 300_000
 
 
 @pytest.mark.parametrize("seed", range(2))
