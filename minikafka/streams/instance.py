@@ -178,8 +178,11 @@ class Instance:
     # --- the loop ---
     async def run(self) -> StreamsStatistics:
         try:
-            while not self._is_closing:
+            while True:
                 try:
+                    if self._is_closing:
+                        await self._commit()
+                        return self.statistics()
                     await self._step()
                 except KafkaError as error:
                     if error.code is ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
@@ -189,8 +192,6 @@ class Instance:
                     warn(self._app.name, f"continuing from the last commit after {error}")
                     await self._recover()
                     await self._app.sleep(POLL_MS)
-            await self._commit()
-            return self.statistics()
         except (Exception, GeneratorExit, KeyboardInterrupt):
             raise
         except BaseException:  # Ctrl-C has cancelled the program

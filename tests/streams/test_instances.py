@@ -194,6 +194,22 @@ def test_an_input_may_grow_unless_its_keys_have_state(has_state):
         assert len(read(sim, "out")) == 20
 
 
+def test_closing_ends_cleanly_although_the_transaction_has_expired():
+    sim, program = world(**{"in": 1, "out": 1}), counter(**ONCE, commit_interval_ms=4_000)
+    a = sim.process(program, name="a")
+    sim.run(4_500)
+    send(sim, "in", [(0, "w")])
+    sim.run(500)
+    sim.admin().force_terminate_transaction("app-a")
+    program.close()
+    sim.run(5_000)
+    assert (a.state, a.error) == ("ended", None)
+    assert a.result.recoveries == 1
+    a.restart()
+    sim.run(20_000)
+    assert read(sim, "out") == [("w", 1)]
+
+
 def test_a_closed_window_stays_closed_after_a_restart():
     sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
     windows = builder.stream("in", **JSON).group_by_key().windowed_by(TimeWindows(10), emit="close")
