@@ -22,7 +22,7 @@ MECHANISMS = {
     *("replica", "coordinator", "transaction"),
 }
 APPLICATIONS = {"connect", "streams", "web"}
-TOOLS = {"bench", "cli", "lab", "testing", "viz"}
+TOOLS = {"bench", "cli", "lab", "testing", "viz", "watch"}
 """The other folders carry the mechanisms: wire, records, drivers, the clients' base and admin."""
 
 _NO_CODE = {
