@@ -7,12 +7,15 @@ import re
 import socket
 import subprocess
 import sys
+import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
+from minikafka.admin import Admin
 from minikafka.launch.node_config import HOST, properties
 from minikafka.runtime.system import OWN_GROUP
 
@@ -20,7 +23,7 @@ from minikafka.runtime.system import OWN_GROUP
 class RealCluster:
     """Three processes with temporary data, like those of `minikafka cluster`.
 
-    They end with `close`, or when this Python process ends.
+    They end with `close`, or when this object or this Python process ends.
     """
 
     def __init__(self) -> None:
@@ -31,6 +34,7 @@ class RealCluster:
         self.address = ",".join(f"{HOST}:{port}" for port in ports.values())
         self._folder = TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True)
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        weakref.finalize(self, _kill, self._processes, *ports)  # a cell may run again
         for node in ports:
             text = properties(node, ports, quorum, Path(self._folder.name, str(node)), {})
             Path(self._folder.name, f"{node}.properties").write_text(text, encoding="utf-8")
@@ -54,18 +58,33 @@ class RealCluster:
                 self.kill(*nodes)
                 log.seek(0)
                 raise RuntimeError(log.read().decode(errors="replace"))
+        if len(self._processes) > 1:  # without a majority, no controller can unfence a broker
+            self._await_unfenced(set(nodes))
+
+    def _await_unfenced(self, nodes: set[int]) -> None:
+        """A node listens before it has joined the cluster, but it cannot lead until then."""
+        with Admin(self.address) as admin:
+            for _ in range(1_200):
+                if nodes <= admin.describe_cluster().brokers.keys():
+                    return
+                time.sleep(0.05)
+        raise RuntimeError(f"the nodes {sorted(nodes)} have not joined the cluster after a minute")
 
     def kill(self, *nodes: int) -> None:
         for node in nodes:
             if node not in (1, 2, 3):
                 raise ValueError(f"the nodes are 1, 2 and 3, not {node!r}")
-            if node in self._processes:
-                with self._processes.pop(node) as process:
-                    process.kill()
+        _kill(self._processes, *nodes)
 
     def close(self) -> None:
         self.kill(*self._processes)
         self._folder.cleanup()
+
+
+def _kill(processes: dict[int, subprocess.Popen[bytes]], *nodes: int) -> None:
+    for node in processes.keys() & nodes:
+        with processes.pop(node) as process:
+            process.kill()
 
 
 @contextmanager
