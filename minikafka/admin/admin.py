@@ -372,9 +372,10 @@ class Admin(TransactionCalls):
 
     # --- the cluster -----------------------------------------------------------------------
     @waits
-    async def describe_cluster(self) -> ClusterDescription:
-        """Return the cluster's id, controller and brokers."""
-        return await self._call(ANY_BROKER, DescribeClusterRequest(), answers.cluster)
+    async def describe_cluster(self, *, include_fenced: bool = False) -> ClusterDescription:
+        """Return the cluster's id, controller and brokers. Kafka 3 ignores `include_fenced`."""
+        body = DescribeClusterRequest(include_fenced_brokers=include_fenced)
+        return await self._call(ANY_BROKER, body, answers.cluster)
 
     @waits
     async def describe_quorum(self) -> QuorumDescription:

@@ -32,6 +32,7 @@ from minikafka.config import at_least, int_
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import CreateTopicsRequest
+from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 
 T = TypeVar("T")
@@ -52,6 +53,7 @@ NEW_TOPIC_US = 10_000 * MS
 ANY_BROKER = -1
 CONTROLLER = -2
 
+FIRST_WITH_FENCED = 2  # the version of DescribeCluster that can list fenced brokers
 FIRST_WITH_DEFAULTS = 4  # since CreateTopics 4, -1 means the broker's default (KIP-464)
 LAST_WITH_ONE_KEY = 3  # FindCoordinator 4 has a different format, for many groups
 
@@ -285,11 +287,14 @@ class AdminNode(ClientNode):
 
 
 def _for_old_brokers(body: Any, connection: Connection) -> Any:
-    """Replace -1 with one partition or one replica, for brokers that do not accept -1."""
-    if not isinstance(body, CreateTopicsRequest):
-        return body
+    """Replace -1 with one partition or one replica, for brokers that do not accept -1.
+
+    Do not ask for fenced brokers if the broker cannot list them.
+    """
     _, newest = (connection.versions or {}).get(body.API_KEY, (0, 0))
-    if newest >= FIRST_WITH_DEFAULTS:
+    if isinstance(body, DescribeClusterRequest) and newest < FIRST_WITH_FENCED:
+        return DescribeClusterRequest()
+    if not isinstance(body, CreateTopicsRequest) or newest >= FIRST_WITH_DEFAULTS:
         return body
     body = copy(body)
     body.topics = [copy(topic) for topic in body.topics]

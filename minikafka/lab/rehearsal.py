@@ -102,9 +102,11 @@ class Case:
             raise ValueError(f"{self.name} has no replica, so there is nothing to show")
         name, number = self.shown
         topic = self.snapshot.topics[name]
-        name = name.lstrip("_") or "topic"  # a client cannot write to an internal topic
+        name = name.lstrip("_.") or "topic"  # a client cannot write to an internal topic
         layout = TopicLayout(topic.replicas[: number + 1], _failure_configs(topic))
-        story = partial(_drill, replace(self.snapshot, topics={name: layout}), self.nodes)
+        story = partial(
+            _drill, replace(self.snapshot, topics={name: layout}), self.nodes, first=number
+        )
         return Theatre(story, partitions=[f"{name}-{number}"], title=f"{self.name} loses power")
 
 
@@ -142,9 +144,13 @@ class Rehearsal:
 
 def failures(snapshot: Snapshot) -> dict[str, tuple[int, ...]]:
     """The nodes that fail in each case: each node alone, and each rack."""
+    cases: dict[str, tuple[int, ...]]
     cases = {node.name.replace("-", " "): (node.id,) for node in snapshot.nodes}
     racks = sorted({node.rack for node in snapshot.nodes if node.rack})
-    return cases | {f"rack {r}": tuple(n.id for n in snapshot.nodes if n.rack == r) for r in racks}
+    for rack in racks:
+        name = rack if rack.isprintable() else repr(rack)  # a terminal obeys control characters
+        cases[f"rack {name}"] = tuple(node.id for node in snapshot.nodes if node.rack == rack)
+    return cases
 
 
 def _case_name(snapshot: Snapshot, given: str) -> str:
@@ -241,11 +247,13 @@ def _blame(snapshot: Snapshot, nodes: Sequence[int], tp: TopicPartition) -> tupl
 
 
 def _drill(
-    snapshot: Snapshot, nodes: Sequence[int], sim: Simulator
+    snapshot: Snapshot, nodes: Sequence[int], sim: Simulator, first: int = 0
 ) -> dict[TopicPartition, Outcome]:
-    """Let the nodes lose power, and measure each partition."""
+    """Let the nodes lose power, and measure each topic's partitions from `first` on."""
     topics = snapshot.topics
-    partitions = [TopicPartition(t, n) for t in topics for n in range(len(topics[t].replicas))]
+    partitions = [
+        TopicPartition(t, n) for t in topics for n in range(first, len(topics[t].replicas))
+    ]
     if not partitions:
         return {}
     hosts = sim.cluster_like(snapshot).hosts
@@ -259,8 +267,10 @@ def _drill(
             writer.flush()
         sim.run(pause_ms)
     node = hosts[0].node
-    election_ms = node.quorum.config.controller_quorum_fetch_timeout_ms
-    patience_ms = 2 * node.static.broker_session_timeout_ms + 3 * election_ms
+    quorum = node.quorum.config
+    patience_ms = 2 * node.static.broker_session_timeout_ms
+    patience_ms += 3 * quorum.controller_quorum_fetch_timeout_ms
+    patience_ms += 6 * quorum.controller_quorum_election_timeout_ms  # votes can split
     failed = [host for host in hosts if host.node.static.node_id in nodes]
     for host in failed:
         host.crash()

@@ -225,7 +225,6 @@ class Simulator:
         `source` is an address, an `Admin`, a `Snapshot`, or a snapshot's file. With `topics`, only
         these are copied. The result lists what was `not_copied`. The real cluster is only read.
         """
-        from minikafka.admin import NewTopic
         from minikafka.simulator.snapshot import FAST_FAILOVER, Snapshot
 
         snapshot = Snapshot.of(source, topics)
@@ -233,11 +232,7 @@ class Simulator:
         configs = {key.replace(".", "_"): value for key, value in configs.items()}
         hosts = self._start_cluster(list(snapshot.nodes), name, configs)
         with self.admin(cluster=name, client_id=f"{name or 'the'}-copier") as admin:
-            new = [
-                NewTopic(t, configs=it.configs, replicas=it.replicas)
-                for t, it in snapshot.topics.items()
-            ]
-            admin.create_topics(new)
+            snapshot.create_topics(admin, self.run)
         return Copy(hosts, snapshot.not_copied)
 
     @recorded

@@ -13,15 +13,18 @@ that are listed here, so it holds no secret. People may edit it, so loading chec
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
-from minikafka.admin import Admin
+from minikafka.admin import Admin, NewTopic
 from minikafka.admin.answers import ConfigEntry, ConfigSource, TopicDescription
 from minikafka.config import most_similar
+from minikafka.controller.topics import check_topic_name
 from minikafka.log.config import LogConfig
 from minikafka.simulator.clusters import NodeLayout
+from minikafka.wire.errors import KafkaError
 
 __all__ = ["FAILURE_CONFIGS", "FAST_FAILOVER", "NodeLayout", "Snapshot", "TopicLayout"]
 
@@ -84,12 +87,19 @@ class Snapshot:
             raise ValueError("a cluster needs a broker, a controller, and an id for each node")
         if len(ids) > MAX_NODES:
             raise ValueError(f"at most {MAX_NODES} nodes can be simulated, not {len(ids)}")
+        if not isinstance(self.not_copied, list | tuple):
+            raise ValueError(f"not_copied must be a list, not {self.not_copied!r}")
         _check_configs("the cluster", self.configs, BROKER_CONFIGS)
         for name, topic in self.topics.items():
+            try:
+                check_topic_name(name)
+            except KafkaError as error:
+                raise ValueError(str(error)) from None
             _check_configs(f"topic {name}", topic.configs, TOPIC_CONFIGS)
             LogConfig.of(topic.configs)
             for number, replicas in enumerate(topic.replicas or [()]):
-                if not replicas or len(brokers.intersection(replicas)) < len(replicas):
+                known = {id for id in replicas if type(id) is int and id in brokers}
+                if not replicas or len(known) < len(replicas):
                     why = f"must be different ones of the brokers {sorted(brokers)}"
                     raise ValueError(f"the replicas of {name}-{number} {why}, not {replicas}")
 
@@ -132,6 +142,24 @@ class Snapshot:
             old.replicas if replicas is None else replicas, {**old.configs, **changed}
         )
         return replace(self, topics={**self.topics, name: topic})
+
+    def create_topics(self, admin: Admin, wait: Callable[[int], object]) -> None:
+        """Create the topics in a copy. `wait` lets milliseconds pass.
+
+        Only a reassignment can give a partition more replicas than the others of its topic.
+        """
+        new = []
+        longer: dict[Any, Sequence[int]] = {}
+        for name, topic in self.topics.items():
+            count = min(map(len, topic.replicas))
+            replicas = [each[:count] for each in topic.replicas]
+            new.append(NewTopic(name, configs=topic.configs, replicas=replicas))
+            longer |= {(name, n): it for n, it in enumerate(topic.replicas) if len(it) > count}
+        admin.create_topics(new)
+        if longer:
+            admin.reassign_partitions(longer)
+            while admin.list_reassignments():
+                wait(100)
 
     def save(self, path: Path | str) -> None:
         text = json.dumps({"version": 1, **asdict(self)}, ensure_ascii=False)
@@ -179,9 +207,13 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
     found = admin.describe_topics(_chosen(dict.fromkeys(names, 0), wanted)) if names else {}
     _chosen({name: len(topic.partitions) for name, topic in found.items()}, wanted)
     entries = admin.describe_configs([("topic", name) for name in found])
+    moves = {tp: move for tp, move in admin.list_reassignments().items() if tp.topic in found}
+    targets: dict[tuple[str, int], list[int]] = {
+        tp: [id for id in move.replicas if id not in move.removing] for tp, move in moves.items()
+    }
     topics = {
         name: TopicLayout(
-            [list(partition.replicas) for partition in topic.partitions],
+            [targets.get((name, n), list(it.replicas)) for n, it in enumerate(topic.partitions)],
             _values(entries["topic", name], TOPIC_CONFIGS),  # type: ignore[index]
         )
         for name, topic in found.items()
@@ -193,12 +225,17 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
             configs.setdefault(FAST_FAILOVER, "true")
     voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}
     placed = {id for topic in topics.values() for replicas in topic.replicas for id in replicas}
-    brokers = placed | cluster.brokers.keys()
+    registered = admin.describe_cluster(include_fenced=True)  # also those that are down
+    brokers = placed | cluster.brokers.keys() | (registered.brokers.keys() & voters)
     nodes = [
-        NodeLayout(n, cluster.racks.get(n), n in brokers, n in voters)
+        NodeLayout(n, registered.racks.get(n), n in brokers, n in voters)
         for n in sorted(brokers | voters)
     ]
     notes = _notes(nodes, cluster.brokers, found.values())
+    if unknown := sorted(brokers - registered.brokers.keys()):
+        notes.append(f"the racks of the brokers {unknown}, so no rack's failure includes them")
+    if moves:
+        notes.append(f"that {len(moves)} partitions are being moved; the copy has their targets")
     if differ := sorted({name for other in others for name, _ in other.items() ^ first.items()}):
         notes.append(
             f"the brokers differ in {', '.join(differ)}; broker {min(cluster.brokers)} counts"
@@ -226,7 +263,7 @@ def _notes(
     """What the copy lacks, or has differently."""
     notes = ["records, groups, quotas, security, hardware, and the network's speed"]
     if down := [node.id for node in nodes if node.is_broker and node.id not in alive]:
-        notes.append(f"the racks of the brokers {down}, which are down; they run in the copy")
+        notes.append(f"that the brokers {down} are down; they run in the copy")
     if apart := [node.id for node in nodes if not node.is_broker]:
         notes.append(f"the racks and configs of the controllers {apart}, which no broker reports")
     partitions = [partition for topic in topics for partition in topic.partitions]

@@ -7,9 +7,13 @@ from math import inf
 import pytest
 
 import minikafka as mk
+from minikafka.client.connections import Connections
 from minikafka.lab import rehearse
+from minikafka.lab.processes import RealCluster
+from minikafka.lab.rehearsal import failures, rehearse_case
 from minikafka.simulator.snapshot import NodeLayout, Snapshot, TopicLayout
 from minikafka.viz import Theatre
+from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 
 SOUND = Snapshot(
     [NodeLayout(10 + n, "abc"[n % 3], is_controller=n < 3) for n in range(6)],
@@ -81,6 +85,10 @@ def test_two_of_three_controllers_in_one_rack_are_named(are_brokers):
 def test_a_case_opens_in_the_theatre_with_its_worst_partition(planted, case, shown):
     theatre = planted[case].theatre()
     assert theatre.partitions == [shown]
+    requests = [event.what.body for event in theatre.sim.trace.of("sent")]
+    written = [body.topic_data for body in requests if type(body).__name__ == "ProduceRequest"]
+    indexes = {it.index for topics in written for topic in topics for it in topic.partition_data}
+    assert indexes == {int(shown[-1])}  # the other partitions would only cost time
     assert len(theatre.sim.trace.of("crashed")) == len(planted[case].nodes)
 
 
@@ -100,6 +108,7 @@ def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_pat
         "DescribeCluster",
         "DescribeQuorum",
         "DescribeConfigs",
+        "ListPartitionReassignments",
     }
     assert snapshot.nodes == SOUND.nodes
     assert snapshot.has_kafkas_timing
@@ -128,6 +137,74 @@ def test_a_run_on_a_copy_can_be_forked_in_the_theatre():
     assert Theatre(sim, acts=["2 s: kill broker-14"]).sim.trace.of("killed")
 
 
+def test_a_slow_election_is_a_pause_and_no_weakness():
+    nodes = [NodeLayout(id, is_controller=True) for id in (0, 7, 2**31 - 1)]
+    ids = [node.id for node in nodes]
+    topics = {"a": TopicLayout([ids[n:] + ids[:n] for n in range(3)])}
+    slow = {"controller.quorum.election.timeout.ms": "30000"}
+    result = rehearse(Snapshot(nodes, topics, slow))
+    assert not result.findings
+    assert max(case.outcomes["a"].no_writes_ms for case in result.cases) > 30_000
+
+
+def test_the_partitions_of_a_topic_may_differ_in_their_number_of_replicas():
+    replicas = [[10, 11, 12], [13], [15, 14]]
+    uneven = replace(SOUND, topics={"_.": TopicLayout(replicas)})
+    sim = mk.Simulator()
+    sim.cluster_like(uneven)
+    sim.run(500)
+    partitions = sim.admin().describe_topics(["_."])["_."].partitions
+    assert [list(each.replicas) for each in partitions] == replicas
+    assert [len(each.in_sync_replicas) for each in partitions] == [3, 1, 2]
+    assert rehearse_case(uneven, "broker 13").theatre().partitions == ["topic-1"]
+
+
+def test_a_partition_that_is_being_moved_is_copied_with_its_target():
+    real = mk.Simulator(trace=False)
+    hosts, admin = real.cluster(4), real.admin()
+    admin.create_topics([mk.NewTopic("a", replicas=[[1], [2]])])
+    hosts[3].kill()
+    admin.reassign_partitions({("a", 0): [4]})
+    real.run(1_000)
+    snapshot = Snapshot.of(admin)
+    assert snapshot.topics["a"].replicas == [[4], [2]]
+    assert "1 partitions are being moved" in "\n".join(snapshot.not_copied)
+
+
+def test_a_broker_that_is_down_keeps_its_rack():
+    real = mk.Simulator(trace=False)
+    real.cluster_like(SOUND).hosts[4].kill()
+    real.run(15_000)
+    assert failures(Snapshot.of(real.admin()))["rack b"] == (11, 14)
+
+
+def test_a_cluster_that_cannot_list_fenced_brokers_is_copied_too(monkeypatch):
+    def learn(connections, connection, now, response):
+        for api in response.api_keys:
+            if api.api_key == DescribeClusterRequest.API_KEY:
+                api.max_version = 1
+        original(connections, connection, now, response)
+
+    original = Connections._learn_versions
+    monkeypatch.setattr(Connections, "_learn_versions", learn)
+    with mk.local_broker(broker_rack="a") as broker:
+        assert [node.rack for node in Snapshot.of(broker.address).nodes] == ["a"]
+
+
+def test_the_chapters_cluster_starts_with_all_brokers_and_ends_with_its_variable():
+    cluster = RealCluster()
+    processes = list(cluster._processes.values())
+    with mk.Admin(cluster.address) as admin:
+        admin.create_topics([mk.NewTopic("a", replicas=[[1], [2], [3]])])  # none may be fenced
+    del cluster
+    assert None not in [process.poll() for process in processes]
+
+
+def test_the_name_of_a_rack_cannot_control_the_terminal():
+    snapshot = Snapshot([NodeLayout(1, "\x1b[2J", is_controller=True)], {})
+    assert "\x1b" not in repr(rehearse(snapshot))
+
+
 def test_what_cannot_be_copied_is_named():
     real = mk.Simulator()
     hosts = real.cluster(3, controllers=1)
@@ -136,7 +213,7 @@ def test_what_cannot_be_copied_is_named():
     real.run(5_000)
     notes = "\n".join(mk.Simulator().cluster_like(real.admin(), topics=["a"]).not_copied)
     for part in (
-        "brokers [3], which are down",
+        "brokers [3] are down",
         "controllers [4]",
         "3 partitions are under",
         "1 other",
@@ -152,6 +229,9 @@ def test_what_cannot_be_copied_is_named():
         (lambda s: s["nodes"][0].update(id="x"), "needs an id"),
         (lambda s: s["nodes"][0].update(rak="a"), "rak"),
         (lambda s: s["topics"]["orders"].update(replicas=[[10, 10]]), "replicas of orders-0"),
+        (lambda s: s["topics"]["orders"].update(replicas=[[10.0]]), "replicas of orders-0"),
+        (lambda s: s["topics"].update({"my orders": {"replicas": [[10]]}}), "topic names may"),
+        (lambda s: s.update(not_copied=None), "not_copied must be a list"),
         (lambda s: s["topics"]["orders"].update(replicas=[[7]]), "replicas of orders-0"),
         (lambda s: s["topics"]["orders"].update(replicas=[[10]] * 2_001), "--topics"),
         (lambda s: s["topics"]["orders"].update(configs={"flush.ms": "soon"}), "flush.ms"),
