@@ -29,6 +29,7 @@ def test_topics_are_created_described_and_deleted(
 
     settings = ("--partitions", "3", "--replication-factor", "1", "--config", "retention.ms=100000")
     assert "Created topic tools." in topics("--create", "--topic", "tools", *settings)
+    wait_until(lambda: "tools" in topics("--list").split())
     described = topics("--describe", "--topic", "tools")
     assert "PartitionCount: 3" in described and "retention.ms=100000" in described
     assert described.count("Leader: 1\tReplicas: 1\tIsr: 1") == 3
@@ -39,7 +40,7 @@ def test_topics_are_created_described_and_deleted(
     )
     assert "DYNAMIC_TOPIC_CONFIG:retention.ms=100000" in configs
     topics("--delete", "--topic", "tools")
-    assert "tools" not in topics("--list").split()
+    wait_until(lambda: "tools" not in topics("--list").split())
 
 
 def test_administration(server: Server, kafka_tool: Callable[..., str], tmp_path: Path) -> None:
@@ -48,35 +49,40 @@ def test_administration(server: Server, kafka_tool: Callable[..., str], tmp_path
     def tool(name: str, *arguments: str) -> str:
         return kafka_tool(name, *at, *arguments)
 
+    def describes(name: str, words: str, *arguments: str, is_there: bool = True) -> None:
+        """Apache Kafka's broker learns of a change a little after its controller has answered."""
+        wait_until(lambda: (words in tool(name, "--describe", *arguments)) == is_there)
+
     topics, configs = f"{TOOLS}.TopicCommand", "kafka.admin.ConfigCommand"
     tool(topics, "--create", "--topic", "admin", "--partitions", "1", "--replication-factor", "1")
+    wait_until(lambda: "admin" in tool(topics, "--list").split())
     tool(topics, "--alter", "--topic", "admin", "--partitions", "3")
-    assert "PartitionCount: 3" in tool(topics, "--describe", "--topic", "admin")
+    describes(topics, "PartitionCount: 3", "--topic", "admin")
 
     of_topic = ("--entity-type", "topics", "--entity-name", "admin")
     wanted = "retention.ms=5000,cleanup.policy=[compact]"
     tool(configs, "--alter", *of_topic, "--add-config", wanted)
-    described = tool(configs, "--describe", *of_topic)
-    assert "retention.ms=5000" in described and "cleanup.policy=compact" in described
+    describes(configs, "retention.ms=5000", *of_topic)
+    describes(configs, "cleanup.policy=compact", *of_topic)
     tool(configs, "--alter", *of_topic, "--delete-config", "retention.ms,cleanup.policy")
-    assert "retention.ms" not in tool(configs, "--describe", *of_topic)
+    describes(configs, "retention.ms", *of_topic, is_there=False)
 
     of_brokers = ("--entity-type", "brokers", "--entity-default")
     tool(configs, "--alter", *of_brokers, "--add-config", "log.retention.ms=88000")
-    assert "log.retention.ms=88000" in tool(configs, "--describe", *of_brokers)
+    describes(configs, "log.retention.ms=88000", *of_brokers)
     of_broker = ("--entity-type", "brokers", "--entity-name", "1")
-    everything = tool(configs, "--describe", "--all", *of_broker)
-    assert "log.retention.ms=88000 sensitive=false synonyms={DYNAMIC_DEFAULT_BROKER" in everything
+    inherited = "log.retention.ms=88000 sensitive=false synonyms={DYNAMIC_DEFAULT_BROKER"
+    describes(configs, inherited, "--all", *of_broker)
     tool(configs, "--alter", *of_brokers, "--delete-config", "log.retention.ms")
 
     of_clients = ("--entity-type", "clients", "--entity-name", "reports")
     tool(configs, "--alter", *of_clients, "--add-config", "producer_byte_rate=4711")
-    assert "producer_byte_rate=4711.0" in tool(configs, "--describe", *of_clients)
+    describes(configs, "producer_byte_rate=4711.0", *of_clients)
     everybody = ("--entity-type", "users", "--entity-default")
     tool(configs, "--alter", *everybody, "--add-config", "consumer_byte_rate=1e9")
-    assert "consumer_byte_rate" in tool(configs, "--describe", *everybody)
+    describes(configs, "consumer_byte_rate", *everybody)
     tool(configs, "--alter", *of_clients, "--delete-config", "producer_byte_rate")
-    assert "4711" not in tool(configs, "--describe", *of_clients)
+    describes(configs, "4711", *of_clients, is_there=False)
 
     of_loggers = ("--entity-type", "broker-loggers", "--entity-name", "1")
     assert "root=" in tool(configs, "--describe", *of_loggers)
