@@ -39,6 +39,9 @@ MS = 1_000
 NEVER = 1 << 62
 """The wake time that means "no poll is needed" (in µs; about 146,000 years from now)."""
 
+ANONYMOUS = "User:ANONYMOUS"
+"""The principal of a client that has not authenticated."""
+
 
 def duration_us(ms: float) -> int:
     """Convert a rule's answer, which may be fractional or infinite."""
@@ -55,16 +58,30 @@ class Channel:
     the channel with each request, and puts it into the response.
     """
 
-    __slots__ = ("client", "in_service", "link", "muted", "server", "waiting")
+    __slots__ = (
+        "client", "has_bare_tokens", "in_service", "link", "muted", "principal", "server",
+        "subject", "tls", "waiting",
+    )  # fmt: skip
 
     def __init__(self, client: str, server: str) -> None:
         self.client = client
         self.server = server
+        self.principal = ANONYMOUS
+        """Who the client is. Only a server reads it, and sets it after authentication."""
+        self.tls: Any = None  # a client's SslConfig, if the world has to encrypt the connection
+        self.subject = ""  # the name in the client's certificate, which the world has verified
+        self.has_bare_tokens = False  # frames have no headers, as after SaslHandshake version 0
         # The other attributes belong to the driver. Nodes must not use them.
         self.link: Any = None
         self.in_service = False  # the server is handling a request from this channel
         self.muted = False  # the server is temporarily not reading requests
         self.waiting: list[tuple[Request, int]] = []  # later requests, each with its cause
+
+    @property
+    def host(self) -> str:
+        """The client's IP address. In the simulator, it is the client's name."""
+        host, _, port = self.client.rpartition(":")
+        return host.strip("[]") if host and port.isdecimal() else self.client
 
     def __repr__(self) -> str:
         return f"{self.client}→{self.server}"

@@ -9,7 +9,7 @@ import pytest
 PACKAGE = Path(__file__).parent.parent / "minikafka"
 
 LAYERS = [
-    *("rules", "disk", "record", "wire", "log", "raft", "metadata", "replica"),
+    *("rules", "disk", "record", "wire", "log", "raft", "metadata", "security", "replica"),
     *("controller", "coordinator", "group", "transaction"),
     *("runtime", "client", "producer", "consumer", "admin", "watch", "PROGRAM"),
     *("streams", "connect", "connect/connectors"),

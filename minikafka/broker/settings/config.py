@@ -31,6 +31,7 @@ from minikafka.config import (
     int_,
     list_,
     long,
+    one_of,
     short,
     string,
     text_of,
@@ -43,6 +44,8 @@ from minikafka.transaction.config import TransactionConfig
 
 FAILED_AUTHENTICATION_MS = 100
 """connection.failed.authentication.delay.ms. connections.max.idle.ms must be longer."""
+
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 RACK_SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 """Kafka's class that lets consumers read from the nearest replica."""
@@ -160,6 +163,16 @@ class BrokerConfig(
         11, "How many windows of controller mutation quota a client may use at once.", at_least(1)
     )
     controller_quota_window_size_seconds: int = int_(1, "The length of each window.", at_least(1))
+
+    authorizer_class_name: str = string(
+        "",
+        f"With {AUTHORIZER}, requests need the permission of an ACL.",
+        one_of("", AUTHORIZER),
+    )
+    super_users: str = string("", "The principals that need no ACLs, separated by semicolons.")
+    allow_everyone_if_no_acl_found: bool = boolean(
+        False, "Whether everybody may use a resource that no ACL names."
+    )
 
     offset_metadata_max_bytes: int = int_(
         4096, "The maximum size of a committed offset's metadata."

@@ -68,8 +68,8 @@ class ConfigEntry(NamedTuple):
         return self.key.type is ConfigType.PASSWORD
 
 
-NOT_IN_KAFKA = ("fast.failover.enable",)
-"""Our own configs. They are shown only if they are set."""
+NOT_IN_KAFKA = ("fast.failover.enable", "super.users", "allow.everyone.if.no.acl.found")
+"""Our own configs, and those that Kafka leaves to its authorizer. They are shown only if they are set."""
 
 FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.values()}
 """Maps a topic default's main broker name to its names in all units, in priority order."""

@@ -1,0 +1,1 @@
+"""Who a client is (TLS and SASL), and what it may do (ACLs)."""
