@@ -103,6 +103,7 @@ EVENTS = {
     "unsendable": (NETWORK, Level.WARN),
     "failed": (NETWORK, Level.ERROR),
     "throttled": (QUOTA, Level.DEBUG),
+    "denied": (REQUEST, Level.INFO),
     "request": (REQUEST, Level.DEBUG),
 }
 OTHERS = (BROKER, Level.WARN)

@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar
 
 from minikafka.rules import (
+    access,
     batching,
     broker,
     coordinator,
@@ -225,6 +226,9 @@ class RuleSet:
         "an offset from 0 to high_watermark",
         lambda result, given: _is_between(0, result, given.high_watermark),
     )
+
+    # --- rules/access.py ---
+    is_allowed = _rule(access.is_allowed)
 
     def __init__(
         self, replaced: Mapping[str, Callable[..., Any]] | None = None, watch: Watch | None = None

@@ -19,7 +19,7 @@ from pathlib import Path
 
 MECHANISMS = {
     *("broker", "consumer", "controller", "group", "log", "metadata", "producer", "raft"),
-    *("replica", "coordinator", "transaction"),
+    *("replica", "coordinator", "transaction", "security"),
 }
 APPLICATIONS = {"connect", "streams", "web"}
 TOOLS = {"bench", "cli", "lab", "testing", "viz", "watch"}

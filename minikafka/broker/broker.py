@@ -27,7 +27,7 @@ the quorum's requests and those in an envelope. A request with an unsupported ve
 channel, except for ApiVersions (apis/k18_api_versions.py). An unexpected exception in a handler
 propagates from `receive`, and no response is sent.
 
-Not done: access control, and the JMX metrics.
+Not done: the JMX metrics.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from minikafka.broker.access import Access
 from minikafka.broker.api_table import APIS, SAME, Api, served_versions
 from minikafka.broker.internal_topics import automatic_topic
 from minikafka.broker.own_requests import ITSELF, OwnRequests
@@ -152,9 +153,27 @@ class Broker(Node):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_changed", "config", "controller_addresses", "coordinators", "groups", "image", "loggers",
-        "mutes", "own_requests", "purgatory", "quorum", "quotas", "refusals", "replicas",
-        "request_counts", "sessions", "static", "timers", "transactions",
+        "_changed",
+        "access",
+        "config",
+        "controller_addresses",
+        "coordinators",
+        "groups",
+        "has_authorizer",
+        "image",
+        "loggers",
+        "mutes",
+        "own_requests",
+        "purgatory",
+        "quorum",
+        "quotas",
+        "refusals",
+        "replicas",
+        "request_counts",
+        "sessions",
+        "static",
+        "timers",
+        "transactions",
     )  # fmt: skip
 
     files: Files
@@ -171,6 +190,7 @@ class Broker(Node):
         self.loggers = Loggers()
         self.static = config  # the config at startup
         self.config = config  # the effective config, including dynamic changes
+        self.has_authorizer = bool(config.authorizer_class_name)
         self.served = served_versions(as_broker=True, as_controller=False)
         self.controller_addresses: set[str] = set()  # of the controller listeners, if any
         # The driver reads and enforces these limits:
@@ -253,6 +273,7 @@ class Broker(Node):
         """Read the metadata log and join the quorum. `voters` applies if the log lists none."""
         files = self.files
         self.image = MetadataImage()
+        self.access = Access(self)
         first = Quorum(IN_CONFIG, 0, voters)
         log = ReplicatedLog(files, first, now, self.emit, files.exists(CLEAN_SHUTDOWN))
         self.quorum = Raft(me, log, config, self)
@@ -357,6 +378,7 @@ class Broker(Node):
         before = list(self.image.topics.values())
         vars(self.image).update(vars(self._loading))
         self.image.offset = end_offset - 1  # the snapshot's records have their own offsets
+        self.image.acl_changes += 1
         self._loading = None
         if self._is_open:
             self._remove([t for t in before if t.topic_id not in self.image.topics_by_id], now)
@@ -372,6 +394,7 @@ class Broker(Node):
             if type(message) is Closed:
                 self.purgatory.forget(message.channel, now)
                 self.mutes.forget(message.channel)
+                self.access.forget(message.channel)
             return
         body, channel = message.body, message.channel
         key = body.API_KEY
@@ -391,6 +414,10 @@ class Broker(Node):
         counts[key] = counts.get(key, 0) + 1
         if api.is_forwarded and self._maybe_forward(now, message):
             return
+        if self.has_authorizer:
+            if (admitted := self.access.admit(now, message)) is None:
+                return
+            message = admitted
         handle = HANDLERS.get(handler) or import_handler(handler)
         response = handle(self, now, message)
         if response is not None:
@@ -487,6 +514,8 @@ class Broker(Node):
         self, now: int, request: Request, response: Any, mute_ms: int | None = None
     ) -> None:
         """Send a response, and mute the channel for `mute_ms`: by default, its throttle time."""
+        if self.has_authorizer:
+            request = self.access.complete(request, response)
         channel = request.channel
         if channel.server == ITSELF:
             self.own_requests.on_response(now, channel, response)
@@ -524,8 +553,8 @@ class Broker(Node):
             check_case(self.controller, topic.name)
         return records
 
-    def create_topic(self, now: int, name: str) -> None:
-        """Auto-create a topic that a client has requested. Failures are logged."""
+    def create_topic(self, now: int, name: str, client: Channel | None = None) -> None:
+        """Auto-create a topic for a client, or for this broker. Failures are logged."""
 
         def done(now: int, error: KafkaError | None) -> None:
             if error is not None:

@@ -35,10 +35,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from minikafka.broker.needs import CLUSTER, TOPIC
 from minikafka.broker.sessions import Results, SessionlessFetch, Wanted, sender_of
 from minikafka.broker.settings.config import RACK_SELECTOR
 from minikafka.controller.quotas import CONSUMER_BYTE_RATE
 from minikafka.node import MS, Request
+from minikafka.security.acls import CLUSTER_NAME, Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import (
     AbortedTransaction,
@@ -64,7 +66,12 @@ Fields = dict[str, str]
 BYTES = {"reason": "bytes"}
 SESSION = {"reason": "session"}
 
-UNKNOWN = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
+UNKNOWN = (
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode.UNKNOWN_TOPIC_ID,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+)
+"""The errors of partitions that do not exist for this client."""
 
 
 class DelayedFetch:
@@ -91,7 +98,7 @@ class DelayedFetch:
         self.is_follower = self.sender.replica_id >= 0
         self.is_over_rate = False  # replication exceeds its rate limit (replica/throttle.py)
         if broker.image.quotas and not self.is_follower:
-            quota = broker.quotas.most_at_once(CONSUMER_BYTE_RATE, request.client_id)
+            quota = broker.quotas.most_at_once(CONSUMER_BYTE_RATE, request)
             if quota is not None:
                 self.max_bytes = min(self.max_bytes, int(quota))
         self.min_bytes = min(body.min_bytes, self.max_bytes)
@@ -230,11 +237,11 @@ class DelayedFetch:
         if self.is_follower and sending.topics:
             for wanted, each in results:
                 sending.count(wanted.name or "", wanted.index, len(each.records or b""), now)
-        quotas, client_id = self.broker.quotas, self.request.client_id
+        quotas, request = self.broker.quotas, self.request
         size_bytes = 0 if self.is_follower else self.size_bytes
-        throttle_ms = quotas.charge(CONSUMER_BYTE_RATE, client_id, size_bytes, now)
+        throttle_ms = quotas.charge(CONSUMER_BYTE_RATE, request, size_bytes, now)
         if throttle_ms > 0:
-            quotas.refund(CONSUMER_BYTE_RATE, client_id, self.size_bytes, now)
+            quotas.refund(CONSUMER_BYTE_RATE, request, self.size_bytes, now)
             response = self.context.refuse()
             response.throttle_time_ms = throttle_ms
             return response
@@ -283,6 +290,8 @@ class DelayedFetch:
 
     def _read_one(self, wanted: Wanted, remaining_bytes: int, at_least_one: bool) -> PartitionData:
         """Read one partition. Raises KafkaError."""
+        if self.broker.has_authorizer:
+            self._check_access(wanted.topic)
         partition = self.broker.replicas.partition(wanted.topic, wanted.index)
         wanted.name = partition.topic
         if wanted.leader_epoch >= 0:  # only Fetch treats every negative epoch as "none"
@@ -329,6 +338,17 @@ class DelayedFetch:
             if result.records and wanted.offset < partition.log.base_offsets[-1]:
                 self.in_old_segment = self.in_old_segment or wanted
         return result
+
+    def _check_access(self, topic: str | bytes) -> None:
+        """Each read asks again, because a session outlives the ACLs under which it began."""
+        access, request = self.broker.access, self.request
+        if self.is_follower:
+            if access.denial(request, Operation.CLUSTER_ACTION, CLUSTER, CLUSTER_NAME):
+                raise KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        elif isinstance(topic, str):
+            access.check(request, Operation.READ, TOPIC, topic)
+        elif found := self.broker.image.topics_by_id.get(topic):
+            access.check(request, Operation.READ, TOPIC, found.name)
 
     def _is_throttled(self, partition: Partition) -> bool:
         """Whether this partition is throttled for the follower. In-sync followers are exempt."""

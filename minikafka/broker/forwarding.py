@@ -3,7 +3,8 @@
       client ── CreateTopics ─► broker 2 ── Envelope(the whole request) ─► controller
              ◄───────────────           ◄── Envelope(the whole response)
 
-Clients need not know which node is the controller.
+Clients need not know which node is the controller. The envelope names the client's principal and
+host, and the controller checks their permissions. It believes only a sender with CLUSTER_ACTION.
 
 If the controller fails or the connection breaks, the broker sends the request again. The first
 attempt may have taken effect, and then the second gets an error such as TOPIC_ALREADY_EXISTS. So
@@ -18,28 +19,33 @@ change while the controller fails, both may be told that they have succeeded.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
+from minikafka.broker.access import refusal
 from minikafka.broker.api_table import APIS
+from minikafka.broker.needs import TOPIC
 from minikafka.broker.settings.described import described_configs
 from minikafka.metadata.image import MetadataImage
 from minikafka.node import Channel, Request, Response
 from minikafka.raft.voters import Voter, VoterSet
+from minikafka.security.acls import Operation
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
     decode_request,
     encode_response,
 )
-from minikafka.wire.errors import ErrorCode
+from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
 from minikafka.wire.messages.envelope import EnvelopeRequest, EnvelopeResponse
-from minikafka.wire.schema import Struct
+from minikafka.wire.schema import Message, Struct, decode, encode
+from minikafka.wire.types import boolean, string
 
 if TYPE_CHECKING:
     from minikafka.broker.member import Member
 
-PRINCIPAL = b"\0\0" + b"\x05User" + b"\x0aANONYMOUS" + b"\0\0"
-"""A version 0 DefaultPrincipalData: type, name, no token, no tagged fields."""
+PRINCIPAL_VERSION = b"\0\0"
+IPV6_BYTES = 16
 
 ALREADY_DONE = {
     "CreateTopics": [ErrorCode.TOPIC_ALREADY_EXISTS],
@@ -59,6 +65,14 @@ Key = tuple[Any, ...]
 """A part of a request: a topic, a topic and a partition, or () for the whole request."""
 
 
+class Principal(Message, versions="0", flexible="0+"):
+    """Kafka's DefaultPrincipalData."""
+
+    type: str = string()
+    name: str = string()
+    token_authenticated: bool = boolean()
+
+
 class Forwarded:
     """A client's request on its way to the controller and back."""
 
@@ -74,14 +88,19 @@ class Forwarded:
         """The next attempt."""
         self._connection = ClientConnection(self.request.channel)
         frame = b"".join(self._connection.send(self.request))  # type: ignore[arg-type]  # in memory
+        kind, _, name = self.request.channel.principal.partition(":")
+        principal: list[Any] = encode(Principal(kind, name), 0)
         return EnvelopeRequest(
             request_data=frame[SIZE_BYTES:],
-            request_principal=PRINCIPAL,
-            client_host_address=bytes([127, 0, 0, 1]),
+            request_principal=b"".join([PRINCIPAL_VERSION, *principal]),
+            client_host_address=_pack_host(self.request.channel.host),
         )
 
     def response(self, envelope: EnvelopeResponse) -> Any:
         """The response for the client; None if the request has to be sent again."""
+        if envelope.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            why = "the controller refuses this broker, which needs CLUSTER_ACTION on the cluster"
+            return refusal(self.request, KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, why))
         if envelope.error_code or envelope.response_data is None:
             return None
         response = self._connection.decode_response(envelope.response_data).body
@@ -112,7 +131,10 @@ class Forwarded:
                     return
                 result.topic_id = topic.topic_id
                 result.num_partitions, result.replication_factor = count, factor
-                result.configs = described_configs(self.member.layers, *configs.items())
+                if self.member.access.allows(
+                    self.request, Operation.DESCRIBE_CONFIGS, TOPIC, change.name
+                ):
+                    result.configs = described_configs(self.member.layers, *configs.items())
             case "DeleteTopics":
                 result.name, result.topic_id = change.name, change.topic_id
             case "AlterPartitionReassignments":
@@ -187,11 +209,34 @@ def _changes(body: Any, image: MetadataImage, voters: VoterSet) -> dict[Key, Any
 def unwrap(outer: Request) -> Request:
     """The request in an envelope. Raises MalformedFrame, also if its API is never forwarded.
 
-    It gets its own channel, which identifies its response.
+    It gets its own channel, which identifies its response, and has the client's principal and host.
+    Raises KafkaError if these cannot be read.
     """
     served = {key: api.versions for key, api in APIS.items() if api.is_forwarded}
-    channel = Channel(outer.channel.client, "envelope")
-    return decode_request(channel, outer.body.request_data, served)
+    body: EnvelopeRequest = outer.body
+    channel = Channel(f"{_unpack_host(body.client_host_address)}:0", "envelope")
+    request = decode_request(channel, body.request_data, served)
+    try:
+        principal = decode(Principal, 0, body.request_principal or b"", len(PRINCIPAL_VERSION))
+    except MalformedFrame:
+        raise KafkaError(ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE) from None
+    channel.principal = f"{principal.type}:{principal.name}"
+    return request
+
+
+def _pack_host(host: str) -> bytes:
+    """An IP address has 4 or 16 bytes. A simulated client has a name, which is made longer."""
+    try:
+        return ip_address(host).packed
+    except ValueError:
+        return host.encode().ljust(IPV6_BYTES + 1)
+
+
+def _unpack_host(packed: bytes) -> str:
+    try:
+        return str(ip_address(bytes(packed)))
+    except ValueError:
+        return bytes(packed).decode(errors="replace").rstrip()
 
 
 def wrap(inner: Request, body: Any) -> EnvelopeResponse:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 WARN_AFTER_MS = 3_000
 UNREACHABLE = (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT)
 OTHER_ID = "give this node a different id and directory"
+NOT_ALLOWED = "denies this node CLUSTER_ACTION; add its principal to super.users on all controllers"
 
 
 class JoinProblems:
@@ -55,6 +56,8 @@ class JoinProblems:
         elif response.error_code == ErrorCode.INCONSISTENT_CLUSTER_ID:
             why = f"{self._name(node_id)} is in a different cluster from this node (cluster.id = "
             why += f"{self.member.cluster_id} in meta.properties)"
+        elif response.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            why = f"{self._name(node_id)} {NOT_ALLOWED}"
         elif type(response) is FetchResponse and self._has_our_id(response):
             own = self.member.static.node_id
             why = f"node.id = {own}: the active controller has this id, too; {OTHER_ID}"
@@ -87,6 +90,8 @@ class JoinProblems:
             case ErrorCode.INCONSISTENT_CLUSTER_ID:
                 why = f"cluster.id = {cluster_id} in meta.properties: the controllers belong to "
                 why += "another cluster; use another directory, or specify different controllers"
+            case ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                why = f"the controller {NOT_ALLOWED}"
             case ErrorCode.INVALID_REGISTRATION:
                 why = "directory.id in meta.properties: another broker has this id, so this "
                 why += "directory is a copy; use an empty one"

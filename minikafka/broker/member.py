@@ -418,6 +418,8 @@ class Member(Broker):
             return EnvelopeResponse(error_code=ErrorCode.NOT_CONTROLLER)
         try:
             inner = unwrap(outer)
+        except KafkaError as error:
+            return EnvelopeResponse(error_code=error.code)
         except MalformedFrame:
             return EnvelopeResponse(error_code=ErrorCode.INVALID_REQUEST)
         self._envelopes[inner.channel] = outer
@@ -427,6 +429,8 @@ class Member(Broker):
     def respond(
         self, now: int, request: Request, response: Any, mute_ms: int | None = None
     ) -> None:
+        if self.has_authorizer:
+            request = self.access.complete(request, response)
         channel = request.channel
         if channel in self._envelopes:
             request, response = self._envelopes.pop(channel), wrap(request, response)
@@ -486,7 +490,7 @@ class Member(Broker):
             image.apply(decode_record(record.value or b""), record.offset)
         return image
 
-    def create_topic(self, now: int, name: str) -> None:
+    def create_topic(self, now: int, name: str, client: Channel | None = None) -> None:
         count = len(self.image.brokers)
         # Other brokers may be about to register, so an explicit replication factor is respected.
         prefix = "transaction.state.log" if name == TRANSACTION_TOPIC else "offsets.topic"
@@ -507,8 +511,11 @@ class Member(Broker):
         )
         body = CreateTopicsRequest([topic], timeout_ms=FORWARD_TIMEOUT_MS)
         version = CreateTopicsRequest.VERSIONS.max
-        request = Request(Channel(self.name, "itself"), body, version, 0, self.name)
-        self._ask_active(now, Forwarded(request, self).envelope(), lambda now, response: None)
+        request = Request(client or Channel(self.name, "itself"), body, version, 0, self.name)
+        # Without an envelope, the controller checks the permissions of this broker.
+        is_own = client is None and self.has_authorizer
+        sent = body if is_own else Forwarded(request, self).envelope()
+        self._ask_active(now, sent, lambda now, response: None)
 
     def _reserve_producer_ids(self, now: int) -> None:
         registration = self.registration

@@ -17,7 +17,8 @@ Partition changes (KIP-599) use a token bucket instead, because they come in bur
 passes while any tokens are left, and may leave a debt. Until the debt is repaid, newer clients get
 THROTTLING_QUOTA_EXCEEDED.
 
-All clients of a user share that user's quota. A default quota applies to each client id separately.
+All clients of a user share that user's quota; those that have not authenticated are the user
+ANONYMOUS. A default quota applies to each user or client id separately.
 See Kafka's ClientQuotaManager, its DefaultQuotaCallback, Rate and TokenBucket.
 
 Not done: `request_percentage` and `connection_creation_rate` are stored and shown, but have no
@@ -41,9 +42,6 @@ if TYPE_CHECKING:
     from minikafka.broker.settings.config import BrokerConfig
     from minikafka.metadata.image import MetadataImage, QuotaEntity
     from minikafka.node import Message
-
-ANONYMOUS = "ANONYMOUS"
-"""The user of every unauthenticated connection (KafkaPrincipal)."""
 
 MAX_METERS = 10_000
 """Clients choose their own ids, so the number of meters is limited. At the limit, all are reset."""
@@ -105,26 +103,27 @@ class Quotas:
         self._rates: dict[tuple[str, Scope], Rate] = {}
         self._buckets: dict[tuple[str, Scope], Bucket] = {}
 
-    def bound(self, key: str, client_id: str | None) -> tuple[Scope, float] | None:
+    def bound(self, key: str, request: Request) -> tuple[Scope, float] | None:
         """The scope and the limit of the quota that applies to this client, or None."""
         quotas = self._image.quotas
         if quotas:
-            for entity, scope in _candidates(client_id or ""):
+            user = request.channel.principal.partition(":")[2]
+            for entity, scope in _candidates(user, request.client_id or ""):
                 bound = quotas.get(entity, {}).get(key)
                 if bound is not None:
                     return scope, bound
         return None
 
-    def most_at_once(self, key: str, client_id: str | None) -> float | None:
+    def most_at_once(self, key: str, request: Request) -> float | None:
         """The largest response that can stay within the quota."""
-        found = self.bound(key, client_id)
+        found = self.bound(key, request)
         config = self._config
         seconds = (config.quota_window_num - 1) * config.quota_window_size_seconds
         return None if found is None else found[1] * seconds
 
-    def charge(self, key: str, client_id: str | None, amount: int, now: int) -> int:
+    def charge(self, key: str, request: Request, amount: int, now: int) -> int:
         """Count these bytes. Returns the throttle time in ms."""
-        found = self.bound(key, client_id)
+        found = self.bound(key, request)
         if found is None:
             return 0
         scope, bound = found
@@ -137,15 +136,15 @@ class Quotas:
         rate.add(amount, now)
         return rate.excess_us(bound, now) // MS
 
-    def refund(self, key: str, client_id: str | None, amount: int, now: int) -> None:
+    def refund(self, key: str, request: Request, amount: int, now: int) -> None:
         """Refund a charge for bytes that were not sent."""
-        found = self.bound(key, client_id)
+        found = self.bound(key, request)
         if found is not None and (key, found[0]) in self._rates:
             self._rates[key, found[0]].add(-amount, now)
 
     def changes(self, key: str, request: Request, strict_from: int, now: int) -> Changes:
         """The mutation quota for one request. It is strict from version `strict_from` on."""
-        found = self.bound(key, request.client_id)
+        found = self.bound(key, request)
         if found is None:
             return Changes(None, 0.0, strict=False)
         scope, bound = found
@@ -185,10 +184,10 @@ class Changes:
         return 0 if self._bucket is None else self._bucket.debt_us(self._bound) // MS
 
 
-def _candidates(client_id: str) -> Iterator[tuple[QuotaEntity, Scope]]:
+def _candidates(user_name: str, client_id: str) -> Iterator[tuple[QuotaEntity, Scope]]:
     """The entities that match this client, the most specific first, each with its scope."""
-    both, user, client = (ANONYMOUS, client_id), (ANONYMOUS, None), (None, client_id)
-    for name in (ANONYMOUS, None):
+    both, user, client = (user_name, client_id), (user_name, None), (None, client_id)
+    for name in (user_name, None):
         for own in (client_id, None):
             yield (("client-id", own), ("user", name)), both
         yield (("user", name),), user

@@ -22,6 +22,8 @@ The cache is bounded (`max.incremental.fetch.session.cache.slots`). A full cache
 session (the response has session id 0, and that client keeps using full fetches) unless it can
 evict one with a lower priority (`_evict_for`). See Kafka's FetchSession.
 
+Differs: a session belongs to the principal that began it. For all others, it does not exist.
+
 Not done: sharding the cache, which Kafka does to reduce contention between threads.
 """
 
@@ -31,9 +33,9 @@ from collections.abc import Collection
 from itertools import islice
 from operator import attrgetter
 from random import Random
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from minikafka.node import MS
+from minikafka.node import ANONYMOUS, MS
 from minikafka.replica.manager import TopicKey
 from minikafka.replica.partition import Partition
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -46,9 +48,6 @@ from minikafka.wire.messages.fetch import (
     ReplicaState,
 )
 from minikafka.wire.types import uuid_text
-
-if TYPE_CHECKING:
-    from minikafka.broker.delayed_fetch import DelayedFetch
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -116,6 +115,12 @@ Results = list[tuple[Wanted, PartitionData]]
 """The results of a fetch, in the order of the requested partitions."""
 
 
+class Parked(Protocol):
+    """A fetch that waits (delayed_fetch.py)."""
+
+    def watch(self, partition: Partition, wanted: Wanted) -> None: ...
+
+
 class FetchSession:
     """A client's fetch state.
 
@@ -125,16 +130,17 @@ class FetchSession:
 
     __slots__ = (
         "active", "by_id", "created", "epoch", "is_closed", "last_rank", "last_used", "parked",
-        "privileged", "read_all_at", "session_id", "wanted",
+        "principal", "privileged", "read_all_at", "session_id", "wanted",
     )  # fmt: skip
 
     def __init__(
         self, session_id: int, wanted: Collection[Wanted], *, privileged: bool, by_id: bool
     ) -> None:
         self.session_id = session_id
+        self.principal = ANONYMOUS  # nobody else may continue or close it
         self.wanted: dict[tuple[TopicKey, int], Wanted] = {}
         self.active: dict[Wanted, None] = {}
-        self.parked: DelayedFetch | None = None  # its fetch that has no response yet
+        self.parked: Parked | None = None  # its fetch that has no response yet
         self.is_closed = False  # a fetch may still be waiting
         self.last_rank = 0
         for each in wanted:
@@ -213,7 +219,7 @@ class SessionlessFetch:
     def on_idle(self, wanted: Wanted, partition: Partition) -> None:
         """There is nothing to report about this partition until it changes."""
 
-    def on_parked(self, fetch: DelayedFetch) -> None:
+    def on_parked(self, fetch: Parked) -> None:
         """The fetch has begun to wait."""
 
     def build_response(self, results: Results, now: int) -> FetchResponse:
@@ -227,8 +233,16 @@ class SessionlessFetch:
 class FullFetch(SessionlessFetch):
     """A fetch that lists all its partitions and asks for a session."""
 
-    def __init__(self, wanted: list[Wanted], cache: SessionCache, privileged: bool, by_id: bool):
+    def __init__(
+        self,
+        wanted: list[Wanted],
+        cache: SessionCache,
+        privileged: bool,
+        by_id: bool,
+        principal: str,
+    ) -> None:
         super().__init__(wanted)
+        self.principal = principal
         self.cache = cache
         self.privileged = privileged
         self.by_id = by_id
@@ -237,7 +251,10 @@ class FullFetch(SessionlessFetch):
         for wanted, partition in results:
             wanted.note_result(partition)
         session = self.cache.maybe_create(self.wanted, now, self.privileged, self.by_id)
-        return response(session.session_id if session else NO_SESSION, results)
+        if session is None:
+            return response(NO_SESSION, results)
+        session.principal = self.principal
+        return response(session.session_id, results)
 
 
 class IncrementalFetch(SessionlessFetch):
@@ -265,7 +282,7 @@ class IncrementalFetch(SessionlessFetch):
             wanted.idle_in = partition
             partition.idle_readers[wanted] = self.session.activate
 
-    def on_parked(self, fetch: DelayedFetch) -> None:
+    def on_parked(self, fetch: Parked) -> None:
         self.session.parked = fetch
 
     def build_response(self, results: Results, now: int) -> FetchResponse:
@@ -298,25 +315,33 @@ class SessionCache:
     def __len__(self) -> int:
         return len(self._sessions)
 
-    def begin(self, request: FetchRequest, version: int, now: int) -> SessionlessFetch:
+    def begin(
+        self, request: FetchRequest, version: int, now: int, principal: str = ANONYMOUS
+    ) -> SessionlessFetch:
         """Combine a request with its session to find the partitions to fetch.
 
         Raises KafkaError with FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or
         FETCH_SESSION_TOPIC_ID_ERROR; the client then starts again with a full fetch.
         """
         by_id = version >= TOPIC_ID_VERSION
+        session = self._sessions.get(request.session_id)
+        if session is not None and session.principal != principal:
+            session = None
         if request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH):
-            self._close(request.session_id)  # a full fetch ends the session it names
+            if session is not None:
+                self._close(session.session_id)  # a full fetch ends the session it names
             wanted = wanted_of(request, by_id)
             if request.session_epoch == FINAL_EPOCH:
                 return SessionlessFetch(wanted)
-            return FullFetch(wanted, self, sender_of(request, version).replica_id >= 0, by_id)
-        return self._continue(request, by_id, now)
-
-    def _continue(self, request: FetchRequest, by_id: bool, now: int) -> SessionlessFetch:
-        session = self._sessions.get(request.session_id)
+            is_follower = sender_of(request, version).replica_id >= 0
+            return FullFetch(wanted, self, is_follower, by_id, principal)
         if session is None:
             raise KafkaError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+        return self._continue(session, request, by_id, now)
+
+    def _continue(
+        self, session: FetchSession, request: FetchRequest, by_id: bool, now: int
+    ) -> SessionlessFetch:
         if session.epoch != request.session_epoch:
             raise KafkaError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
         if session.by_id != by_id:

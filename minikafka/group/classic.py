@@ -114,6 +114,7 @@ class Client(NamedTuple):
     host: str
     joins_twice: bool = True  # the first join only obtains a member id (KIP-394)
     can_skip_assignment: bool = True  # as a leader (KIP-814)
+    may_describe: Callable[[str], bool] = lambda topic: True
 
 
 class ClassicGroup:

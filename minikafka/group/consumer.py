@@ -245,7 +245,7 @@ class ConsumerGroup:
             self.update(member, updated(member.metadata, request, client), now)
         before = member.current
         self.extend_session(member, now)
-        self.advance(member, reported, now)
+        self.advance(member, reported, client, now)
         response = ConsumerGroupHeartbeatResponse(
             member_id=member_id,
             member_epoch=member.current.epoch,
@@ -324,22 +324,24 @@ class ConsumerGroup:
             self._write(records, now, "member_left", member=member.member_id, why=why)
 
     # --- the three steps ----------------------------------------------------------------
-    def advance(self, member: Member, reported: Set[Partition] | None, now: int) -> None:
+    def advance(
+        self, member: Member, reported: Set[Partition] | None, client: Client, now: int
+    ) -> None:
         """Update the group epoch, then the targets, then this member's assignment."""
         if member.metadata.subscribed_topic_regex:
-            self._update_matches(member.metadata.subscribed_topic_regex, now)
+            self._update_matches(member.metadata.subscribed_topic_regex, client, now)
         self.update_targets(now)
         current = self.next_step(member, reported)
         if current is not member.current:
             self._write_current(member, current, now)
 
-    def _update_matches(self, regex: str, now: int) -> None:
+    def _update_matches(self, regex: str, client: Client, now: int) -> None:
         """Start a search if the topics have changed, and store the result of a finished one."""
         subscriptions, image = self.subscriptions, self.shard.image
         search = subscriptions.searches.get(regex)
         found = None if search is None else search.found
         if search is None or search.is_outdated(image):
-            search = subscriptions.searches[regex] = Search(regex, image)
+            search = subscriptions.searches[regex] = Search(regex, image, client.may_describe)
             self.shard.context.run_in_slices(search.slices, now)
             found = found if search.found is None else search.found
         if found is not None and found != subscriptions.matches.get(regex):

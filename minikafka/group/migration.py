@@ -188,7 +188,7 @@ class ClassicAdapter:
         else:
             member = group.add(member_id, metadata, now)
         group.extend_session(member, now)
-        group.advance(member, reported, now)
+        group.advance(member, reported, client, now)
         self._on_expected_request(member)
         group.start_rebalance_timer(member, now)  # for its SyncGroup
         return JoinGroupResponse(

@@ -13,7 +13,7 @@ Kafka and minikafka; its members keep their partitions.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING
 from zlib import crc32
 
@@ -26,26 +26,32 @@ if TYPE_CHECKING:
 
 
 class Search:
-    """Finds the topics that match an expression, in slices. `found` is None until it is done."""
+    """Finds the topics that match an expression, in slices. `found` is None until it is done.
 
-    def __init__(self, regex: str, image: MetadataImage) -> None:
+    It finds only the topics that the member whose heartbeat began it may describe.
+    """
+
+    def __init__(
+        self, regex: str, image: MetadataImage, may_describe: Callable[[str], bool]
+    ) -> None:
+        self.acl_changes = image.acl_changes
         self.names = list(image.topics)
         self.offset = image.offset  # the metadata offset at which the names were read
         self.found: list[str] | None = None
-        self.slices = self._run(regex)
+        self.slices = self._run(regex, list(filter(may_describe, self.names)))
 
-    def _run(self, regex: str) -> Generator[None, None, None]:
+    def _run(self, regex: str, names: list[str]) -> Generator[None, None, None]:
         try:
-            self.found = sorted((yield from compile_regex(regex).select(self.names)))
+            self.found = sorted((yield from compile_regex(regex).select(names)))
         except KafkaError:
             return  # Kafka stored an expression that exceeds our limits; keep its last matches
 
     def is_outdated(self, image: MetadataImage) -> bool:
-        """Whether the search is done, and topics were created or deleted since it began."""
+        """Whether the search is done, and the topics or the ACLs have changed since it began."""
         if self.found is None or self.offset == image.offset:
             return False
         self.offset = image.offset
-        return self.names != list(image.topics)
+        return self.names != list(image.topics) or self.acl_changes != image.acl_changes
 
 
 class Subscriptions:

@@ -14,8 +14,8 @@ adds 1 to the leader epoch, too.
 
 A transaction's records (KIP-868) take effect when it ends, and never if it is aborted.
 
-Access control entries, credentials and delegation tokens are kept as they are, for snapshots and
-other nodes: nothing here acts on them yet. ZooKeeper migration records are skipped.
+Access control entries and credentials are kept as records, which security/ reads. Delegation tokens
+are kept only for snapshots and other nodes. ZooKeeper migration records are skipped.
 """
 
 from __future__ import annotations
@@ -210,11 +210,16 @@ class MetadataImage:
     Invariant: `topics` and `topics_by_id` hold the same topics.
     """
 
-    __slots__ = ("__dict__", "changed_topics")  # `vars` holds only the cluster's state
+    __slots__ = (
+        "__dict__",
+        "acl_changes",
+        "changed_topics",
+    )  # `vars` holds only the cluster's state
 
     def __init__(self) -> None:
         self.changed_topics: dict[bytes, None] = {}
         """The ids of the topics with new or changed partitions, until the reader clears them."""
+        self.acl_changes = 0  # increases whenever the ACLs may have changed
         self.brokers: dict[int, RegisterBrokerRecord] = {}
         self.controllers: dict[int, RegisterControllerRecord] = {}
         self.topics: dict[str, TopicImage] = {}
@@ -339,8 +344,10 @@ class MetadataImage:
         match record:
             case AccessControlEntryRecord():
                 self.security["acl", record.id] = record
+                self.acl_changes += 1
             case RemoveAccessControlEntryRecord():
                 self.security.pop(("acl", record.id), None)
+                self.acl_changes += 1
             case UserScramCredentialRecord():
                 self.security["scram", record.name, record.mechanism] = record
             case RemoveUserScramCredentialRecord():

@@ -9,6 +9,7 @@
       raft.py         who leads the controllers, and which of their decisions are final
       failover.py     when a node counts as dead, and who takes over
       transactions.py which writes count together, and which producer may make them
+      access.py       who may do what with a topic, a group or the cluster
 
 These functions are not a model of the broker and the clients. They are the code that these execute,
 in the simulator and on sockets. The rest of the package collects their arguments and carries out

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from minikafka.broker.quotas import MAX_METERS
+from minikafka.node import Channel, Request
 from minikafka.rates import Rate
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.alter_client_quotas import (
@@ -275,7 +276,8 @@ def test_a_client_with_ever_new_names_does_not_fill_the_memory(broker: Conversat
     limit(broker, "producer_byte_rate", 1_000_000, client_id=None)
     charge = broker.broker.quotas.charge
     for number in range(MAX_METERS + 10):
-        charge("producer_byte_rate", str(number), 1, broker.now)
+        request = Request(Channel("client", "broker"), None, 0, 0, str(number))
+        charge("producer_byte_rate", request, 1, broker.now)
     assert len(broker.broker.quotas._rates) <= MAX_METERS
 
 

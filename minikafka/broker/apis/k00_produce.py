@@ -117,7 +117,7 @@ def handle(
             topics.append(TopicProduceResponse(topic.name, topic.topic_id, results))
     throttle_ms = 0
     if broker.image.quotas:
-        throttle_ms = broker.quotas.charge(PRODUCER_BYTE_RATE, request.client_id, size_bytes, now)
+        throttle_ms = broker.quotas.charge(PRODUCER_BYTE_RATE, request, size_bytes, now)
     if acks == 0:
         if errors:  # there is no response that could report them
             why = f"{errors} partitions failed in a produce with acks=0"
@@ -161,7 +161,9 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
 def resume(broker: Broker, request: Request, now: int, verified: Verified | None = None) -> None:
     """Handle a request that had to wait before its append."""
     try:
-        if (response := handle(broker, now, request, verified)) is not None:
+        # A topic id that was unknown when the request arrived has not been checked yet.
+        admitted = broker.access.admit(now, request) if broker.has_authorizer else request
+        if admitted and (response := handle(broker, now, admitted, verified)) is not None:
             broker.respond(now, request, response)
     except Exception as error:
         broker.report_bug(request, error)

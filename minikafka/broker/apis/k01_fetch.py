@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 
 def handle(broker: Broker, now: int, request: Request) -> FetchResponse | None:
     try:
-        context = broker.sessions.begin(request.body, request.version, now)
+        context = broker.sessions.begin(
+            request.body, request.version, now, request.channel.principal
+        )
     except KafkaError as error:
         return FetchResponse(error_code=error.code)
     fetch = DelayedFetch(broker, request, context, now)

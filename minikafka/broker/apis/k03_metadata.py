@@ -12,7 +12,8 @@ When Kafka auto-creates a topic, it returns an error, creates the topic in the b
 client retries. Here, a broker that is also the active controller creates the topic before it
 responds. If the creation fails, both report an unknown topic, and only the log says why.
 
-Not done: access control. Every operation is reported as allowed.
+A list of all topics leaves out those that the client may not describe. If it names such a topic, it
+gets TOPIC_AUTHORIZATION_FAILED, whether the topic exists or not.
 """
 
 from __future__ import annotations
@@ -20,10 +21,12 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from typing import TYPE_CHECKING
 
+from minikafka.broker.needs import CLUSTER, TOPIC
 from minikafka.controller.controller import INTERNAL_TOPICS, check_topic_name
 from minikafka.log.directory import METADATA_TOPIC
 from minikafka.metadata.image import MetadataImage, PartitionImage, TopicImage
 from minikafka.node import Request
+from minikafka.security.acls import CLUSTER_NAME, Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata import (
     MetadataRequest,
@@ -42,12 +45,6 @@ NULL_NAME_VERSION = 12
 LISTENER_VERSION = 6
 """The first version that supports LISTENER_NOT_FOUND."""
 
-# Bit n stands for operation n of Kafka's AclOperation.
-TOPIC_OPERATIONS = sum(1 << operation for operation in (3, 4, 5, 6, 7, 8, 10, 11))
-"""Read, write, create, delete, alter, describe, describe and alter configs."""
-CLUSTER_OPERATIONS = sum(1 << operation for operation in (5, 7, 8, 9, 10, 11, 12))
-"""Create, alter, describe, cluster action, describe and alter configs, idempotent write."""
-
 
 def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | None:
     body: MetadataRequest = request.body
@@ -58,11 +55,11 @@ def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | Non
     # id, Kafka ignores all names.
     by_id = {each.topic_id: each for each in topics if each.topic_id != ZERO_UUID}
     requested = list(by_id.values() or {each.name: each for each in topics}.values())
-    if broker.config.auto_create_topics_enable and body.allow_auto_topic_creation:
-        missing = [name for each in requested if (name := creatable_name(broker, each))]
+    if creates_topics(broker, request):
+        missing = [name for each in requested if (name := creatable_name(broker, request, each))]
         if missing:
             for name in missing:
-                broker.create_topic(now, name)
+                broker.create_topic(now, name, request.channel)
             if broker.is_controller:
                 broker.decide(now, request, [], lambda error: response(broker, request, requested))
                 return None
@@ -74,13 +71,21 @@ def response(
 ) -> MetadataResponse:
     """The committed metadata of these topics, or of all topics."""
     body: MetadataRequest = request.body
+    access = broker.access
     if requested is None:
-        results = [described(broker.image, topic) for topic in broker.image.topics.values()]
+        results = [
+            described(broker.image, topic)
+            for topic in broker.image.topics.values()
+            if access.allows(request, Operation.DESCRIBE, TOPIC, topic.name)
+        ]
     else:
-        results = [look_up(broker, each, request.version) for each in requested]
+        results = [look_up(broker, each, request) for each in requested]
     if body.include_topic_authorized_operations:
-        for described_topic in results:
-            described_topic.topic_authorized_operations = TOPIC_OPERATIONS
+        for each in results:
+            if each.error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                each.topic_authorized_operations = access.operations(
+                    request, TOPIC, each.name or ""
+                )
     brokers = broker.endpoints(request.channel)
     hidden = {each.broker_id for each in broker.image.live_brokers()} - brokers.keys()
     if hidden:
@@ -92,7 +97,7 @@ def response(
         topics=results,
     )
     if body.include_cluster_authorized_operations:
-        result.cluster_authorized_operations = CLUSTER_OPERATIONS
+        result.cluster_authorized_operations = access.operations(request, CLUSTER, CLUSTER_NAME)
     return result
 
 
@@ -106,43 +111,61 @@ def hide_leaders(results: list[MetadataResponseTopic], hidden: Set[int], version
                 each.leader_id, each.error_code = -1, code
 
 
-def look_up(broker: Broker, requested: MetadataRequestTopic, version: int) -> MetadataResponseTopic:
+def look_up(
+    broker: Broker, requested: MetadataRequestTopic, request: Request
+) -> MetadataResponseTopic:
     """The response entry for one requested topic."""
     try:
-        return described(broker.image, find(broker, requested, version))
+        return described(broker.image, find(broker, requested, request))
     except KafkaError as error:
         name = requested.name if requested.topic_id == ZERO_UUID else None
-        no_name = None if version >= NULL_NAME_VERSION else ""
+        no_name = None if request.version >= NULL_NAME_VERSION else ""
         return MetadataResponseTopic(
             error_code=error.code,
             name=no_name if name is None else name,
             topic_id=requested.topic_id,
-            is_internal=name in INTERNAL_TOPICS,
+            is_internal=name in INTERNAL_TOPICS
+            and error.code != ErrorCode.TOPIC_AUTHORIZATION_FAILED,
         )
 
 
-def find(broker: Broker, requested: MetadataRequestTopic, version: int) -> TopicImage:
+def find(broker: Broker, requested: MetadataRequestTopic, request: Request) -> TopicImage:
     """The requested topic. Raises KafkaError if there is none."""
-    image = broker.image
+    image, version = broker.image, request.version
     if requested.topic_id != ZERO_UUID or requested.name is None:
         if version < TOPIC_ID_VERSION:
             raise KafkaError(ErrorCode.INVALID_REQUEST, f"v{version} does not support topic ids")
         if requested.topic_id not in image.topics_by_id:
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, uuid_text(requested.topic_id))
-        return image.topics_by_id[requested.topic_id]
-    if requested.name not in image.topics:
-        check_topic_name(requested.name)
-        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, requested.name)
-    return image.topics[requested.name]
+        name = image.topics_by_id[requested.topic_id].name
+    else:
+        name = requested.name
+    check_access(broker, request, name)
+    if name not in image.topics:
+        check_topic_name(name)
+        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, name)
+    return image.topics[name]
 
 
-def creatable_name(broker: Broker, requested: MetadataRequestTopic) -> str | None:
-    """The requested name, if it is valid and no such topic exists yet."""
+def creates_topics(broker: Broker, request: Request) -> bool:
+    return broker.config.auto_create_topics_enable and request.body.allow_auto_topic_creation
+
+
+def check_access(broker: Broker, request: Request, name: str) -> None:
+    """Raise KafkaError unless the client may see this topic and, if necessary, create it."""
+    broker.access.check(request, Operation.DESCRIBE, TOPIC, name)
+    if name not in broker.image.topics and creates_topics(broker, request):
+        broker.access.check(request, Operation.CREATE, TOPIC, name, or_cluster=Operation.CREATE)
+
+
+def creatable_name(broker: Broker, request: Request, requested: MetadataRequestTopic) -> str | None:
+    """The requested name, if it is valid and permitted, and no such topic exists yet."""
     name = requested.name
     if name is None or requested.topic_id != ZERO_UUID or name in broker.image.topics:
         return None
     try:
         check_topic_name(name)
+        check_access(broker, request, name)
     except KafkaError:
         return None
     return None if name == METADATA_TOPIC else name

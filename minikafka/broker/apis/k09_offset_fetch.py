@@ -14,7 +14,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from minikafka.broker.needs import GROUP, TOPIC
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequest,
@@ -45,8 +47,12 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     def reply(now: int, results: list[Any]) -> None:
         fetched: list[OffsetFetchResponseGroup] = []
         for groups, result in zip(wanted.values(), results, strict=True):
-            if isinstance(result, KafkaError):
+            denial = broker.access.denial(request, Operation.DESCRIBE, GROUP, groups[0].group_id)
+            if isinstance(result := denial or result, KafkaError):
                 result = [refusal(group, result, request.version) for group in groups]
+            elif broker.has_authorizer:
+                for asked, found in zip(groups, result, strict=True):
+                    hide_topics(broker, request, found, are_named=asked.topics is not None)
             fetched += result
         if request.version >= TOPIC_ID_VERSION:
             for group in fetched:
@@ -69,6 +75,21 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         reply,
         lambda shard: shard.knows_committed and not body.require_stable,
     )
+
+
+def hide_topics(
+    broker: Broker, request: Request, group: OffsetFetchResponseGroup, are_named: bool
+) -> None:
+    """Leave out the topics that the client may not describe, or refuse them if it named them."""
+    access, describe = broker.access, Operation.DESCRIBE
+    if not are_named:
+        group.topics = [t for t in group.topics if access.allows(request, describe, TOPIC, t.name)]
+    for topic in group.topics:
+        if topic.name and (error := access.denial(request, describe, TOPIC, topic.name)):
+            topic.partitions = [
+                OffsetFetchResponsePartitions(each.partition_index, -1, -1, "", error.code)
+                for each in topic.partitions
+            ]
 
 
 def groups_of(

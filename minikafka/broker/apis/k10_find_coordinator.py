@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from minikafka.group.coordinator import TOPIC
 from minikafka.node import Channel, Request
+from minikafka.security.acls import Operation, ResourceType
 from minikafka.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.find_coordinator import (
@@ -39,11 +40,19 @@ def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorRespons
     name = TOPICS.get(body.key_type)
     if name is None:
         return response(request, partial(refusal, ErrorCode.INVALID_REQUEST))
-    if name not in broker.image.topics:
+    kind = ResourceType.GROUP if body.key_type == GROUP else ResourceType.TRANSACTIONAL_ID
+    keys = body.coordinator_keys if request.version >= MANY_KEYS_VERSION else [body.key]
+    denials = {key: broker.access.denial(request, Operation.DESCRIBE, kind, key) for key in keys}
+    if name not in broker.image.topics and None in denials.values():
         broker.create_topic(now, name)
 
+    def find(key: str) -> Coordinator:
+        if denial := denials[key]:
+            return refusal(denial.code, key)
+        return coordinator_of(broker, request.channel, key, name)
+
     def build_response(error: KafkaError | None) -> FindCoordinatorResponse:
-        return response(request, partial(coordinator_of, broker, request.channel, name=name))
+        return response(request, find)
 
     if not broker.is_controller:
         return build_response(None)

@@ -2,14 +2,13 @@
 
 Versions: 0 to 6. KIPs: KIP-430 (authorized operations, from 3), KIP-345 (static members, from 4),
 KIP-1043 (GROUP_ID_NOT_FOUND, from 6).
-
-Not done: access control. All operations are listed as authorized.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from minikafka.broker.needs import GROUP
 from minikafka.group.classic import State
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -23,8 +22,6 @@ if TYPE_CHECKING:
     from minikafka.broker.broker import Broker
 
 NO_GROUP_VERSION = 6
-GROUP_OPERATIONS = sum(1 << operation for operation in (3, 6, 8, 10, 11))
-"""Bit n stands for operation n of AclOperation: read, delete, describe, and configs."""
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
@@ -33,7 +30,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     def described(group_id: str, result: DescribedGroup | KafkaError) -> DescribedGroup:
         if isinstance(result, DescribedGroup):
             if body.include_authorized_operations:
-                result.authorized_operations = GROUP_OPERATIONS
+                result.authorized_operations = broker.access.operations(request, GROUP, group_id)
             return result
         if result.code is not ErrorCode.GROUP_ID_NOT_FOUND:
             return DescribedGroup(group_id=group_id, error_code=result.code)
@@ -41,7 +38,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         if request.version >= NO_GROUP_VERSION:
             group.error_code, group.error_message = result.code, result.message
         elif body.include_authorized_operations:
-            group.authorized_operations = GROUP_OPERATIONS
+            group.authorized_operations = broker.access.operations(request, GROUP, group_id)
         return group
 
     def reply(now: int, results: list[DescribedGroup | KafkaError]) -> None:

@@ -13,11 +13,13 @@ from collections import Counter
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
+from minikafka.broker.needs import TOPIC
 from minikafka.broker.settings.described import described_configs
 from minikafka.controller.controller import MAX_RECORDS, NewTopic
 from minikafka.controller.quotas import CONTROLLER_MUTATION_RATE
 from minikafka.log.names import ignores_case
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import (
     CreatableTopic,
@@ -56,6 +58,10 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             )
             continue
         results[topic.name] = created(new_topic, planned, describe(*new_topic.configs.items()))
+        if not broker.access.allows(request, Operation.DESCRIBE_CONFIGS, TOPIC, topic.name):
+            results[topic.name] = CreatableTopicResult(
+                topic.name, planned[0].topic_id, 0, None, ErrorCode.TOPIC_AUTHORIZATION_FAILED
+            )
         records += planned
     if len(records) > MAX_RECORDS:
         why = f"{len(records)} metadata records in one request: at most {MAX_RECORDS} are allowed"

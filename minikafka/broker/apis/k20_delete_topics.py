@@ -12,9 +12,11 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from minikafka.broker.needs import TOPIC
 from minikafka.controller.quotas import CONTROLLER_MUTATION_RATE
 from minikafka.metadata.image import MetadataImage, TopicImage
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.delete_topics import (
     DeletableTopicResult,
@@ -53,6 +55,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     for each in requested:
         try:
             check_is_allowed(broker.config.delete_topic_enable, request.version)
+            check_access(broker, request, each)
             topic = find(image, each)
             if mentions[topic.name] > 1:
                 raise KafkaError(ErrorCode.INVALID_REQUEST, f"{topic.name} is listed twice")
@@ -84,6 +87,15 @@ def check_is_allowed(enabled: bool, version: int) -> None:
         known = version >= DISABLED_VERSION
         code = ErrorCode.TOPIC_DELETION_DISABLED if known else ErrorCode.INVALID_REQUEST
         raise KafkaError(code, "delete.topic.enable is false")
+
+
+def check_access(broker: Broker, request: Request, requested: DeleteTopicState) -> None:
+    """A client that may describe a topic learns that it is missing. Others must not."""
+    image = broker.controller.image
+    if (name := topic_name(image, requested)) is not None:
+        needed = [Operation.DESCRIBE] if requested.name is not None else []
+        for operation in needed + [Operation.DELETE] * (name in image.topics):
+            broker.access.check(request, operation, TOPIC, name, or_cluster=Operation.DELETE)
 
 
 def topic_name(image: MetadataImage, requested: DeleteTopicState) -> str | None:

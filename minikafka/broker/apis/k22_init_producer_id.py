@@ -6,6 +6,8 @@ An id must never be assigned twice, even across a crash, but an fsync per produc
 Ids are therefore reserved in the metadata log in blocks of 1000 and assigned from memory. A restart
 wastes the rest of a block, which is harmless with 2^63 ids.
 
+An idempotent producer needs WRITE on some topic, or IDEMPOTENT_WRITE on the cluster (KIP-679).
+
 A producer with a transactional id asks its coordinator, and gets the id's producer id with a new
 epoch. That fences earlier instances, and aborts their open transaction (transaction/shard.py).
 """
@@ -14,7 +16,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from minikafka.broker.needs import CLUSTER, TOPIC
 from minikafka.node import Request
+from minikafka.security.acls import CLUSTER_NAME, Operation
 from minikafka.transaction.coordinator import error_for
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.init_producer_id import (
@@ -36,6 +40,10 @@ def handle(broker: Broker, now: int, request: Request) -> InitProducerIdResponse
         return refusal(ErrorCode.INVALID_REQUEST)
     if body.transactional_id is not None:
         return init_transactions(broker, now, request, body.transactional_id)
+    if not broker.access.allows(request, Operation.WRITE, TOPIC, None) and (
+        error := broker.access.denial(request, Operation.IDEMPOTENT_WRITE, CLUSTER, CLUSTER_NAME)
+    ):
+        return refusal(error.code)
     producer_id = broker.next_producer_id(now)
     if producer_id is None:  # a new block of ids is being committed; the client retries
         return refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)

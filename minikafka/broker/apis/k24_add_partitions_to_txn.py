@@ -10,9 +10,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from minikafka.broker.needs import TOPIC
 from minikafka.coordinator.context import Reply
 from minikafka.coordinator.coordinator import gather
+from minikafka.metadata.image import INTERNAL_TOPICS
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.transaction.coordinator import error_for
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.add_partitions_to_txn import (
@@ -49,19 +52,26 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         broker.respond(now, request, response)
 
     for each, collect in zip(transactions, gather(len(transactions), now, reply), strict=True):
-        add(broker, each, request.version, collect, now)
+        add(broker, each, request, collect, now)
 
 
 def add(
-    broker: Broker, wanted: AddPartitionsToTxnTransaction, version: int, reply: Reply, now: int
+    broker: Broker, wanted: AddPartitionsToTxnTransaction, request: Request, reply: Reply, now: int
 ) -> None:
     """Add or verify one transaction's partitions. `reply` gets its AddPartitionsToTxnResult."""
     producer = wanted.transactional_id, wanted.producer_id, wanted.producer_epoch
     partitions = [(topic.name, index) for topic in wanted.topics for index in topic.partitions]
-    topics = broker.image.topics
+    topics, version = broker.image.topics, request.version
+    denied = {
+        name
+        for name, _ in (partitions if broker.has_authorizer and version < BROKER_VERSION else ())
+        if name in INTERNAL_TOPICS or broker.access.denial(request, Operation.WRITE, TOPIC, name)
+    }
     known = {tp for tp in partitions if tp[0] in topics and tp[1] in topics[tp[0]].partitions}
 
     def code_of(partition: tuple[str, int], result: Any) -> ErrorCode:
+        if partition[0] in denied:
+            return ErrorCode.TOPIC_AUTHORIZATION_FAILED
         if partition not in known:
             return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if isinstance(result, frozenset) and partition not in result:
@@ -81,7 +91,7 @@ def add(
         ]
         reply(now, AddPartitionsToTxnResult(wanted.transactional_id, results))
 
-    if not known.issuperset(partitions):
+    if denied or not known.issuperset(partitions):
         respond(now, KafkaError(ErrorCode.OPERATION_NOT_ATTEMPTED))
     elif wanted.verify_only and wanted.transactional_id:
         broker.transactions.execute(now, producer[0], lambda it: it.partitions(*producer), respond)

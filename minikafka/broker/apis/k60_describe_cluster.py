@@ -6,16 +6,15 @@ Kafka's tools connect to a controller with `--bootstrap-controller`, and ask it 
 controllers.
 
 Differs: Kafka lists the registered controllers; minikafka lists the voters.
-
-Not done: access control. Every operation is reported as allowed.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from minikafka.broker.apis.k03_metadata import CLUSTER_OPERATIONS
+from minikafka.broker.needs import CLUSTER
 from minikafka.node import Request
+from minikafka.security.acls import CLUSTER_NAME
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.describe_cluster import (
     DescribeClusterBroker,
@@ -55,7 +54,9 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeClusterRespons
         ],
     )
     if body.include_cluster_authorized_operations:
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS
+        response.cluster_authorized_operations = broker.access.operations(
+            request, CLUSTER, CLUSTER_NAME
+        )
     return response
 
 

@@ -8,8 +8,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from minikafka.broker.needs import TOPIC
 from minikafka.coordinator.coordinator import gather
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.transaction.shard import Shard
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.common import by_topic
@@ -31,6 +33,9 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             TransactionState(result.code, name) if isinstance(result, KafkaError) else result
             for name, result in zip(names, results, strict=True)
         ]
+        may_describe = partial(broker.access.allows, request, Operation.DESCRIBE, TOPIC)
+        for state in states:
+            state.topics = [each for each in state.topics if may_describe(each.topic)]
         broker.respond(now, request, DescribeTransactionsResponse(transaction_states=states))
 
     for name, collect in zip(names, gather(len(names), now, reply), strict=True):

@@ -6,12 +6,15 @@ member id, from 1).
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from minikafka.broker.apis.k11_join_group import host_of
+from minikafka.broker.needs import TOPIC
 from minikafka.controller.features import group_version
 from minikafka.group.classic import Client
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
@@ -27,7 +30,8 @@ DISABLED = "The consumer protocol is disabled: the group.version feature is 0."
 
 def handle(broker: Broker, now: int, request: Request) -> None:
     body: ConsumerGroupHeartbeatRequest = request.body
-    client = Client(request.client_id or "", host_of(request))
+    may_describe = partial(broker.access.allows, request, Operation.DESCRIBE, TOPIC)
+    client = Client(request.client_id or "", host_of(request), may_describe=may_describe)
 
     def reply(now: int, result: ConsumerGroupHeartbeatResponse | KafkaError) -> None:
         if isinstance(result, KafkaError):

@@ -3,8 +3,7 @@
 Versions: 0 to 1. KIPs: KIP-848, KIP-1099 (the protocol of each member, from 1).
 
 A classic group gets GROUP_ID_NOT_FOUND. Clients then send DescribeGroups.
-
-Not done: access control. All operations are listed as authorized.
+A client sees a group only if it may describe all topics that are assigned to its members.
 """
 
 from __future__ import annotations
@@ -12,10 +11,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from minikafka.broker.apis.k15_describe_groups import GROUP_OPERATIONS
 from minikafka.broker.apis.k68_consumer_group_heartbeat import DISABLED
+from minikafka.broker.needs import GROUP, TOPIC
 from minikafka.controller.features import group_version
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_describe import (
     ConsumerGroupDescribeRequest,
@@ -33,8 +33,16 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     def described(group_id: str, result: DescribedGroup | KafkaError) -> DescribedGroup:
         if isinstance(result, KafkaError):
             return DescribedGroup(result.code, result.message or None, group_id)
+        for member in result.members if broker.has_authorizer else ():
+            for topic in (
+                member.assignment.topic_partitions + member.target_assignment.topic_partitions
+            ):
+                if error := broker.access.denial(
+                    request, Operation.DESCRIBE, TOPIC, topic.topic_name
+                ):
+                    return described(group_id, error)
         if body.include_authorized_operations:
-            result.authorized_operations = GROUP_OPERATIONS
+            result.authorized_operations = broker.access.operations(request, GROUP, group_id)
         return result
 
     def reply(now: int, results: Sequence[DescribedGroup | KafkaError]) -> None:

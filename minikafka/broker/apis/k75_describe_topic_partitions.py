@@ -11,10 +11,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from minikafka.broker.apis.k03_metadata import TOPIC_OPERATIONS
+from minikafka.broker.needs import TOPIC
 from minikafka.controller.controller import INTERNAL_TOPICS, check_topic_name
 from minikafka.metadata.image import MetadataImage, PartitionImage, TopicImage
 from minikafka.node import Request
+from minikafka.security.acls import Operation
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.describe_topic_partitions import (
     Cursor,
@@ -41,7 +42,9 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartition
             for topic in body.topics
         ]
         return DescribeTopicPartitionsResponse(topics=refused)
-    names = names or set(broker.image.topics)
+    access, describe = broker.access, Operation.DESCRIBE
+    denied = [name for name in sorted(names) if access.denial(request, describe, TOPIC, name)]
+    names = {n for n in names or broker.image.topics if access.allows(request, describe, TOPIC, n)}
     remaining = max(1, min(body.response_partition_limit, LARGEST_PAGE))
     response = DescribeTopicPartitionsResponse()
     for name in sorted(name for name in names if name >= cursor.topic_name):
@@ -59,6 +62,10 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartition
         if page and page[-1] < max(topic.partitions):
             response.next_cursor = Cursor(name, page[-1] + 1)
             break
+    for each in response.topics:
+        each.topic_authorized_operations = access.operations(request, TOPIC, each.name or "")
+    code = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    response.topics += [DescribeTopicPartitionsResponseTopic(code, name) for name in denied]
     return response
 
 
@@ -71,12 +78,7 @@ def why_missing(name: str) -> ErrorCode:
 
 
 def missing(name: str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopic:
-    return DescribeTopicPartitionsResponseTopic(
-        code,
-        name,
-        is_internal=name in INTERNAL_TOPICS,
-        topic_authorized_operations=TOPIC_OPERATIONS,
-    )
+    return DescribeTopicPartitionsResponseTopic(code, name, is_internal=name in INTERNAL_TOPICS)
 
 
 def described(
@@ -87,7 +89,6 @@ def described(
         topic_id=topic.topic_id,
         is_internal=topic.name in INTERNAL_TOPICS,
         partitions=[partition(image, index, topic.partitions[index]) for index in indexes],
-        topic_authorized_operations=TOPIC_OPERATIONS,
     )
 
 
