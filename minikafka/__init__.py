@@ -42,13 +42,14 @@ if TYPE_CHECKING:
     from minikafka.simulator.hardware import Hardware, Link
     from minikafka.simulator.simulator import Simulator
     from minikafka.trace import Trace
-    from minikafka.wire.errors import ErrorCode, KafkaError
+    from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 
 sys.meta_path.append(moved.Finder())
 
 _MODULES = {
     "Admin": "admin",
     "App": "program",
+    "AuthenticationError": "wire.errors",
     "Broker": "broker.broker",
     "Capture": "runtime.capture",
     "Channel": "node",
@@ -79,6 +80,7 @@ _MODULES = {
 __all__ = [
     "Admin",
     "App",
+    "AuthenticationError",
     "Broker",
     "Capture",
     "Channel",

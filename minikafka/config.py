@@ -191,6 +191,8 @@ def convert(key: ConfigKey, given: object) -> Value:
     """Convert `given` to the key's type without checking its limits."""
     if isinstance(given, str):
         given = given.strip(BLANKS)
+    elif key.type is ConfigType.STRING and hasattr(given, "__fspath__"):
+        given = given.__fspath__()
     match key.type, given:
         case ConfigType.BOOLEAN, bool():
             return given
@@ -376,6 +378,8 @@ class Config:
     TABLE: ClassVar[ConfigTable] = ConfigTable("", ())
     DEFAULTS: ClassVar[Mapping[str, Any]] = {}
     """All keys, by snake_case name."""
+    HIDDEN: ClassVar[tuple[str, ...]] = ()
+    """The fields that `repr` hides like passwords, although they are not configs."""
 
     def __init_subclass__(cls, *, kind: str, more: Iterable[ConfigKey] = ()) -> None:
         fields = {name: vars(cls)[name] for name in cls.__annotations__ if name in vars(cls)}
@@ -424,5 +428,10 @@ class Config:
     __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        changed = [f"{k}={v!r}" for k, v in vars(self).items() if v != self.DEFAULTS[k]]
+        hidden = {*self.HIDDEN, *(it.snake for it in self.TABLE if it.type is ConfigType.PASSWORD)}
+        changed = [
+            f"{name}={'***' if name in hidden else repr(value)}"
+            for name, value in vars(self).items()
+            if value != self.DEFAULTS[name]
+        ]
         return f"{type(self).__name__}({', '.join(changed)})"

@@ -42,6 +42,9 @@ NEVER = 1 << 62
 ANONYMOUS = "User:ANONYMOUS"
 """The principal of a client that has not authenticated."""
 
+HANDSHAKE_CLOSED = "closed during the TLS handshake"
+"""The reason in `Closed` if the server is shutting down, is full, or does not use TLS."""
+
 
 def duration_us(ms: float) -> int:
     """Convert a rule's answer, which may be fractional or infinite."""
@@ -59,8 +62,8 @@ class Channel:
     """
 
     __slots__ = (
-        "client", "has_bare_tokens", "in_service", "link", "muted", "principal", "server",
-        "subject", "tls", "waiting",
+        "client", "has_bare_tokens", "in_service", "is_authenticated", "link", "muted", "principal",
+        "server", "subject", "tls", "waiting",
     )  # fmt: skip
 
     def __init__(self, client: str, server: str) -> None:
@@ -68,7 +71,8 @@ class Channel:
         self.server = server
         self.principal = ANONYMOUS
         """Who the client is. Only a server reads it, and sets it after authentication."""
-        self.tls: Any = None  # a client's SslConfig, if the world has to encrypt the connection
+        self.is_authenticated = False  # a server with a secured listener has set `principal`
+        self.tls: Any = None  # one of the client's `tls_configs`, if the channel is encrypted
         self.subject = ""  # the name in the client's certificate, which the world has verified
         self.has_bare_tokens = False  # frames have no headers, as after SaslHandshake version 0
         # The other attributes belong to the driver. Nodes must not use them.
@@ -142,12 +146,16 @@ class Response:
 
 @final
 class Closed:
-    """Reports a closed channel when received, and closes the channel when put in the outbox."""
+    """Reports a closed channel when received, and closes the channel when put in the outbox.
 
-    __slots__ = ("channel", "reason")
+    `is_refusal` means that TLS has failed in a way that another attempt will not mend.
+    """
 
-    def __init__(self, channel: Channel, reason: str) -> None:
+    __slots__ = ("channel", "is_refusal", "reason")
+
+    def __init__(self, channel: Channel, reason: str, is_refusal: bool = False) -> None:
         self.channel = channel
+        self.is_refusal = is_refusal
         self.reason = reason
 
     def __repr__(self) -> str:
@@ -177,7 +185,8 @@ class Node:
     # Slots, because CPython finds methods much more slowly if an object's `__dict__` has more than
     # 29 names.
     __slots__ = (
-        "__dict__", "calls", "clock_lead_us", "files", "name", "outbox", "random", "rules", "trace",
+        "__dict__", "calls", "clock_lead_us", "entropy", "files", "name", "outbox", "random",
+        "rules", "tls_configs", "trace",
     )  # fmt: skip
 
     loggers = Loggers()
@@ -205,8 +214,11 @@ class Node:
 
         The world calls them after the turn, in order, one at a time and without a lock.
         """
+        self.tls_configs: tuple[Any, ...] = ()
+        """The SslConfigs for this node's channels. The world loads their files before `start`."""
         # Set by the world in `World.host`, before `start`:
         self.random: Random = Random(name)
+        self.entropy: Random | None = None  # on sockets, the operating system's generator
         self.trace: Trace | None = None
         # how far `now` is ahead of the wall clock
         self.clock_lead_us: Callable[[], int] = lambda: 0
@@ -243,6 +255,10 @@ class Node:
 
     def on_disk_error(self) -> None:
         """Called instead of `stop` when the process ends because of an OSError."""
+
+    def random_bytes(self, count: int) -> bytes:
+        """Bytes for a nonce or a salt. Outside the simulator, nobody can predict them."""
+        return (self.entropy or self.random).randbytes(count)
 
     def emit(self, kind: str, **fields: Any) -> None:
         """Record a significant state change in the trace and in the log."""

@@ -276,16 +276,10 @@ class _Call:
 class _Client(Awaited, Facade):
     """What the clients of a program have in common."""
 
-    async def _wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+    async def _block(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         if self._app is None:
-            return await super()._wait(done, timeout_ms)
-        waiting, token = self._trouble.waiting, object()
-        waiting.add(token)
-        try:
-            limit_ms = None if timeout_ms is None else milliseconds(timeout_ms)
-            return bool(await self._app._runner.wait(self._host, done, limit_ms))
-        finally:
-            waiting.discard(token)
+            return await super()._block(done, timeout_ms)
+        return bool(await self._app._runner.wait(self._host, done, timeout_ms))
 
     async def _close_after_error(self) -> None:
         await self.close()

@@ -132,6 +132,13 @@ class AdminNode(ClientNode):
         self.allow_auto_topic_creation = False
         self._tasks: list[_Task] = []
         self._new_until: dict[str, int] = {}  # topics that this client has just created
+        self.connections.on_refused = self._on_refused
+
+    def _on_refused(self, connection: Connection) -> None:
+        """The calls raise the error, so their requests must not be sent after a later login."""
+        if self.trouble.refusal is not None:
+            for task in list(self._tasks):
+                self._finish(task, self.trouble.refusal)
 
     def add(
         self,

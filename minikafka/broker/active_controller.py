@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from minikafka.client.peers import ALIVE_LANE
 from minikafka.controller.controller import Controller
 from minikafka.node import Channel, Request
 from minikafka.peers import Peers
@@ -77,7 +78,7 @@ class ActiveController:
                 # An earlier probe's connection has closed. Only a new one can be refused.
                 self.probe(broker_id, now, is_retry=True)
 
-        self.brokers.send(now, broker_id, ApiVersionsRequest(), then, "alive", ALIVE_MS)
+        self.brokers.send(now, broker_id, ApiVersionsRequest(), then, ALIVE_LANE, ALIVE_MS)
 
     def _fence_previous(self, body: BrokerRegistrationRequest, now: int) -> None:
         """Report the previous process with this broker id if the new one uses its directory.

@@ -46,8 +46,8 @@ from minikafka.broker.refusals import Refusals
 from minikafka.broker.sessions import SessionCache
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.dynamic import LeftOut, left_out_of_topics, stored
-from minikafka.broker.settings.listeners import Endpoint
-from minikafka.broker.storage.identity import WrongDirectory, identify
+from minikafka.broker.settings.listeners import PROTOCOLS, Endpoint
+from minikafka.broker.storage.identity import BOOTSTRAP, WrongDirectory, identify
 from minikafka.controller.controller import PRODUCER_ID_BLOCK, Controller, NewTopic
 from minikafka.controller.topics import check_case
 from minikafka.coordinator.coordinator import Coordinator
@@ -98,6 +98,7 @@ from minikafka.wire.messages.metadata_records import (
 from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
+    from minikafka.broker.authentication import Authenticator
     from minikafka.disk.files import Files
 
 
@@ -153,27 +154,10 @@ class Broker(Node):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_changed",
-        "access",
-        "config",
-        "controller_addresses",
-        "coordinators",
-        "groups",
-        "has_authorizer",
-        "image",
-        "loggers",
-        "mutes",
-        "own_requests",
-        "purgatory",
-        "quorum",
-        "quotas",
-        "refusals",
-        "replicas",
-        "request_counts",
-        "sessions",
-        "static",
-        "timers",
-        "transactions",
+        "_changed", "access", "authenticator", "config", "controller_addresses", "coordinators",
+        "groups", "has_authorizer", "image", "loggers", "mutes", "own_requests", "purgatory",
+        "quorum", "quotas", "refusals", "replicas", "request_counts", "sessions", "static",
+        "timers", "transactions",
     )  # fmt: skip
 
     files: Files
@@ -201,6 +185,7 @@ class Broker(Node):
         self.advertised = Endpoint(host or self.name, port)
         self.advertised_at: dict[str, Endpoint] = {}
         """Advertised endpoints by listener address (a channel's `server`). The driver sets them."""
+        self.authenticator: Authenticator | None = None
         self.timers = Timers()
         self.purgatory = Purgatory(self.timers, self.report_bug)
         self.own_requests = OwnRequests(self, config.node_id)
@@ -220,6 +205,20 @@ class Broker(Node):
         if "advertised.listeners" not in self.config.given:
             host, _, port = address.rpartition(":")
             self.advertised = Endpoint(host.strip("[]"), int(port))
+
+    def secure(self, name: str, address: str) -> None:
+        """Authenticate at this address, if its listener requires that. Raises ConfigError."""
+        config = self.static.of_listener(name)
+        if config.uses_tls or config.uses_sasl:
+            from minikafka.broker.authentication import Authenticator  # `hashlib` loads slowly
+
+            self.authenticator = self.authenticator or Authenticator(self)
+            self.authenticator.secure(address, config)
+
+    def node_listener(self, name: str, advertised: Endpoint) -> NodeListener:
+        """A listener as the metadata describes it."""
+        protocol = self.static.of_listener(name).protocol
+        return NodeListener(name, *advertised, PROTOCOLS.index(protocol))
 
     def advertised_to(self, channel: Channel) -> Endpoint:
         """The advertised endpoint of the listener that this channel uses."""
@@ -329,9 +328,19 @@ class Broker(Node):
         if leader_id != self.static.node_id:
             return
         self._take_control()
-        listener = NodeListener(self.static.every_listener[0].name, *self.advertised)
+        listener = self.node_listener(self.static.every_listener[0].name, self.advertised)
         records = self.controller.plan_return([listener], self.static.broker_rack)
+        if not self.image.brokers:
+            records = [*records, *self._first_credentials()]
         self.decisions.propose(records, now, lambda now, error: None)
+
+    def _first_credentials(self) -> list[Any]:
+        """The records for the users that `storage format` has left for a new cluster."""
+        if not self.files.exists(BOOTSTRAP):
+            return []
+        from minikafka.broker.storage.credentials import read_credentials  # rarely needed
+
+        return read_credentials(self.files)
 
     def _take_control(self, cluster_id: str | None = None) -> None:
         """Become the controller of a cluster or of this broker, starting from the current image."""
@@ -395,8 +404,13 @@ class Broker(Node):
                 self.purgatory.forget(message.channel, now)
                 self.mutes.forget(message.channel)
                 self.access.forget(message.channel)
+                if self.authenticator is not None:
+                    self.authenticator.forget(message.channel)
             return
         body, channel = message.body, message.channel
+        guard = self.authenticator
+        if guard is not None and not channel.is_authenticated and not guard.admits(now, message):
+            return
         key = body.API_KEY
         api = APIS.get(key, UNKNOWN_API)
         handler = api.on_broker
@@ -404,7 +418,9 @@ class Broker(Node):
             handler = api.on_controller
         low, high = api.versions
         if handler is None or not (
-            low <= message.version <= high or type(body) is ApiVersionsRequest
+            low <= message.version <= high
+            or type(body) is ApiVersionsRequest
+            or channel.has_bare_tokens
         ):
             self._close_unsupported(message, is_served=handler is not None)
             return

@@ -40,6 +40,7 @@ from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.listeners import Endpoint
 from minikafka.broker.storage.format import mark_as_member
 from minikafka.broker.storage.identity import identify
+from minikafka.client.connections import NO_SECURITY
 from minikafka.client.peers import ConnectedPeers
 from minikafka.controller.controller import Controller
 from minikafka.controller.features import TRANSACTION_VERSION, bootstrap_records, supported_features
@@ -102,9 +103,13 @@ class Member(Broker):
         """The advertised form of each listener, by its local address (a channel's `server`)."""
         servers = range(FIRST_SERVER, FIRST_SERVER - len(membership.servers), -1)
         self.bootstrap_ids: Sequence[int] = [*membership.voters.by_id, *servers]
-        self.quorum_peers = ConnectedPeers(self, self.controller_address)
+        to_controllers = config.of_listener(membership.controller_listener).for_connecting(True)
+        self.quorum_peers = ConnectedPeers(self, self.controller_address, to_controllers)
         self.peers = self.join_problems = JoinProblems(self)
-        self.broker_peers = ConnectedPeers(self, self.broker_address)
+        # A dedicated controller only checks that brokers are alive, which needs no login.
+        between = config.of_listener(membership.inter_broker_listener)
+        to_brokers = between.for_connecting(False) if membership.is_broker else NO_SECURITY
+        self.broker_peers = ConnectedPeers(self, self.broker_address, to_brokers)
         self.own_requests.others = self.broker_peers
         self.active: ActiveController | None = None  # while this node leads the quorum
         self.registration: Registration | None = None  # as a broker
@@ -121,7 +126,7 @@ class Member(Broker):
 
     def listen(self, name: str, address: str, advertised: Endpoint) -> None:
         """Record that the driver listens on `address`, which is advertised as `advertised`."""
-        self.listeners[address] = NodeListener(name, *advertised)
+        self.listeners[address] = self.node_listener(name, advertised)
         if name in [each.name for each in self.membership.listeners]:
             self.controller_addresses.add(address)
 
@@ -206,7 +211,7 @@ class Member(Broker):
         if self.image.features.keys() <= {METADATA_VERSION, TRANSACTION_VERSION}:  # a new cluster
             # A stand-alone broker has stored a default, which must not weaken the file's value.
             min_isr = max(self.controller.min_isr(""), vars(self.static)["min_insync_replicas"])
-            active.decide(bootstrap_records(min_isr), now)
+            active.decide([*bootstrap_records(min_isr), *self._first_credentials()], now)
         self.controller.lead(now, self.timers, active.decide)
         for broker in self.image.live_brokers():
             active.probe(broker.broker_id, now)
@@ -379,6 +384,8 @@ class Member(Broker):
                 self.active.on_closed(message.channel, now)
             if self._is_open:
                 super().receive(now, message)
+            elif self.authenticator is not None:
+                self.authenticator.forget(message.channel)
 
     def _maybe_defer(self, request: Request) -> bool:
         """Keep a request back if this node cannot serve it yet."""

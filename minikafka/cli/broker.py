@@ -87,6 +87,7 @@ def broker(
     gc.disable()  # scanning modules frees nothing and takes a tenth of the startup time
     from minikafka.broker.settings.config import BrokerConfig
     from minikafka.broker.settings.file import likely_mistakes, read_file
+    from minikafka.broker.settings.listeners import PROTOCOL_MAP, check_unsecured
     from minikafka.launch.serve import run_broker
     from minikafka.loggers import Level, Loggers
     from minikafka.properties import read_properties
@@ -112,6 +113,8 @@ def broker(
         given["node.id"] = node_id
     if data is not None:
         given["log.dirs"] = [data]
+    if listen is not None and "listeners" in given:
+        check_unsecured(given["listeners"], given.get(PROTOCOL_MAP, ""), "--listen")
     if listen is not None and "advertised.listeners" not in dict(configs):
         given.pop("advertised.listeners", None)  # they belong to the replaced listeners
     if listen is not None or "listeners" not in given:

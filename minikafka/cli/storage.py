@@ -67,6 +67,14 @@ def random_uuid() -> None:
     is_flag=True,
     help="Do nothing if the directory is already formatted.",
 )
+@click.option(
+    "-S",
+    "--add-scram",
+    "users",
+    multiple=True,
+    metavar="SCRAM-SHA-256=[name=NAME,password=PASSWORD]",
+    help="A first user. Give the same users to all initial controllers.",
+)
 def format_storage(
     file: IO[bytes],
     cluster_id: str,
@@ -74,6 +82,7 @@ def format_storage(
     initial: str | None,
     later: bool,
     ignore_formatted: bool,
+    users: tuple[str, ...],
 ) -> None:
     """Store a node's cluster id and initial controllers.
 
@@ -82,6 +91,7 @@ def format_storage(
     from minikafka.broker.settings.cluster_file import VOTERS, membership_of
     from minikafka.broker.settings.config import BrokerConfig
     from minikafka.broker.settings.file import read_file
+    from minikafka.broker.storage.credentials import parse_credential
     from minikafka.broker.storage.format import (
         format_directory,
         initial_voters,
@@ -101,6 +111,7 @@ def format_storage(
             f"--cluster-id {cluster_id!r}: must be printable text without backslashes or "
             "surrounding spaces; try `minikafka storage random-uuid`"
         )
+    credentials = [parse_credential(text, os.urandom(16)) for text in users]
     source = file.read()
     config = BrokerConfig.of(read_file(source)[0])
     membership = membership_of(read_properties(source), config.node_id, is_member=True)
@@ -132,7 +143,7 @@ def format_storage(
         click.echo(f"{data} is already formatted")
         return
     identity = Identity(cluster_id, config.node_id, directory_id)
-    format_directory(files, identity, voters, time.time_ns() // 1_000)
+    format_directory(files, identity, voters, time.time_ns() // 1_000, credentials)
     if membership is not None and len(membership.voters) == 1:
         mark_as_member(files, membership.voters)  # otherwise a lone voter would start stand-alone
     click.echo(f"formatted {data} for node {config.node_id} of cluster {cluster_id}")

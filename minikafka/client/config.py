@@ -1,28 +1,21 @@
-"""The configs common to all clients: Kafka 4.x's names, defaults and bounds.
-
-Not done: SSL and SASL; `security.protocol` can only be PLAINTEXT.
-"""
+"""The configs common to all clients: Kafka 4.x's names, defaults and bounds."""
 
 from __future__ import annotations
 
 from collections.abc import Set
 from typing import Any
 
-from minikafka.config import Config, ConfigError, at_least, int_, list_, long, one_of, string
+from minikafka.config import ConfigError, at_least, int_, list_, long, one_of, string
+from minikafka.security.config import SecurityConfig
 
 REBOOTSTRAP = "rebootstrap"
 
 
-class ClientConfig(Config, kind="client"):
+class ClientConfig(SecurityConfig, kind="client"):
     """The configs common to all clients."""
 
     bootstrap_servers: tuple[str, ...] = list_(
         (), "The host:port addresses that the client uses to discover the cluster."
-    )
-    security_protocol: str = string(
-        "PLAINTEXT",
-        "The security protocol. PLAINTEXT has no encryption and no authentication.",
-        one_of("PLAINTEXT"),
     )
     client_id: str = string("", "This client's name in broker logs.")
     metadata_max_age_ms: int = long(
@@ -67,6 +60,7 @@ class ClientConfig(Config, kind="client"):
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
+        super().settle(values, explicit)
         if not values["bootstrap_servers"]:
             raise ConfigError("bootstrap.servers must name at least one host:port")
         for address in values["bootstrap_servers"]:

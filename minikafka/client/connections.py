@@ -1,6 +1,7 @@
 """The connections that a node opens to others: clients to brokers, and brokers to each other.
 
       connect ──► ApiVersions              which versions does the other side support?
+                  SaslHandshake, …         with SASL: who is this? (login.py)
                   Produce, Fetch, Vote, …
 
 A machine calls `ready` in each turn in which it has something to send. The call returns None during
@@ -32,7 +33,12 @@ would time out before they are read. Requests sent earlier may still time out. T
 reconnects and resends the request, and the broker handles both copies. Without idempotence, records
 are written twice.
 
-Not done: TLS and SASL; closing idle connections (`connections.max.idle.ms`).
+**The wrong protocol.** A listener that expects another protocol only closes the connection, as one
+that is shutting down does. If that happens twice before any request has succeeded, the next
+connection is a *probe*: it asks whether the listener wants SASL, or sends ApiVersions without TLS.
+
+Not done: closing idle connections (`connections.max.idle.ms`), and logging in again on an open
+connection (KIP-368). When the broker closes it instead, the client opens a new one.
 """
 
 from __future__ import annotations
@@ -43,18 +49,34 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.client.metadata import Backoff
-from minikafka.node import MS, NEVER, Channel, Closed, Message, Node, Request, Response
+from minikafka.node import (
+    HANDSHAKE_CLOSED,
+    MS,
+    NEVER,
+    Channel,
+    Closed,
+    Message,
+    Node,
+    Request,
+    Response,
+)
 from minikafka.peers import Answered
+from minikafka.security.config import SecurityConfig
 from minikafka.version import __version__
-from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 
 if TYPE_CHECKING:
+    from minikafka.client.login import Login
     from minikafka.client.trouble import Trouble
 
 
 SILENCE_US = 4_000 * MS
 """A broker that takes longer than this to respond may have stopped."""
+
+NO_SECURITY = SecurityConfig.of()
+SASL_HANDSHAKE = 17
+PROBE_AFTER = 2
 
 
 class _Call(NamedTuple):
@@ -76,7 +98,7 @@ class Connection:
 
     __slots__ = (
         "address", "attempts", "channel", "chosen", "features", "in_flight", "lane",
-        "not_before", "throttled_until", "versions",
+        "not_before", "refusal", "throttled_until", "versions",
     )  # fmt: skip
 
     def __init__(self, address: str, lane: str) -> None:
@@ -88,6 +110,7 @@ class Connection:
         self.features: dict[str, int] = {}  # the cluster's levels when it was opened
         self.in_flight: deque[_Call] = deque()
         self.attempts = 0  # consecutive failures
+        self.refusal: AuthenticationError | None = None  # why the last attempt has failed
         self.not_before = 0
         self.throttled_until = 0  # send nothing before this time (KIP-219)
 
@@ -145,8 +168,17 @@ class Connections:
         setup_timeout: Backoff,
         lost: Callable[[], None],
         trouble: Trouble | None = None,
+        security: SecurityConfig = NO_SECURITY,
     ) -> None:
         self.node = node
+        self.security = security
+        if security.uses_tls:
+            node.tls_configs += (security,)
+        self.on_refused: Callable[[Connection], None] = lambda connection: None
+        """Called when a connection has a new `refusal`."""
+        self._has_worked = False  # whether a request has succeeded after a connection's setup
+        self._lost_handshakes = 0  # until then, the connections that were closed in TLS's handshake
+        self._lost_requests = 0  # and those that were closed after their setup
         self.client_id = ""  # for requests, if it is not the node's name
         self.wake = NEVER
         self.silent: list[Connection] = []
@@ -176,7 +208,7 @@ class Connections:
         if type(message) is Response:
             self._on_response(now, connection, message)
         elif type(message) is Closed:
-            self._lose(now, connection, message.reason)
+            self._on_closed(now, connection, message)
 
     def poll(self, now: int) -> None:
         """Close connections whose responses have timed out. Sets `wake` and `silent`."""
@@ -324,6 +356,8 @@ class Connections:
             self.wake_at(connection.not_before)
             return
         connection.channel = Channel(self.node.name, connection.address)
+        if self.security.uses_tls and self._lost_handshakes < PROBE_AFTER:
+            connection.channel.tls = self.security
         self._by_channel[connection.channel] = connection
         self._ask_versions(now, connection, ApiVersionsRequest.VERSIONS[1])
 
@@ -331,27 +365,92 @@ class Connections:
         body = ApiVersionsRequest(
             client_software_name="minikafka", client_software_version=__version__
         )
+        self._set_up(now, connection, body, version, partial(self._learn_versions, connection))
+
+    def _set_up(
+        self, now: int, connection: Connection, body: Any, version: int, then: Answered
+    ) -> None:
         deadline = now + self._setup_timeout.delay_us(connection.attempts, self.node.random)
-        then = partial(self._learn_versions, connection)
         self._send(connection, body, version, now, deadline, then)
 
     def _learn_versions(self, connection: Connection, now: int, response: Any) -> None:
         if isinstance(response, KafkaError):
             return  # `_lose` handles it
         offered = {api.api_key: (api.min_version, api.max_version) for api in response.api_keys}
-        if response.error_code == ErrorCode.NONE:
-            if self._trouble is not None:
-                self._trouble.reached(now, connection.address)
-            connection.versions = offered
+        security, channel = self.security, connection.channel
+        if security.uses_tls and channel is not None and channel.tls is None:
+            self._lost_handshakes = 0
+            why = f"security.protocol is {security.security_protocol}, but the listener has no TLS"
+            self._refuse(now, connection, AuthenticationError(ErrorCode.INVALID_CONFIG, why))
+        elif response.error_code == ErrorCode.NONE:
             features = response.finalized_features
             connection.features = {each.name: each.max_version_level for each in features}
-            connection.chosen.clear()
-            connection.attempts = 0
+            is_probe = self._lost_requests >= PROBE_AFTER and SASL_HANDSHAKE in offered
+            if security.uses_sasl or is_probe:
+                from minikafka.client.login import login  # `hashlib` loads slowly
+
+                self._log_in(connection, login(security, self.node.random_bytes), offered, now)
+            else:
+                self._establish(now, connection, offered)
         elif response.error_code == ErrorCode.UNSUPPORTED_VERSION:
             highest = offered.get(ApiVersionsRequest.API_KEY, (0, 0))[1]
             self._ask_versions(now, connection, min(highest, ApiVersionsRequest.VERSIONS[1]))
         else:
             self.give_up(now, connection, f"ApiVersions: {ErrorCode.of(response.error_code).name}")
+
+    def _log_in(
+        self,
+        connection: Connection,
+        login: Login,
+        offered: dict[int, tuple[int, int]],
+        now: int,
+        response: Any = None,
+    ) -> None:
+        """Send the next request of the login."""
+        if isinstance(response, KafkaError):
+            return  # `_lose` handles it
+        try:
+            body = login.send(response)
+        except StopIteration:
+            self._lost_requests = 0
+            self._establish(now, connection, offered)
+        except AuthenticationError as error:
+            self._refuse(now, connection, error)
+        else:
+            version = min(body.VERSIONS.max, offered.get(body.API_KEY, body.VERSIONS)[1])
+            then = partial(self._log_in, connection, login, offered)
+            self._set_up(now, connection, body, version, then)
+
+    def _establish(
+        self, now: int, connection: Connection, offered: dict[int, tuple[int, int]]
+    ) -> None:
+        if self._trouble is not None:
+            self._trouble.refusal = None
+            self._trouble.reached(now, connection.address)
+        connection.versions = offered
+        connection.chosen.clear()
+        connection.attempts = 0
+
+    def _on_closed(self, now: int, connection: Connection, closed: Closed) -> None:
+        if self.security.uses_tls and closed.channel.tls is None:
+            self._lost_handshakes = 0  # the probe has failed, so TLS was not the problem
+        elif closed.is_refusal:
+            error = AuthenticationError(ErrorCode.INVALID_CONFIG, closed.reason)
+            self._refuse(now, connection, error)
+            return
+        elif closed.reason == HANDSHAKE_CLOSED and not self._has_worked:
+            self._lost_handshakes += 1
+        elif connection.versions is not None and not self._has_worked:
+            self._lost_requests += 1
+        self._lose(now, connection, closed.reason)
+
+    def _refuse(self, now: int, connection: Connection, error: AuthenticationError) -> None:
+        """End a failed login. The next attempt follows after the usual backoff."""
+        assert connection.channel is not None
+        self.node.outbox.append(Closed(connection.channel, error.message))
+        refusal = AuthenticationError(error.code, f"{connection.address}: {error.message}")
+        self._lose(now, connection, error.message, refusal)
+        self.on_refused(connection)
 
     def _on_response(self, now: int, connection: Connection, response: Response) -> None:
         calls = connection.in_flight
@@ -367,6 +466,8 @@ class Connections:
         if throttle_ms > 0:
             connection.throttled_until = now + throttle_ms * MS
             self.node.emit("throttled", address=connection.address, throttle_time_ms=throttle_ms)
+        if not self._has_worked:
+            self._has_worked = connection.versions is not None
         call, trouble = calls.popleft(), self._trouble
         # If the next response is overdue as well, the broker has not recovered yet.
         if trouble and trouble.unreachable and not (calls and calls[0].overdue_at <= now):
@@ -387,11 +488,20 @@ class Connections:
         self.node.outbox.append(Closed(connection.channel, reason))
         self._lose(now, connection, reason)
 
-    def _lose(self, now: int, connection: Connection, reason: str) -> None:
+    def _lose(
+        self,
+        now: int,
+        connection: Connection,
+        reason: str,
+        refusal: AuthenticationError | None = None,
+    ) -> None:
         """Handle a lost connection by failing all its requests."""
         assert connection.channel is not None
         del self._by_channel[connection.channel]
+        connection.refusal = refusal
         if connection.versions is None and self._trouble is not None:
+            is_cut_off = all(other.versions is None for other in self._by_channel.values())
+            self._trouble.refusal = refusal if is_cut_off else None
             self._trouble.cannot_reach(now, connection.address, reason)
         calls, connection.in_flight = connection.in_flight, deque()
         connection.channel = connection.versions = None

@@ -144,13 +144,33 @@ class Facade:
         return self._host.entered(turn=False)
 
     async def _wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
-        """Block until `done()` is true. Returns False on a timeout."""
-        waiting, token = self._trouble.waiting, object()
-        waiting.add(token)
+        """Wait until `done()` is true. Returns False on a timeout.
+
+        Raises AuthenticationError if a login fails meanwhile, unless the client is closing.
+        """
+        trouble, earlier = self._trouble, self._trouble.refusal
+        refusal = None
+
+        def is_over() -> bool:
+            nonlocal refusal
+            if done():
+                return True
+            if trouble.refusal is not earlier and not self._closed:
+                refusal = trouble.refusal
+            return refusal is not None
+
+        trouble.waiting.add(is_over)
         try:
-            return self._host.wait(done, None if timeout_ms is None else milliseconds(timeout_ms))
+            limit_ms = None if timeout_ms is None else milliseconds(timeout_ms)
+            is_done = await self._block(is_over, limit_ms)
         finally:
-            waiting.discard(token)
+            trouble.waiting.discard(is_over)
+        if refusal is not None:
+            raise refusal
+        return is_done
+
+    async def _block(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        return self._host.wait(done, timeout_ms)
 
     async def _ask(self, pending: Pending[T]) -> T:
         """Wait for a result, or raise its KafkaError. The state machine enforces the deadline."""

@@ -93,6 +93,7 @@ class ClientNode(Node):
             ),
             self.metadata.request_update,
             self.trouble,
+            config,
         )
         connections.client_id = config.client_id
         # Bind these directly: a forwarding method would cost 0.1 µs per call.

@@ -9,7 +9,7 @@ A node's address can change at any time, so it is looked up for each request.
 
 The error code gives the cause. BROKER_NOT_AVAILABLE: the connection was refused, so the process is
 gone. NETWORK_EXCEPTION: an open connection was lost. REQUEST_TIMED_OUT: no connection was made in
-time.
+time. An AuthenticationError means that the other node runs, but that the login has failed.
 """
 
 from __future__ import annotations
@@ -19,10 +19,11 @@ from collections.abc import Callable
 from random import Random
 from typing import Any, NamedTuple
 
-from minikafka.client.connections import Connections
+from minikafka.client.connections import NO_SECURITY, Connection, Connections
 from minikafka.client.metadata import Backoff
 from minikafka.node import MS, Message, Node
 from minikafka.peers import Answered
+from minikafka.security.config import SecurityConfig
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 
@@ -40,6 +41,10 @@ SETUP = Backoff(first_ms=10_000, largest_ms=30_000)
 """The same as a client's `socket.connection.setup.timeout.ms`."""
 
 
+ALIVE_LANE = "alive"
+"""Its requests only check that a process exists, which a refused login shows too."""
+
+
 class _Waiting(NamedTuple):
     """A request that has no connection yet."""
 
@@ -52,8 +57,15 @@ class _Waiting(NamedTuple):
 class ConnectedPeers:
     """The `Peers` of `node`. `address_of` gives "host:port" for a node id, or None."""
 
-    def __init__(self, node: Node, address_of: Callable[[int], str | None]) -> None:
-        self.connections = Connections(node, 0, RECONNECT, SETUP, lambda: None)
+    def __init__(
+        self,
+        node: Node,
+        address_of: Callable[[int], str | None],
+        security: SecurityConfig = NO_SECURITY,
+    ) -> None:
+        self.connections = Connections(node, 0, RECONNECT, SETUP, lambda: None, None, security)
+        self.connections.on_refused = self._on_refused
+        self._reported: dict[str, str] = {}  # the last refusal from each address
         self._address_of = address_of
         self._waiting: dict[tuple[int, str], deque[_Waiting]] = {}
 
@@ -64,6 +76,12 @@ class ConnectedPeers:
         attempts = self.connections.connection(address, lane).attempts if address else 0
         waiting = self._waiting.setdefault((node_id, lane), deque())
         waiting.append(_Waiting(body, then, now + timeout_ms * MS, attempts))
+
+    def _on_refused(self, connection: Connection) -> None:
+        why = str(connection.refusal)
+        if connection.lane != ALIVE_LANE and self._reported.get(connection.address) != why:
+            self._reported[connection.address] = why
+            self.connections.node.emit("login_refused", why=why)
 
     def receive(self, now: int, message: Message) -> None:
         self.connections.receive(now, message)
@@ -98,9 +116,10 @@ class ConnectedPeers:
         if len(left) == len(waiting):
             return False
         why = f"cannot reach node {node_id} at {address}"
+        refusal = connections.connection(address, lane).refusal
         for each in waiting:
             if each.attempts < attempts:
-                each.then(now, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
+                each.then(now, refusal or KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
             elif each.deadline <= now:
                 each.then(now, KafkaError(ErrorCode.REQUEST_TIMED_OUT, why))
         return True

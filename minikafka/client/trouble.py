@@ -22,6 +22,7 @@ from minikafka.node import MS
 
 if TYPE_CHECKING:
     from minikafka.client.node import ClientNode
+    from minikafka.wire.errors import AuthenticationError
 
 PROPAGATION_US = 1_000 * MS
 """How long a new topic may take to reach all brokers. There is no warning before that."""
@@ -42,7 +43,7 @@ class _Issue:
 class Trouble:
     """The current problems. Its `str()` is appended to errors that they may have caused."""
 
-    __slots__ = ("_absent", "_node", "calls", "unreachable", "waiting", "warn")
+    __slots__ = ("_absent", "_node", "calls", "refusal", "unreachable", "waiting", "warn")
 
     def __init__(self, node: ClientNode) -> None:
         self.warn: Callable[[str], None] | None = None
@@ -51,6 +52,8 @@ class Trouble:
         """The number of calls that the program has made."""
         self.waiting: set[object] = set()
         """One object per blocked call."""
+        self.refusal: AuthenticationError | None = None
+        """Why the last login has failed, if no connection is open. Waiting calls raise it."""
         self._node = node
         self.unreachable: dict[str, _Issue] = {}
         """Unresponsive brokers, by address."""
@@ -67,7 +70,8 @@ class Trouble:
     def cannot_reach(self, now: int, address: str, reason: str) -> None:
         issue = self.unreachable.setdefault(address, _Issue(now, self.calls))
         issue.why = reason.removeprefix(f"cannot connect to {address}: ")
-        self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
+        if self.refusal is None or self._node.has_work():
+            self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
 
     def waits(self, now: int, since: int, address: str) -> None:
         """Record that a response is overdue."""

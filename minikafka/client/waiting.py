@@ -5,7 +5,7 @@
           …                          await producer.flush()    the program runs it (program.py)
           await self._wait(done, timeout_ms)
 
-In a blocking client, `Facade._wait` blocks instead of suspending the coroutine. The coroutine thus
+In a blocking client, `Facade._block` blocks instead of suspending the coroutine. The coroutine thus
 runs to its end in one step, and Ctrl-C passes through it as through an ordinary function.
 """
 

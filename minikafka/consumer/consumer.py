@@ -517,6 +517,8 @@ class Consumer(Lookups):
                     left_us = max(0, deadline - self._host.monotonic_us())
                     left_ms = (left_us + 0.5) / MS  # 0.5 prevents rounding down
                     is_over = not await self._wait(self._has_news, left_ms)
+                elif not records and (refusal := self._trouble.refusal):
+                    raise refusal.with_traceback(None)  # a short wait may miss every attempt
                 else:
                     return len(records)
         except KeyboardInterrupt:

@@ -9,63 +9,77 @@ the node is created, so it is not part of the state machine.
 
 from __future__ import annotations
 
-import socket
 import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
+from functools import partial
+from typing import Any
 
-from minikafka.broker.settings.listeners import Endpoint
-from minikafka.node import Channel, Request
-from minikafka.wire.connection import ClientConnection
-from minikafka.wire.errors import ErrorCode, MalformedFrame
+from minikafka.client.connections import NO_SECURITY
+from minikafka.client.peers import ConnectedPeers
+from minikafka.node import Closed, Message, Node
+from minikafka.runtime.tcp import Sockets
+from minikafka.security.config import SecurityConfig
+from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 
 CONTROLLERS = 2
 """The endpoint type for controllers. A broker rejects a request with this type."""
-VERSION = 1
-TIMEOUT_S = 5.0
+TIMEOUT_MS = 5_000
 PAUSE_S = 0.2
 NOTICE_AFTER_S = 3.0
 
 
-def cluster_id_of(servers: Sequence[str], warn: Callable[[str], None]) -> str:
+class _Asker(Node):
+    """Connects to the servers as the broker will."""
+
+    def __init__(self, servers: Sequence[str], security: SecurityConfig) -> None:
+        super().__init__("minikafka")
+        self.peers = ConnectedPeers(self, servers.__getitem__, security)
+        self.answers: dict[int, Any] = {}
+        self.reasons: dict[str, str] = {}  # why each server's last connection has closed
+
+    def ask(self, now: int, index: int) -> None:
+        def then(now: int, answer: Any) -> None:
+            self.answers[index] = answer
+
+        self.answers.pop(index, None)
+        body = DescribeClusterRequest(endpoint_type=CONTROLLERS)
+        self.peers.send(now, index, body, then, "", TIMEOUT_MS)
+
+    def receive(self, now: int, message: Message) -> None:
+        if type(message) is Closed:
+            server = message.channel.server
+            self.reasons[server] = message.reason.removeprefix(f"cannot connect to {server}: ")
+        self.peers.receive(now, message)
+
+    def poll(self, now: int) -> int:
+        return self.peers.poll(now)
+
+
+def cluster_id_of(
+    servers: Sequence[str], warn: Callable[[str], None], security: SecurityConfig = NO_SECURITY
+) -> str:
     """Ask controllers for the cluster id. `warn` gets the reason for a long delay."""
-    began, has_warned = time.monotonic(), False
-    while True:
-        problems = []
-        for server in servers:
-            try:
-                return _ask(server)
-            except OSError as error:
-                problems.append(f"{server} ({error.strerror or error or 'no response'})")
-            except MalformedFrame:
-                problems.append(f"{server} (not a controller)")
-        if not has_warned and time.monotonic() > began + NOTICE_AFTER_S:
-            has_warned = True
-            warn(
-                "no controller is responding at controller.quorum.bootstrap.servers: "
-                + ", ".join(problems)
-            )
-        time.sleep(PAUSE_S)
-
-
-def _ask(server: str) -> str:
-    """Raises OSError, or MalformedFrame if the server does not speak Kafka's protocol."""
-    channel = Channel("broker", server)
-    connection = ClientConnection(channel)
-    request = Request(
-        channel, DescribeClusterRequest(endpoint_type=CONTROLLERS), VERSION, 0, "minikafka"
-    )
-    with socket.create_connection(Endpoint.parse(server), TIMEOUT_S) as sock:
-        for part in connection.send(request):
-            sock.sendall(part)  # type: ignore[arg-type]  # all in memory
-        while (response := connection.next_response()) is None:
-            data = sock.recv(1 << 16)
-            if not data:
-                raise ConnectionError(
-                    "it closed the connection, so it is probably not a controller"
+    began, has_warned, asker = time.monotonic(), False, _Asker(servers, security)
+    with closing(Sockets().host(asker)) as driver:
+        while True:
+            problems = []
+            for index, server in enumerate(servers):
+                with driver.entered() as now:
+                    asker.ask(now, index)
+                driver.wait(partial(asker.answers.__contains__, index), None)
+                answer = asker.answers[index]
+                if isinstance(answer, KafkaError):
+                    problems.append(f"{server} ({asker.reasons.pop(server, answer.message)})")
+                elif answer.error_code:
+                    problems.append(f"{server} ({ErrorCode.of(answer.error_code).name})")
+                else:
+                    return str(answer.cluster_id)
+            if not has_warned and time.monotonic() > began + NOTICE_AFTER_S:
+                has_warned = True
+                warn(
+                    "no controller is responding at controller.quorum.bootstrap.servers: "
+                    + ", ".join(problems)
                 )
-            connection.feed(data)
-    if response.body.error_code:
-        raise ConnectionError(ErrorCode.of(response.body.error_code).name)
-    cluster_id: str = response.body.cluster_id
-    return cluster_id
+            time.sleep(PAUSE_S)

@@ -14,12 +14,14 @@ from typing import TYPE_CHECKING, Any, cast
 
 from minikafka.broker.broker import Broker
 from minikafka.broker.settings.config import BrokerConfig
-from minikafka.broker.settings.listeners import WILDCARDS, Endpoint
+from minikafka.broker.settings.listeners import WILDCARDS, Endpoint, check_unsecured
+from minikafka.broker.settings.security import ListenerConfig
 from minikafka.broker.storage.identity import check_alone
 from minikafka.disk.files import RealFiles
 from minikafka.loggers import Level, Loggers
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.runtime.accepting import CannotListen, own_name, written
+from minikafka.runtime.logins import Gate
 from minikafka.runtime.system import YOUNG_OBJECTS, on_stop_signals, raise_descriptor_limit
 from minikafka.runtime.tcp import Driver, log_event
 from minikafka.trace import Trace
@@ -53,6 +55,7 @@ def run_broker(
     directory is unusable (BlockingIOError: another broker is using it), or if the disk fails later.
     """
     if listen is not None:
+        check_unsecured(",".join(config.listeners), config.listener_security_protocol_map, "listen")
         config = config.replace(
             listeners=(f"PLAINTEXT://{listen}",), given=config.given | {"listeners"}
         )
@@ -155,20 +158,22 @@ def broker_driver(
         if membership is None:
             check_alone(files, config.node_id)
         else:
-            membership = _claim(files, config.node_id, membership)
+            membership = _claim(files, config, membership)
         if membership is None:
-            driver = Driver((variant or Broker)(config, rules), files, trace)
+            broker: Any = (variant or Broker)(config, rules)
             listeners = config.every_listener
         else:
             from minikafka.broker.member import Member  # takes 30 ms, and only clusters need it
 
-            driver = Driver((variant or Member)(config, membership, rules), files, trace)
+            broker = (variant or Member)(config, membership, rules)
             controller_listeners = [each for each in membership.listeners if membership.is_broker]
             listeners = (*config.every_listener, *controller_listeners)
+        gates = [_gate(config.of_listener(listener.name)) for listener in listeners]
+        driver = Driver(broker, files, trace)
         driver.connection_limit = descriptors - open_limit
-        broker: Any = driver.node
-        for listener in listeners:
-            address = driver.listen(*listener.endpoint)
+        for listener, gate in zip(listeners, gates, strict=True):
+            address = driver.listen(*listener.endpoint, gate)
+            broker.secure(listener.name, address)
             host, port = listener.advertised
             advertised = Endpoint(host or own_name(), port or int(address.rpartition(":")[2]))
             if listener in config.every_listener:
@@ -180,16 +185,31 @@ def broker_driver(
     return driver
 
 
-def _claim(files: RealFiles, node_id: int, membership: Membership) -> Membership | None:
+def _gate(config: ListenerConfig) -> Gate | None:
+    """What the driver has to require at a listener. Raises ConfigError."""
+    config.check()
+    context = None
+    if config.uses_tls:
+        from minikafka.runtime.certificates import server_context  # `ssl` loads slowly
+
+        context = server_context(config, config.ssl_client_auth)
+    max_bytes = config.sasl_server_max_receive_size if config.uses_sasl else None
+    return Gate(context, max_bytes) if context or max_bytes else None
+
+
+def _claim(files: RealFiles, config: BrokerConfig, membership: Membership) -> Membership | None:
     """Format an empty directory for this node (`format.claim`)."""
     from minikafka.broker.storage.format import claim
     from minikafka.launch.cluster_id import cluster_id_of
 
     def fetch_cluster_id(servers: Sequence[str]) -> str:
-        name = f"broker-{node_id}"
-        return cluster_id_of(servers, lambda why: log_event(name, "join_problem", {"why": why}))
+        def warn(why: str) -> None:
+            log_event(f"broker-{node_id}", "join_problem", {"why": why})
 
-    random = Random(os.urandom(16))
+        listener = config.of_listener(membership.controller_listener)
+        return cluster_id_of(servers, warn, listener.for_connecting(to_controller=True))
+
+    node_id, random = config.node_id, Random(os.urandom(16))
     return claim(files, node_id, membership, random, time.time_ns() // 1_000, fetch_cluster_id)
 
 

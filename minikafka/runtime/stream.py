@@ -74,9 +74,16 @@ SENDFILE_FROM_BYTES = 4096
 MAX_PIECES = 512
 """The maximum number of buffers per `sendmsg`; the kernel's own limit (IOV_MAX) is 1024."""
 
+TLS_ALERTS = range(0x150301, 0x150305)
+"""The first bytes of a TLS alert. A client without TLS reads them as the length of a frame."""
+
 _NOTHING = memoryview(b"")
 _ROUND_OF_FRAMES = range(MAX_FRAMES)
 _TRY_AGAIN = (errno.EAGAIN, errno.EWOULDBLOCK, errno.EINTR)
+
+
+class Refused(OSError):
+    """One end has rejected the other's certificate or protocol."""
 
 
 class Budget:
@@ -97,12 +104,12 @@ class FrameReader:
     """
 
     __slots__ = (
-        "_budget", "_filled", "_frame", "_limit", "_progress", "_rest", "_size", "has_more",
-        "held_bytes", "is_starved",
+        "_budget", "_filled", "_frame", "_progress", "_rest", "_size", "has_more",
+        "held_bytes", "is_starved", "limit_bytes",
     )  # fmt: skip
 
     def __init__(self, limit_bytes: int, budget: Budget | None = None) -> None:
-        self._limit = limit_bytes
+        self.limit_bytes = limit_bytes
         self._budget = budget or Budget()
         self.held_bytes = 0  # taken from the budget, until `release`
         self.is_starved = False  # the frame waits for memory, until it can reserve some
@@ -180,7 +187,7 @@ class FrameReader:
         A client that waits for each response sends exactly one frame, which needs no generator.
         """
         size = len(data) - SIZE_BYTES
-        if size >= 0 and not self._rest and frame_size(data, 0, self._limit) == size:
+        if size >= 0 and not self._rest and frame_size(data, 0, self.limit_bytes) == size:
             return (bytearray(data[SIZE_BYTES:]),)
         return self._split(data)
 
@@ -194,7 +201,7 @@ class FrameReader:
             if end - position < SIZE_BYTES:
                 self.has_more = False
                 break
-            size = frame_size(data, position, self._limit)
+            size = frame_size(data, position, self.limit_bytes)
             position += SIZE_BYTES
             frame_end = position + size
             if frame_end > end:
@@ -212,6 +219,8 @@ class FrameReader:
         """Start a frame that begins with `data`. The rest is received into its buffer."""
         room = max(FIRST_FRAME_BYTES, 4 * len(data), 2 * min(self._size, TRUSTED_FRAME_BYTES))
         self._size, self._filled = size, len(data)
+        if size >> 8 in TLS_ALERTS and bytes(data[:2]) == b"\x02\x02":  # its length, and "fatal"
+            raise Refused(errno.EPROTO, "the listener requires TLS; check security.protocol")
         if not self._maybe_hold(min(size, room)):
             room = max(FIRST_FRAME_BYTES, len(data))
         self._frame = frame = bytearray(min(size, room))
@@ -230,6 +239,8 @@ class Connection:
         "active_at", "channel", "client", "ended", "events", "had_large_frame", "number", "out",
         "peer", "queued_bytes", "reader", "send_notices", "sendmsg", "sock", "unsent_bytes",
     )  # fmt: skip
+
+    is_established = True  # with TLS, only after the handshake
 
     def __init__(self, sock: socket.socket, channel: Channel, reader: FrameReader) -> None:
         self.sock = sock
@@ -268,9 +279,7 @@ class Connection:
         except BlockingIOError:
             return ()
         if count == 0:
-            if self.ended or self.client is not None:
-                raise ConnectionResetError(errno.ECONNRESET, "closed by the peer")
-            self.ended = True
+            self._on_end()
             return ()
         if room is None:
             return reader.feed(scratch[:count])
@@ -280,6 +289,16 @@ class Connection:
             return ()
         self.had_large_frame = len(whole) > len(scratch)
         return (whole,)
+
+    def _on_end(self) -> None:
+        """The peer has finished sending."""
+        if self.ended or self.client is not None:
+            raise ConnectionResetError(errno.ECONNRESET, "closed by the peer")
+        self.ended = True
+
+    def has_more(self) -> bool:
+        """Whether `receive` may return frames although the socket has no data."""
+        return self.reader.has_more
 
     def queue(self, parts: list[Any]) -> None:
         for part in parts:
@@ -372,4 +391,4 @@ class Connection:
         """
         if not self.ended or self.out or (self.channel.muted and self.channel.waiting):
             return False
-        return not (self.reader.has_more and self.may_read())
+        return not (self.has_more() and self.may_read())

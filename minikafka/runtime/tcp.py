@@ -32,7 +32,7 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
-from random import Random
+from random import Random, SystemRandom
 from typing import TYPE_CHECKING, Any
 
 from minikafka.disk.files import Files
@@ -54,6 +54,7 @@ from minikafka.runtime.accepting import OPERATOR_CONNECTIONS, Acceptor
 from minikafka.runtime.clock import Clock
 from minikafka.runtime.connecting import Connector
 from minikafka.runtime.interrupts import Interrupts
+from minikafka.runtime.logins import Gate, Logins
 from minikafka.runtime.loop import Loop
 from minikafka.runtime.stream import (
     FIRST_FRAME_BYTES,
@@ -62,6 +63,7 @@ from minikafka.runtime.stream import (
     Budget,
     Connection,
     FrameReader,
+    Refused,
 )
 from minikafka.runtime.system import (
     HANG_UP,
@@ -141,14 +143,17 @@ class Driver:
     __slots__ = (
         "_acceptor", "_backlog", "_budget", "_by_number", "_calling", "_clock", "_connections",
         "_connector", "_deferred", "_ended", "_files", "_half_sent", "_has_raised_failure",
-        "_housekeeping_at", "_last_logged", "_lock", "_loop", "_max_idle_us", "_max_request_bytes",
-        "_poller", "_scratch", "_served", "_starved", "_stop", "_thread", "_touched", "_waiters",
-        "_wake", "_wakeup_read_fd", "_wakeup_reader", "_wakeup_writer", "address",
-        "connection_limit", "failure", "has_started", "meter", "node", "trace", "unlock",
+        "_housekeeping_at", "_last_logged", "_lock", "_logins", "_loop", "_max_idle_us",
+        "_max_request_bytes", "_poller", "_scratch", "_served", "_starved", "_stop", "_thread",
+        "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader", "_wakeup_writer",
+        "address", "connection_limit", "failure", "has_started", "meter", "node", "trace", "unlock",
         "wakeup_fd",
     )  # fmt: skip
 
     def __init__(self, node: Node, files: Files | None, trace: Trace | None) -> None:
+        """Raises ConfigError if the node's certificates cannot be loaded."""
+        self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
+        self._logins = Logins(node.tls_configs, self._max_request_bytes)
         self.node = node
         self.trace = trace
         self.address: str | None = None
@@ -184,7 +189,6 @@ class Driver:
         self._poller.register(self._wakeup_read_fd, READ)
         self._thread: threading.Thread | None = None
         self._served: Any = getattr(node, "served", {})
-        self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
         self._budget = Budget(getattr(node, "max_queued_bytes", -1))
         self._starved: dict[Connection, None] = {}  # connections that wait for the budget
         # Connections that were in the middle of a request after a read, the latest at the end.
@@ -197,6 +201,7 @@ class Driver:
         self.failure: BaseException | None = None
         self._has_raised_failure = False
         node.random = Random(os.urandom(16))
+        node.entropy = SystemRandom()
         node.trace = trace
         node.clock_lead_us = self._clock.lead_us
         if self._served:  # only servers log their events
@@ -205,13 +210,15 @@ class Driver:
             node.files = files
 
     # --- lifecycle ---------------------------------------------------------------
-    def listen(self, host: str, port: int) -> str:
+    def listen(self, host: str, port: int, gate: Gate | None = None) -> str:
         """Add a listener, and return "host:port" with the actual port.
 
         An empty host means all interfaces. Raises CannotListen, an OSError.
         """
         address = self._acceptor.listen(host, port)
         self.address = self.address or address
+        if gate is not None:
+            self._logins.gates[address] = gate
         return address
 
     def start(self) -> None:
@@ -495,6 +502,8 @@ class Driver:
                 connection.queue(parts)
                 if self.meter is not None:
                     self.meter.answered(message, parts)
+                if self._logins.deadlines:
+                    self._logins.maybe_end(connection)
             elif connection.client is not None:
                 connection.queue(connection.client.send(message))
                 if not has_response(message):
@@ -542,7 +551,7 @@ class Driver:
             events = connection.wants()
             if events != connection.events:
                 self._watch(connection, events)
-            if reader.has_more and connection.may_read():
+            if connection.has_more() and connection.may_read():
                 self._backlog[connection] = None
 
     def _release_memory(self, connection: Connection) -> None:
@@ -552,6 +561,8 @@ class Driver:
             if other.reader.maybe_reserve():
                 del self._starved[other]
                 self._watch(other, other.wants())
+                if other.has_more():  # TLS has buffered the rest, so the poller does not report it
+                    self._backlog[other] = None
 
     def _note_half_sent(self, connection: Connection) -> None:
         """If too many requests are half sent, close the connection that was read longest ago."""
@@ -593,7 +604,8 @@ class Driver:
                 )
                 continue
             reader = FrameReader(self._max_request_bytes, self._budget)
-            connection = Connection(sock, Channel(client, server), reader)
+            connection = self._logins.accepted(sock, Channel(client, server), reader, now)
+            self._housekeeping_at = min(self._housekeeping_at, self._logins.next_at)
             connection.peer = host
             self._admit(connection, now)
             if "connected" not in self.node.loggers.unwanted:
@@ -618,7 +630,7 @@ class Driver:
             opening, sock = opened
             if self.node.resets_connections:
                 reset_on_close(sock)
-            connection = Connection(sock, opening.channel, FrameReader(MAX_FRAME_BYTES))
+            connection = self._logins.opened(sock, opening.channel, FrameReader(MAX_FRAME_BYTES))
             connection.client = ClientConnection(opening.channel)
             self._admit(connection, now)
             for request in opening.requests:
@@ -634,7 +646,9 @@ class Driver:
     def _do_housekeeping(self, now: int, arrived: list[tuple[Message, int]]) -> None:
         """Resume accepting, try remaining addresses, and close idle or stalled connections."""
         self._acceptor.open()
-        self._housekeeping_at = NEVER
+        for connection in self._logins.expired(now):
+            self._fail_login(connection, "its login has taken too long", arrived)
+        self._housekeeping_at = self._logins.next_at
         self._connect(now)
         if self._starved:
             self._housekeeping_at = min(self._housekeeping_at, now + STALL_CHECK_US)
@@ -663,6 +677,15 @@ class Driver:
         self._log_rate_limited("no_request_memory", client=connection.channel.client, reason=reason)
         self._lost(connection, reason, arrived)
 
+    def _fail_login(
+        self, connection: Connection, reason: str, arrived: list[tuple[Message, int]]
+    ) -> None:
+        if connection.peer is not None:
+            client = connection.channel.client
+            self._log_rate_limited("authentication_failed", client=client, reason=reason)
+        self._drop(connection)
+        arrived.append((Closed(connection.channel, reason, is_refusal=True), NO_CAUSE))
+
     def _report_later(self, closed: Closed) -> None:
         """Report a failure that occurred while sending. The node gets it in the next turn."""
         closed.channel.link = _ENDED
@@ -690,6 +713,8 @@ class Driver:
                 "malformed_frame", client=connection.channel.client, reason=str(error)
             )
             self._lost(connection, f"malformed frame: {error}", arrived)
+        except Refused as error:
+            self._fail_login(connection, _reason(error), arrived)
         except OSError as error:
             self._lost(connection, _reason(error), arrived)
         except MemoryError:
@@ -727,6 +752,7 @@ class Driver:
         connection.channel.link = _ENDED
         del self._connections[connection.channel]
         del self._by_number[connection.number]
+        self._logins.deadlines.pop(connection, None)
         self._starved.pop(connection, None)
         self._half_sent.pop(connection, None)
         if connection.reader.held_bytes:

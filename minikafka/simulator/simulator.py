@@ -189,7 +189,13 @@ class Simulator:
         self._require_free(address)
         config = BrokerConfig.of(node_id=node_id, **configs)
         files = MemoryFiles(self.hardware)
-        host = SimulatedBroker(self, lambda: Broker(config, self.rules), address, files)
+
+        def make() -> Broker:
+            broker = Broker(config, self.rules)
+            broker.secure(config.every_listener[0].name, address)
+            return broker
+
+        host = SimulatedBroker(self, make, address, files)
         self._hosts[address] = host
         return host
 
@@ -270,6 +276,7 @@ class Simulator:
             for address, listener in addresses.items():
                 host, port = listener.advertised
                 member.listen(listener.name, address, Endpoint(host or name, port))
+                member.secure(listener.name, address)
             return member
 
         for address in addresses:

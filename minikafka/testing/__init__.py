@@ -30,14 +30,17 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import count
+from shutil import rmtree
+from tempfile import mkdtemp
 from threading import RLock
 from typing import TYPE_CHECKING, Any
 
 import minikafka
 from minikafka.runtime.system import OWN_GROUP
+from minikafka.testing.security import Security
 
 STOP = "stop"
 
@@ -74,8 +77,9 @@ class RunningBroker:
     name, such as "Produce", "Fetch" or "OffsetCommit".
     """
 
-    def __init__(self, process: subprocess.Popen[str]) -> None:
+    def __init__(self, process: subprocess.Popen[str], security: Security | None = None) -> None:
         self._process = process
+        self._security = security or Security(None, False, "")
         self._lock = RLock()  # tests may have threads
         self._numbers = count(1)
         self._command_id = 0
@@ -96,6 +100,23 @@ class RunningBroker:
     def group(self) -> str:
         """Return a unique consumer group name."""
         return f"{NAMES}group-{next(self._numbers)}"
+
+    def client_configs(
+        self, user: str | None = None, client: str = "minikafka", mechanism: str = "SCRAM-SHA-256"
+    ) -> dict[str, Any]:
+        """Return the address and the security configs with which this user connects.
+
+        `client` is "minikafka", "confluent-kafka" or "kafka-python". If the broker has TLS but no
+        `users`, any name gets a client certificate.
+        """
+        servers = "bootstrap.servers" if client == "confluent-kafka" else "bootstrap_servers"
+        security = self._security.client_configs(user, client, mechanism)
+        return {servers: self.bootstrap_servers, **security}
+
+    @property
+    def ca_file(self) -> str | None:
+        """With `tls=True`, the PEM file of the authority that clients have to trust."""
+        return self._security.ca_file
 
     # --- faults that wait for a request -------------------------------------------------------
     def fail_produce(
@@ -226,16 +247,8 @@ class RunningBroker:
             if self._is_stopped and name != "count":
                 raise RuntimeError("the broker is stopped; call restart() first")
             self._command_id += 1
-            self._write(json.dumps([self._command_id, name, arguments]))
+            _write(self._process, json.dumps([self._command_id, name, arguments]))
             return self._read_result()
-
-    def _write(self, line: str) -> None:
-        assert self._process.stdin is not None
-        if self._process.stdin.closed:
-            raise RuntimeError("the broker has stopped, because its `with` block has ended")
-        with suppress(OSError):  # `_read_result` reports a broken pipe
-            # Write unbuffered: closing a buffer would fail again, and hide why the broker exited.
-            os.write(self._process.stdin.fileno(), f"{line}\n".encode())
 
     def _read_result(self) -> Any:
         """The result of the last command. Raises ERRORS, or RuntimeError if the process is gone."""
@@ -251,23 +264,41 @@ class RunningBroker:
 
 
 @contextmanager
-def run_broker(**configs: object) -> Iterator[RunningBroker]:
+def run_broker(
+    *, users: Mapping[str, str] | None = None, tls: bool = False, **configs: object
+) -> Iterator[RunningBroker]:
     """Run a broker for the duration of a `with` block.
 
     `configs` are the settings of a server.properties file, in snake case:
     `run_broker(num_partitions=3)`. The files are deleted at the end, unless `log_dirs` is given.
+
+    With `users`, which maps names to passwords, clients have to log in with PLAIN or SCRAM. With
+    `tls`, connections are encrypted. `client_configs` returns what a client needs.
     """
-    with run_cluster(1, **configs) as broker:
+    with run_cluster(1, users=users, tls=tls, **configs) as broker:
         yield broker
 
 
 @contextmanager
-def run_cluster(brokers: int = 3, **configs: object) -> Iterator[RunningBroker]:
+def run_cluster(
+    brokers: int = 3,
+    *,
+    users: Mapping[str, str] | None = None,
+    tls: bool = False,
+    **configs: object,
+) -> Iterator[RunningBroker]:
     """Like `run_broker`, for a cluster. Topics get 3 replicas if there are enough brokers."""
     # In a list, a path is one directory even if it contains a comma.
     configs = {name: [at] if isinstance(at, os.PathLike) else at for name, at in configs.items()}
-    owner = os.getpid()
-    broker = RunningBroker(_start_process([brokers, configs, os.getcwd()]))
+    owner, directory = os.getpid(), mkdtemp(prefix="minikafka-") if tls else ""
+    try:
+        security = Security(users, tls, directory)
+    except BaseException:
+        rmtree(directory, ignore_errors=True)
+        raise
+    secured = [security.protocol, security.users, security.broker_configs()]
+    state = [brokers, configs, os.getcwd(), secured, directory]
+    broker = RunningBroker(_start_process(state), security)
     try:
         broker.bootstrap_servers = broker._call("start")
         yield broker
@@ -275,16 +306,28 @@ def run_cluster(brokers: int = 3, **configs: object) -> Iterator[RunningBroker]:
         _with_faults.discard(broker)
         with broker._process, suppress(RuntimeError):
             if os.getpid() == owner:  # not in a process that a test has forked
-                broker._write(STOP)  # a forked process may hold the input open
+                _write(broker._process, STOP)  # a forked process may hold the input open
 
 
 def _start_process(state: list[object]) -> subprocess.Popen[str]:
     """Start a broker process with this `State`. It waits for commands."""
     # -P: a file in the project under test must not shadow a module of the same name.
-    command = [sys.executable, "-P", "-m", "minikafka.testing", json.dumps(state, default=str)]
+    command = [sys.executable, "-P", "-m", "minikafka.testing"]
     pipe = subprocess.PIPE
     # Its own group shields the broker from a Ctrl-C that is meant for the tests.
-    return subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, **OWN_GROUP)
+    process = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, **OWN_GROUP)
+    # The state may have passwords, and other users of the machine can see a command line.
+    _write(process, json.dumps(state, default=str))
+    return process
+
+
+def _write(process: subprocess.Popen[str], line: str) -> None:
+    assert process.stdin is not None
+    if process.stdin.closed:
+        raise RuntimeError("the broker has stopped, because its `with` block has ended")
+    with suppress(OSError):  # `_read_result` reports a broken pipe
+        # Write unbuffered: closing a buffer would fail again, and hide why the broker exited.
+        os.write(process.stdin.fileno(), f"{line}\n".encode())
 
 
 def heal_all() -> None:

@@ -18,7 +18,7 @@ from minikafka.admin import Admin, NewTopic
 from minikafka.broker.api_table import APIS
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.file import read_arguments
-from minikafka.broker.settings.listeners import Endpoint
+from minikafka.broker.settings.listeners import PLAINTEXT, Endpoint
 from minikafka.client.arguments import (
     INT32_MAX,
     TopicPartition,
@@ -32,8 +32,10 @@ from minikafka.group import classic_member, consumer
 from minikafka.launch.serve import broker_driver, local_config
 from minikafka.runtime.accepting import written
 from minikafka.runtime.tcp import Driver
+from minikafka.security import scram
 from minikafka.testing import ERRORS, STOP
 from minikafka.testing.faults import NO_PRODUCER_ID, OWN_CLIENT_ID, FaultyBroker, Rule, Rules
+from minikafka.testing.security import listener_configs
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.leave_group import MemberIdentity
 
@@ -46,11 +48,12 @@ REPORTED = (*ERRORS.values(), KafkaError)
 
 
 class State(NamedTuple):
-    """The process's argument. A process that stops or is killed hands it to the next one."""
+    """The first line of input. A process that stops or is killed hands it to the next one."""
 
     brokers: int
     configs: Mapping[str, object]
     directory: str  # the test's working directory when it first started the broker
+    security: tuple[str, Mapping[str, str], Mapping[str, str]]  # protocol, users, TLS configs
     temporary: str = ""
     listeners: Sequence[str] = ()  # by broker, once they have started
     counts: list[int] | None = None  # of the faults so far
@@ -69,7 +72,8 @@ class Commands:
 
     def start(self) -> str:
         """Start the brokers, and return their addresses."""
-        self.drivers = _drivers(self.state)
+        configs, login = _secured(self.state)
+        self.drivers = _drivers(self.state, configs)
         for driver in self.drivers:
             cast(FaultyBroker, driver.node).faults = self.faults
             driver.start()
@@ -78,11 +82,29 @@ class Commands:
             self.running.callback(driver.close)
         if len(self.drivers) > 1:
             self._wait("startup", lambda member: member.is_ready(len(self.drivers)))
+        if not self.state.listeners:
+            self._add_users(self.state.security[1])
         listeners = [_listeners(broker) for broker, _ in self._brokers()]
         self.state = self.state._replace(listeners=listeners, counts=self.faults.counts)
         address = ",".join(str(driver.address) for driver in self.drivers)
-        self.admin = self.running.enter_context(Admin(address, client_id=OWN_CLIENT_ID))
+        own = [list(broker.advertised_at)[-1] for broker, _ in self._brokers()]
+        admin = Admin(own if login else address, client_id=OWN_CLIENT_ID, **login)
+        self.admin = self.running.enter_context(admin)
         return address
+
+    def _add_users(self, users: Mapping[str, str]) -> None:
+        """Store each user's SCRAM credentials. Broker 1 is the controller."""
+        for user, password in users.items():
+            records = []
+            for mechanism in scram.MECHANISMS:
+                salt, iterations = os.urandom(16), scram.MIN_ITERATIONS
+                salted = scram.salted_password(mechanism, password, salt, iterations)
+                records.append(scram.credential(user, mechanism, salt, salted, iterations))
+            with self.drivers[0].entered() as now:
+                controller = cast(FaultyBroker, self.drivers[0].node)
+                controller.decisions.propose(records, now, lambda now, error: None)
+        count = len(users) * len(scram.MECHANISMS)
+        self._wait("adding the users", lambda broker: len(broker.image.security) >= count)
 
     def leave(self, is_clean: bool) -> State:
         """Return the state for the next process. `main` then ends this one at once."""
@@ -228,7 +250,20 @@ class Commands:
                 raise TimeoutError(f"{what} took more than {TIMEOUT_MS} ms")
 
 
-def _drivers(state: State) -> list[Driver]:
+def _secured(state: State) -> tuple[dict[str, object], dict[str, Any]]:
+    """The configs that users, TLS or an authorizer add for the brokers, and for their client."""
+    protocol, users, tls = state.security
+    given = {name.replace(".", "_"): value for name, value in state.configs.items()}
+    if protocol == PLAINTEXT and ("listeners" in given or not given.get("authorizer_class_name")):
+        return {}, {}
+    if "listeners" in given:
+        raise ValueError("listeners cannot be set together with users or tls")
+    configs, login = listener_configs(protocol, users, given.get("super_users", ""))
+    kept = {name: value for name, value in {**tls, **configs}.items() if name not in given}
+    return kept | {"super_users": configs["super_users"]}, login
+
+
+def _drivers(state: State, secured: Mapping[str, object]) -> list[Driver]:
     configs = {**QUICK_GROUPS, **state.configs}
     given, _ = read_arguments(configs)
     (data,) = BrokerConfig.of(log_dirs=given.get("log.dirs", [state.temporary])).log_dirs
@@ -236,7 +271,8 @@ def _drivers(state: State) -> list[Driver]:
     if whole_number("brokers", state.brokers, MAX_BROKERS, least=1) > 1:
         from minikafka.testing.cluster import cluster_drivers  # not needed for a single broker
 
-        return cluster_drivers(state.brokers, configs, data, state.listeners)
+        return cluster_drivers(state.brokers, configs, data, state.listeners, secured)
+    configs |= secured
     if state.listeners:
         configs["listeners"] = state.listeners[0]
     return [broker_driver(local_config(configs), data, None, None, FaultyBroker)]
@@ -307,4 +343,4 @@ def main(state: State) -> None:
 
 
 if __name__ == "__main__":
-    main(State(*json.loads(sys.argv[1])))
+    main(State(*json.loads(sys.stdin.readline())))

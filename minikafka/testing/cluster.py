@@ -15,9 +15,9 @@ from minikafka.node import Request
 from minikafka.raft.config import QuorumConfig
 from minikafka.runtime.tcp import Driver
 from minikafka.testing.faults import FaultyBroker
+from minikafka.testing.security import INTERNAL
 from minikafka.wire.types import uuid_text
 
-INTERNAL = "INTERNAL"
 FREE_PORT = "127.0.0.1:0"
 LISTENERS = {
     "listeners": f"{PLAINTEXT}://{FREE_PORT},{INTERNAL}://{FREE_PORT}",
@@ -29,8 +29,8 @@ class FaultyMember(FaultyBroker, Member):
     """A cluster node that supports fault injection."""
 
     def is_from_client(self, request: Request) -> bool:
-        server = request.channel.server
-        return super().is_from_client(request) and self.listeners[server].name == PLAINTEXT
+        for_clients = next(iter(self.listeners))
+        return super().is_from_client(request) and request.channel.server == for_clients
 
     def is_ready(self, count: int) -> bool:
         """Whether this broker serves clients, and knows that all brokers and leaders are there."""
@@ -46,16 +46,21 @@ class FaultyMember(FaultyBroker, Member):
 
 
 def cluster_drivers(
-    count: int, configs: Mapping[str, object], data: str, listeners: Sequence[str] = ()
+    count: int,
+    configs: Mapping[str, object],
+    data: str,
+    listeners: Sequence[str] = (),
+    secured: Mapping[str, object] = {},
 ) -> list[Driver]:
     """Create drivers for `count` brokers, listening but not started. Raises ValueError.
 
     `listeners` has each broker's config of that name. By default, they listen on free ports.
+    `secured` has the configs for users and TLS, which include the listeners.
     """
     for name in configs:
         if name.replace(".", "_") in (*LISTENERS, "advertised_listeners", "node_id", "broker_id"):
             raise ValueError(f"{name} cannot be set for a cluster: each broker gets its own")
-    shared = {"default_replication_factor": min(count, 3), **configs, **LISTENERS}
+    shared = {"default_replication_factor": min(count, 3), **configs, **LISTENERS, **secured}
     quorum = {name: shared.pop(name) for name in configs if name in QuorumConfig.TABLE}
     endpoint = Endpoint.parse(FREE_PORT)
     membership = Membership(

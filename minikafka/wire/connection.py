@@ -40,6 +40,9 @@ SIZE_BYTES = 4
 MAX_REQUEST_BYTES = 100 * 1024 * 1024
 """Kafka's default for socket.request.max.bytes."""
 NULL_LENGTH = -1
+SASL_AUTHENTICATE = 36
+BARE = -1
+"""The version of a SaslAuthenticate that is sent as its token alone, without a header."""
 _UNLIMITED = 0x7FFF_FFFF
 _SIZE = Layout(">i")
 _REQUEST_HEADER = Layout(">hhih")  # api key, version, correlation id, length of the client id
@@ -67,6 +70,8 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
     respond with the versions that it supports (KIP-511). Other APIs and versions that are not in
     `served` raise MalformedFrame.
     """
+    if channel.has_bare_tokens:
+        return Request(channel, REQUESTS[SASL_AUTHENTICATE](bytes(frame)), BARE, 0, None)
     end = len(frame)
     if end < _CLIENT_ID_AT:
         raise MalformedFrame(f"a request of {end} bytes is shorter than its header")
@@ -134,6 +139,9 @@ def encode_response(response: Response) -> list[Part]:
     if body is None:
         return []
     version = response.version
+    if version == BARE:
+        token = body.auth_bytes  # type: ignore[attr-defined]
+        return [_SIZE.pack(len(token)) + token]
     parts: list[Any] = encode(body, version)
     size = len(parts[0]) if len(parts) == 1 else sum(map(len, parts))
     # Encoding a ResponseHeader message would take half as long as a small response does.

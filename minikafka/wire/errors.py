@@ -13,9 +13,10 @@ Numbers, names and the two properties are Kafka's (class `Errors`, and whether i
 field stays a plain int: creating the enum member while decoding would cost more than the rest of
 the decoding.
 
-There are three exceptions:
+There are four exceptions:
 
       KafkaError          the peer understood the request, and rejected it
+      AuthenticationError a password, a certificate or the security protocol is wrong
       UnsupportedVersion  this message cannot be encoded in that version
       MalformedFrame      the bytes are not a valid frame; close the connection
 """
@@ -226,6 +227,13 @@ class KafkaError(Exception):
 
     def __reduce__(self) -> tuple[type[KafkaError], tuple[int, str]]:
         return type(self), (int(self.code), self.message)
+
+
+class AuthenticationError(KafkaError):
+    """A login has failed, and another attempt with the same configs would fail too.
+
+    The protocol has no code for a problem with TLS, so that one is INVALID_CONFIG.
+    """
 
 
 class UnsupportedVersion(KafkaError):

@@ -33,6 +33,7 @@ from typing import NamedTuple
 from minikafka.broker.settings.listeners import (
     PLAINTEXT,
     PROTOCOL_MAP,
+    PROTOCOLS,
     Endpoint,
     Listener,
     elements,
@@ -58,6 +59,8 @@ ROLES, VOTERS, SERVERS, LISTENER_NAMES, INTER_BROKER = (
 USED = {ROLES, VOTERS, SERVERS, LISTENER_NAMES, INTER_BROKER, *QuorumConfig.TABLE.keys}
 """The settings that only cluster nodes use. They have no effect on a stand-alone broker."""
 
+INTER_BROKER_PROTOCOL = "security.inter.broker.protocol"
+
 THIS_MACHINE = {"localhost", "127.0.0.1", "::1"}
 
 
@@ -78,6 +81,8 @@ class Membership(NamedTuple):
     cluster_id: str = ""
     """The id for an empty directory, or "" if the settings do not determine one."""
     quorum: QuorumConfig = QuorumConfig.of()
+    controller_listener: str = CONTROLLER
+    """The name of the listener at which this node reaches the controllers."""
 
 
 def fixed_voters(addresses: Mapping[int, str], listener: str = CONTROLLER) -> VoterSet:
@@ -138,6 +143,7 @@ def membership_of(
         QuorumConfig.of(
             {name: settings[name] for name in QuorumConfig.TABLE.keys & settings.keys()}
         ),
+        names[0],
     )
 
 
@@ -201,10 +207,11 @@ def _servers(text: str) -> tuple[str, ...]:
 
 
 def _listeners(settings: Mapping[str, str], names: list[str]) -> tuple[Listener, ...]:
-    """The controller listeners. They use PLAINTEXT unless the protocol map says otherwise."""
+    """The controller listeners. As in Kafka, they need no protocol map if nothing is secured."""
     configured = tuple(only(names, settings.get("listeners", "")))
     advertised = tuple(only(names, settings.get("advertised.listeners", ""))) or None
-    protocols = ",".join(f"{name}:{PLAINTEXT}" for name in names)
+    is_secured = any(name in PROTOCOLS[1:] for name in _names(settings.get("listeners", "")))
+    protocols = "" if is_secured else ",".join(f"{name}:{PLAINTEXT}" for name in names)
     return (
         listeners_of(configured, advertised, settings.get(PROTOCOL_MAP, protocols))
         if configured
@@ -213,9 +220,13 @@ def _listeners(settings: Mapping[str, str], names: list[str]) -> tuple[Listener,
 
 
 def _inter_broker_listener(settings: Mapping[str, str], names: list[str], is_broker: bool) -> str:
-    name = settings.get(INTER_BROKER, "").strip().upper()
+    is_secured = settings.get(INTER_BROKER_PROTOCOL, "").strip() in PROTOCOLS[1:]
+    if is_secured and INTER_BROKER in settings:
+        raise ConfigError(f"set either {INTER_BROKER} or {INTER_BROKER_PROTOCOL}, not both")
+    key = INTER_BROKER_PROTOCOL if is_secured else INTER_BROKER
+    name = settings.get(key, "").strip().upper()
     if name and names and is_broker and name not in names:
-        raise ConfigError(f"{INTER_BROKER} = {name}: must be one of listeners: {', '.join(names)}")
+        raise ConfigError(f"{key} = {name}: must be one of listeners: {', '.join(names)}")
     return name or (names[0] if names and PLAINTEXT not in names else PLAINTEXT)
 
 

@@ -11,16 +11,24 @@ DescribeConfigs shows them as synonyms.
 
 Only configs that have an effect are defined here. An unknown name is rejected, not ignored.
 
-Not done: changing listeners at run time; several log directories; protocols other than PLAINTEXT.
+Not done: changing listeners at run time; several log directories.
 Not done: host names in `max.connections.per.ip.overrides`, which Kafka resolves.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
-from typing import Any
+from typing import Any, Self
 
-from minikafka.broker.settings.listeners import PLAINTEXT, Endpoint, Listener, listeners_of
+from minikafka.broker.settings.listeners import (
+    PLAINTEXT,
+    PROTOCOLS,
+    Endpoint,
+    Listener,
+    listeners_of,
+    protocols_of,
+)
+from minikafka.broker.settings.security import ListenerConfig, is_for_listener, listener_config
 from minikafka.config import (
     LARGEST,
     ConfigError,
@@ -49,6 +57,10 @@ AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 RACK_SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 """Kafka's class that lets consumers read from the nearest replica."""
+
+
+def _text(value: object) -> str:
+    return ",".join(value) if isinstance(value, list | tuple) else str(value).strip()
 
 
 class Overrides:
@@ -87,7 +99,12 @@ class BrokerConfig(
     CoordinatorConfig,
     TransactionConfig,
     kind="broker",
-    more=[*ReplicaConfig.TABLE, *CoordinatorConfig.TABLE, *TransactionConfig.TABLE],
+    more=[
+        *ReplicaConfig.TABLE,
+        *CoordinatorConfig.TABLE,
+        *TransactionConfig.TABLE,
+        *ListenerConfig.TABLE,
+    ],
 ):
     """One broker's configs. Created by `BrokerConfig.of`."""
 
@@ -103,7 +120,7 @@ class BrokerConfig(
     )
     listener_security_protocol_map: str = string(
         f"{PLAINTEXT}:{PLAINTEXT}",
-        "The protocols of listeners with custom names: name:PLAINTEXT, separated by commas.",
+        "The protocols of listeners with custom names: name:protocol, separated by commas.",
     )
     broker_heartbeat_interval_ms: int = int_(
         2000, "How often a broker sends a heartbeat to the controller."
@@ -218,6 +235,25 @@ class BrokerConfig(
 
     without_effect: Mapping[str, str] = {}
     """The settings in the broker's file that have no effect here, for DescribeConfigs."""
+
+    prefixed: Mapping[str, str] = {}
+    """The security configs of single listeners: `listener.name.NAME.…` (security.py)."""
+
+    HIDDEN = ("prefixed", "without_effect")
+
+    @classmethod
+    def of(cls, given: Mapping[str, object] | None = None, /, **more: object) -> Self:
+        """See `Config.of`. A name with a listener's prefix has to be written with dots."""
+        values = {**(given or {}), **more}
+        own = {name: _text(values.pop(name)) for name in list(values) if is_for_listener(name)}
+        config = super().of(values)
+        return config.replace(prefixed=own) if own else config
+
+    def of_listener(self, name: str) -> ListenerConfig:
+        """The security of this node's listener, or of a controller's. Raises ConfigError."""
+        protocol = protocols_of(self.listener_security_protocol_map).get(name, name)
+        protocol = protocol if protocol in PROTOCOLS else PLAINTEXT
+        return listener_config(name, protocol, vars(self), self.prefixed)
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:

@@ -11,7 +11,7 @@ The first synonym is the effective one. Kafka starts the list at the config's ma
 default given in a coarser unit (`log.retention.hours`) applies but is not listed. minikafka does
 the same. See Kafka's ConfigHelper; KIP-226, KIP-569.
 
-A broker also shows Kafka's configs for features that minikafka lacks (threads, groups, encryption,
+A broker also shows Kafka's configs for features that minikafka lacks (threads, groups, Kerberos,
 …), with the value from its file or Kafka's default, because tools that compare brokers look for
 them. See ignored.py.
 """
@@ -28,6 +28,7 @@ from minikafka.broker.settings.ignored import SPECIAL_DEFAULTS as SPECIAL_DEFAUL
 from minikafka.broker.settings.ignored import changeable_keys
 from minikafka.broker.settings.ignored import other_keys as other_keys
 from minikafka.broker.settings.ignored import read_lines as read_lines
+from minikafka.broker.settings.security import PREFIXED
 from minikafka.config import ConfigError, ConfigKey, ConfigType, Value, text_of
 from minikafka.group.config import GroupConfig
 from minikafka.log.config import INTERNAL, SYNONYMS, LogConfig
@@ -69,7 +70,7 @@ class ConfigEntry(NamedTuple):
 
 
 NOT_IN_KAFKA = ("fast.failover.enable", "super.users", "allow.everyone.if.no.acl.found")
-"""Our own configs, and those that Kafka leaves to its authorizer. They are shown only if they are set."""
+"""Our own configs, and those of Kafka's authorizer. They are shown only if they are set."""
 
 FAMILIES = {names[0][0]: [name for name, _ in names] for names in SYNONYMS.values()}
 """Maps a topic default's main broker name to its names in all units, in priority order."""
@@ -107,6 +108,9 @@ def broker_entries(layers: Layers) -> Iterator[ConfigEntry]:
         synonyms = _other_synonyms(layers, key)
         value = synonyms[0].value if synonyms else None
         entries.append(ConfigEntry(key, value, synonyms, key.name not in changeable_keys()))
+    for name, text in layers.static.prefixed.items():
+        key = BrokerConfig.TABLE[PREFIXED.sub(r"\3", name)]._replace(name=name)
+        entries.append(ConfigEntry(key, text, [Synonym(name, text, Source.BROKER)], True))
     return iter(sorted(entries, key=lambda entry: entry.key.name))
 
 

@@ -3,7 +3,7 @@
       broker.id=0                                         the old name for node.id
       listeners=PLAINTEXT://:9092,CONTROLLER://:9093      the broker uses only the first
       num.io.threads=8                                    ignored, with a log message
-      authorizer.class.name=…                             rejected: it would protect nothing
+      sasl.kerberos.service.name=kafka                    rejected: it would protect nothing
       confluent.support.metrics.enable=false              for a plug-in or an image: ignored too
       num.partition=3                                     rejected as a likely typo
       log.dirs="/data"                                    rejected; Kafka creates a directory `"`
@@ -20,9 +20,11 @@ from typing import Any
 
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.described import other_keys, read_lines
-from minikafka.broker.settings.listeners import PLAINTEXT, PROTOCOL_MAP, elements, only
+from minikafka.broker.settings.listeners import PLAINTEXT, PROTOCOL_MAP, PROTOCOLS, elements, only
+from minikafka.broker.settings.security import is_for_listener
 from minikafka.config import ConfigError, most_similar, text_of
 from minikafka.properties import read_properties
+from minikafka.security.config import is_secret
 
 OLDER_NAMES = {"broker.id": "node.id", "log.dir": "log.dirs"}
 
@@ -58,10 +60,13 @@ def read_file(
     without_effect = [
         name
         for name, value in given.items()
-        if name in ignored_names
-        or _is_unused_security(name, value)
-        or name in others
-        or (name not in known and name not in more and _is_foreign(name, value, known))
+        if not is_for_listener(name)
+        and (
+            name in ignored_names
+            or _is_unused_security(name, value, known)
+            or name in others
+            or (name not in known and name not in more and _is_foreign(name, value, known))
+        )
     ]
     for old, new in OLDER_NAMES.items():
         if old in given:
@@ -120,19 +125,24 @@ def _check_quotes(name: str, value: str) -> None:
     """Raises ConfigError for `log.dirs="/data"`: Java keeps the quotes as part of the path."""
     value = value.strip()
     if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
+        shown = "***" if is_secret(name) else value
         raise ConfigError(
-            f"{name} = {value}: remove the quotes, which would become part of the value"
+            f"{name} = {shown}: remove the quotes, which would become part of the value"
         )
 
 
-def _is_unused_security(name: str, value: str) -> bool:
-    """Whether this is a security setting that is switched off. Raises ConfigError if it is on."""
+def _is_unused_security(name: str, value: str, known: Set[str]) -> bool:
+    """Whether minikafka lacks this security setting. Raises ConfigError if it is switched on."""
     if name in BrokerConfig.TABLE.keys or not SECURITY_WORDS & set(name.split(".")):
         return False
-    if value.strip().lower() not in HARMLESS:
+    defaults = [str(key.default).lower() for key in other_keys() if key.name == name]
+    if value.strip().lower() not in {*HARMLESS, *defaults}:
+        similar = None if name in known else most_similar(name, known, TYPO_SIMILARITY)
         raise ConfigError(
-            f"{name}: encryption, authentication and authorization are not supported. Remove the "
-            "setting if everybody who can reach this broker may use it"
+            f"unknown broker config {name}; did you mean {similar}?"
+            if similar
+            else f"{name}: this security setting is not supported, so it would protect nothing. "
+            "There are TLS with PEM files, PLAIN, SCRAM and the standard authorizer"
         )
     return True
 
@@ -142,7 +152,9 @@ def _drop_controllers(given: dict[str, str]) -> None:
     names = elements(given.get("controller.listener.names", "").upper())
     is_broker = elements(given.get("process.roles", "")) != ["controller"]
     if not is_broker:
-        plaintext = [f"{name}:{PLAINTEXT}" for name in names or ["CONTROLLER"]]
+        plaintext = [
+            f"{name}:{PLAINTEXT}" for name in names or ["CONTROLLER"] if name not in PROTOCOLS
+        ]
         given.setdefault(PROTOCOL_MAP, ",".join(plaintext))  # as Kafka does
         return
     for name in ("listeners", "advertised.listeners"):

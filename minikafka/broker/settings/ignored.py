@@ -1,4 +1,4 @@
-"""Kafka's broker configs for features that minikafka lacks: threads, encryption, and so on.
+"""Kafka's broker configs for features that minikafka lacks: threads, Kerberos, and so on.
 
 Their names, types and defaults are in kafka_configs.txt, which was generated from Apache Kafka and
 is checked by a test. They are shown, and those that a running Kafka can change are stored, so that

@@ -2,15 +2,13 @@
 
       listeners=INSIDE://:9092,OUTSIDE://:9094
       advertised.listeners=INSIDE://broker-1:9092,OUTSIDE://kafka.example.com:19094
-      listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
+      listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:SASL_SSL
 
 A client that connects to port 9094 learns that the broker is at kafka.example.com:19094. A client
 that connects to port 9092 gets broker-1:9092. This way, each client stays within its own network.
 
 Listener names are case-insensitive. The map gives the protocol of each listener; a name that is
 itself a protocol needs no entry. See Kafka's SocketServerConfigs and KIP-103.
-
-Not done: SSL and SASL. Only PLAINTEXT is supported.
 """
 
 from __future__ import annotations
@@ -20,9 +18,9 @@ from collections.abc import Container
 from typing import NamedTuple
 
 from minikafka.config import ConfigError, text_of
+from minikafka.security.config import PLAINTEXT as PLAINTEXT
+from minikafka.security.config import PROTOCOLS as PROTOCOLS
 
-PLAINTEXT = "PLAINTEXT"
-PROTOCOLS = (PLAINTEXT, "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 PROTOCOL_MAP = "listener.security.protocol.map"
 WILDCARDS = ("", "0.0.0.0", "::")
 """Hosts that mean all local addresses. Clients cannot connect to them."""
@@ -67,7 +65,7 @@ def listeners_of(
     listeners: tuple[str, ...], advertised: tuple[str, ...] | None, protocol_map: str
 ) -> tuple[Listener, ...]:
     """The listeners that these three configs describe. Raises ConfigError."""
-    protocols = _protocols(protocol_map)
+    protocols = protocols_of(protocol_map)
     endpoints = _endpoints("listeners", listeners)
     if not endpoints:
         raise ConfigError("listeners must name at least one listener, as PLAINTEXT://host:port")
@@ -80,11 +78,6 @@ def listeners_of(
             raise ConfigError(
                 f"listeners: no protocol is known for {name}; set {PROTOCOL_MAP}={name}:{PLAINTEXT}"
                 f" or, if it is for controllers, controller.listener.names={name}"
-            )
-        if protocol != PLAINTEXT:
-            raise ConfigError(
-                f"listeners: {name} uses {protocol}; only {PLAINTEXT} is supported, which neither "
-                "encrypts nor authenticates"
             )
     if advertised == ():
         raise ConfigError("advertised.listeners must not be empty; leave it out instead")
@@ -105,6 +98,17 @@ def listeners_of(
     )
 
 
+def check_unsecured(listeners: str, protocol_map: str, option: str) -> None:
+    """Raises ConfigError if this option's PLAINTEXT listener would replace a secured one."""
+    for listener in elements(listeners):
+        name = listener.partition("://")[0].upper()
+        if (protocol := protocols_of(protocol_map).get(name, name)) in PROTOCOLS[1:]:
+            raise ConfigError(
+                f"{option} would replace the {protocol} listener with an open one; change the "
+                "address in `listeners` instead"
+            )
+
+
 def _endpoints(config: str, given: tuple[str, ...]) -> dict[str, Endpoint]:
     """Parse a list of listeners into endpoints by name, in order."""
     found: dict[str, Endpoint] = {}
@@ -120,7 +124,7 @@ def _endpoints(config: str, given: tuple[str, ...]) -> dict[str, Endpoint]:
     return found
 
 
-def _protocols(protocol_map: str) -> dict[str, str]:
+def protocols_of(protocol_map: str) -> dict[str, str]:
     pairs = [each.rpartition(":") for each in protocol_map.upper().split(",") if protocol_map]
     if not all(name.strip() for name, _, _ in pairs):
         raise ConfigError(

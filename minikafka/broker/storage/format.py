@@ -15,7 +15,7 @@ Kafka requires formatting before the first start. Here, a node formats an empty 
 its settings leave no choice (`claim`): a single controller starts a new cluster, and a broker asks
 the controllers for their cluster id. See Kafka's Formatter.
 
-Not done: the options `--release-version`, `--feature` and `--add-scram`.
+Not done: the options `--release-version` and `--feature`.
 """
 
 from __future__ import annotations
@@ -23,9 +23,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from hashlib import sha256
 from random import Random
+from typing import Any
 
 from minikafka.broker.settings.cluster_file import SERVERS, Membership
 from minikafka.broker.settings.listeners import Endpoint, elements
+from minikafka.broker.storage.credentials import write_credentials
 from minikafka.broker.storage.identity import (
     METADATA_DIRECTORY,
     Identity,
@@ -56,7 +58,9 @@ KRAFT_VERSION = 1
 INITIAL = "--initial-controllers"
 
 
-def format_directory(files: Files, identity: Identity, voters: VoterSet, now: int) -> None:
+def format_directory(
+    files: Files, identity: Identity, voters: VoterSet, now: int, credentials: Sequence[Any] = ()
+) -> None:
     """Write a node's initial files. Without `voters`, it discovers them later. `now` is in µs.
 
     Raises WrongDirectory if the directory is formatted, or if this node's id is among the voters
@@ -74,6 +78,8 @@ def format_directory(files: Files, identity: Identity, voters: VoterSet, now: in
         snapshot.append(control_batch([SnapshotFooterRecord()], now).build(first.count, 0))
         snapshot.file.flush()
         snapshot.publish()
+    if credentials:
+        write_credentials(files, credentials, now)
     write_identity(files, identity)  # last, because it marks the directory as complete
 
 

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from minikafka.disk.files import Files
 
 VERSION = "1"
+BOOTSTRAP = "bootstrap.checkpoint"
 METADATA_DIRECTORY = f"{METADATA_TOPIC}-0"
 
 
