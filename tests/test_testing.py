@@ -264,7 +264,7 @@ def test_arguments_are_read_like_a_file(start) -> None:
     [
         ({"data_dir": "here"}, "unknown broker config data.dir"),
         ({"broker_id": 1, "node_id": 2}, "must be the same"),
-        ({"ssl_keystore_location": "here"}, "not supported"),
+        ({"sasl_kerberos_service_name": "kafka"}, "not supported"),
         ({"log_dirs": "one,two"}, "exactly one directory"),
         ({"num_partitions": 1.0}, "integer"),
     ],

@@ -11,19 +11,17 @@ listener has an `Authenticator`. See Kafka's SaslServerAuthenticator.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from minikafka.broker.settings.security import ListenerConfig
-from minikafka.node import MS, NEVER, Channel, Closed, Request
+from minikafka.node import MS, NEVER, Channel, Closed, Node, Request
 from minikafka.security import sasl
 from minikafka.security.certificates import MappingRule, mapping_rules, user_of
+from minikafka.timers import Timers
 from minikafka.wire.errors import AuthenticationError, ErrorCode, cut
 from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
 from minikafka.wire.messages.sasl_handshake import SaslHandshakeResponse
-
-if TYPE_CHECKING:
-    from minikafka.broker.broker import Broker
-
 
 LINGER_MS = 10
 """The time for a refusal to leave before its connection closes."""
@@ -40,8 +38,17 @@ class _Listener(NamedTuple):
 class Authenticator:
     """A broker's secured listeners, and the logins that are in progress on them."""
 
-    def __init__(self, broker: Broker) -> None:
+    def __init__(
+        self,
+        broker: Node,
+        timers: Timers,
+        respond: Callable[[int, Request, Any], None],
+        find_credential: Callable[[str, int], Any],
+    ) -> None:
         self.broker = broker
+        self._timers = timers
+        self._respond = respond
+        self._find_credential = find_credential
         self._listeners: dict[str, _Listener] = {}  # by address: a channel's `server`
         self._logins: dict[Channel, sasl.Server | None] = {}  # None after a failure
         self._logged_at = -NEVER
@@ -82,7 +89,7 @@ class Authenticator:
             response.error_code = ErrorCode.UNSUPPORTED_SASL_MECHANISM
             self._refuse(now, request, response, f"the mechanism {mechanism!r} is not enabled")
             return None
-        login = sasl.server(mechanism, passwords, self._credential, self.broker.random_bytes)
+        login = sasl.server(mechanism, passwords, self._find_credential, self.broker.random_bytes)
         next(login)
         self._logins[channel] = login
         channel.has_bare_tokens = request.version == 0
@@ -106,25 +113,22 @@ class Authenticator:
             return None
         return SaslAuthenticateResponse(error_message=None, auth_bytes=token)
 
-    def _credential(self, user: str, mechanism: int) -> Any:
-        return self.broker.image.security.get(("scram", user, mechanism))
-
     def _refuse(self, now: int, request: Request, response: Any, why: str) -> None:
         """Send the response after the delay, and then close the connection."""
-        broker, channel = self.broker, request.channel
+        channel = request.channel
         self._logins[channel] = None
         self._log(now, channel, why)
 
         def respond(now: int) -> None:
-            broker.respond(now, request, response, 0)
-            broker.timers.at(now + LINGER_MS * MS, close)
+            self._respond(now, request, response)
+            self._timers.at(now + LINGER_MS * MS, close)
 
         def close(now: int) -> None:
             self.forget(channel)
-            broker.outbox.append(Closed(channel, "authentication failed"))
+            self.broker.outbox.append(Closed(channel, "authentication failed"))
 
         delay_ms = self._listeners[channel.server].config.connection_failed_authentication_delay_ms
-        broker.timers.at(now + delay_ms * MS, respond)
+        self._timers.at(now + delay_ms * MS, respond)
 
     def _close(self, now: int, channel: Channel, why: str) -> bool:
         self.forget(channel)

@@ -212,7 +212,11 @@ class Broker(Node):
         if config.uses_tls or config.uses_sasl:
             from minikafka.broker.authentication import Authenticator  # `hashlib` loads slowly
 
-            self.authenticator = self.authenticator or Authenticator(self)
+            def find(user: str, mechanism: int) -> Any:
+                return self.image.security.get(("scram", user, mechanism))
+
+            if self.authenticator is None:
+                self.authenticator = Authenticator(self, self.timers, self.respond, find)
             self.authenticator.secure(address, config)
 
     def node_listener(self, name: str, advertised: Endpoint) -> NodeListener:

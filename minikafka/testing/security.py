@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from hashlib import sha256
+from pathlib import Path
 from typing import Any
 
 from minikafka.security.config import MECHANISMS, PROTOCOLS, jaas_text
@@ -81,8 +82,17 @@ class Security:
         path = os.path.join(self._directory, f"{sha256(name.encode()).hexdigest()[:16]}.pem")
         if not os.path.exists(path):
             issued = self._authority.issue_cert("localhost", "127.0.0.1", "::1", common_name=name)
-            issued.private_key_and_cert_chain_pem.write_to_path(path)
+            Path(path).write_bytes(keystore_of(issued))
         return path
+
+
+def keystore_of(issued: Any) -> bytes:
+    """A certificate from trustme, with its key in the only format that Kafka reads: PKCS 8."""
+    from cryptography.hazmat.primitives import serialization as pem
+
+    key = pem.load_pem_private_key(issued.private_key_pem.bytes(), None)
+    text = key.private_bytes(pem.Encoding.PEM, pem.PrivateFormat.PKCS8, pem.NoEncryption())
+    return text + b"".join(each.bytes() for each in issued.cert_chain_pems)
 
 
 def listener_configs(

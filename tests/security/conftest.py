@@ -9,6 +9,7 @@ import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Unavailable, free_port, keep_classes, run_tool
 from minikafka.security import scram
 from minikafka.security.config import MECHANISMS, PROTOCOLS, jaas_text
+from minikafka.testing.security import keystore_of
 
 USERS = {"alice": "alice-secret", "김철수": 'a "quoted", 비밀=word\\'}
 
@@ -19,7 +20,7 @@ def pem(tmp_path_factory):
     trustme = pytest.importorskip("trustme")
     folder, authority, other = tmp_path_factory.mktemp("pem"), trustme.CA(), trustme.CA()
     past = {"not_after": datetime.datetime(2020, 1, 1)}
-    blobs = {"ca": authority.cert_pem, "other_ca": other.cert_pem}
+    blobs = {"ca": authority.cert_pem.bytes()}
     for name, issued in {
         "broker": authority.issue_cert("127.0.0.1", "localhost", common_name="broker"),
         "alice": authority.issue_cert("alice.test", common_name="alice"),
@@ -27,9 +28,9 @@ def pem(tmp_path_factory):
         "elsewhere": authority.issue_cert("elsewhere.test"),
         "stranger": other.issue_cert("127.0.0.1", common_name="alice"),
     }.items():
-        blobs[name] = issued.private_key_and_cert_chain_pem
+        blobs[name] = keystore_of(issued)
     for name, blob in blobs.items():
-        blob.write_to_path(folder / f"{name}.pem")
+        (folder / f"{name}.pem").write_bytes(blob)
     return SimpleNamespace(**{name: str(folder / f"{name}.pem") for name in blobs})
 
 
