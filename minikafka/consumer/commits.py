@@ -320,7 +320,9 @@ class Commits(_Tasks):
     def failure(self, now: int, tp: TopicPartition, code: ErrorCode) -> KafkaError:
         if code in NOT_A_MEMBER and not self._has_rejoined():
             return self._on_removed(code)
-        return KafkaError(code, f"cannot commit the offset for {tp}: {code.description}")
+        is_denied = code is ErrorCode.GROUP_AUTHORIZATION_FAILED
+        where = f"{tp} in group {self.member.group_id}" if is_denied else tp
+        return KafkaError(code, f"cannot commit the offset for {where}: {code.description}")
 
 
 class Committed(_Tasks):

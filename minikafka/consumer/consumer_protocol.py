@@ -237,6 +237,8 @@ class ConsumerMembership(Membership):
             why = f"group {self.group_id} rejected this consumer: {message or code.description}"
             if code is ErrorCode.UNSUPPORTED_VERSION:
                 why += " (use group.protocol = classic with this cluster)"
+            elif code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                why += f" (it subscribes to {', '.join(self.topics)})"
             self._become_lost(CommitFailed(code, why))
             self._error = KafkaError(code, why)
 

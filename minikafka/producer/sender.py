@@ -307,10 +307,20 @@ class SenderNode(ClientNode):
                 self.wake_at(at)
         if stuck := self._stuck_since:
             self._stuck_since = {}
+        if NO_LEADER in leaders:
+            self._fail_denied(now)
         for leader in leaders:
             connection = self.ready(now, leader) if leader != NO_LEADER else None
             if connection is None or not self._send_to(now, connection, leader):
                 self._stuck_since[leader] = stuck.get(leader, now)
+
+    def _fail_denied(self, now: int) -> None:
+        """Fail the batches that wait for a leader which the brokers will never name."""
+        for queue in list(self.accumulator.busy.values()):
+            error = self.metadata.missing(*queue.key)
+            if error is not None and error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                for batch in [each for each in queue if not each.on_wire]:
+                    self._fail(now, batch, error)
 
     def _send_to(self, now: int, connection: Connection, leader: int) -> bool:
         """Send requests as long as a batch is due and the in-flight limit allows it.
@@ -601,7 +611,10 @@ class SenderNode(ClientNode):
                 self._id_attempts = 0
                 self._set_producer_id(ProducerId(response.producer_id, response.producer_epoch))
                 return
-            response = KafkaError(response.error_code)
+            why = None
+            if response.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                why = "an idempotent producer needs an ACL that allows WRITE on a topic"
+            response = KafkaError(response.error_code, why)
         if response.retriable:
             self._id_not_before = now + self.backoff.delay_us(self._id_attempts, self.random)
             self._id_attempts += 1

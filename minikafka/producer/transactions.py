@@ -243,6 +243,7 @@ class TransactionalSender(SenderNode):
         """Only the coordinator can raise the epoch, so a gap ends the transaction (`work`)."""
 
     def _fail(self, now: int, batch: ProducerBatch, error: KafkaError) -> None:
+        error = self._named(error, None)
         super()._fail(now, batch, error)
         if self.abortable is None and self._running != "abort_transaction":
             self.abortable = TransactionError(error.code, error.message, "abort")
@@ -332,7 +333,16 @@ class TransactionalSender(SenderNode):
             self._not_before = now + self.backoff.delay_us(self._attempts, self.random)
             self._attempts += 1
         else:
-            self._on_error(now, error)
+            self._on_error(now, self._named(error, step.body))
+
+    def _named(self, error: KafkaError, request: Any) -> KafkaError:
+        """Name the resource in a broker's denial."""
+        if error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED and request is not None:
+            return KafkaError(error.code, f"group {request.group_id}: {error.message}")
+        is_own = error.code is ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        if is_own and not isinstance(error, TransactionError):
+            return KafkaError(error.code, f"{self.transactional_id}: {error.code.description}")
+        return error
 
     def _init_step(self) -> Step:
         name, *own = self._ids
@@ -393,13 +403,20 @@ def _first_error(response: Any) -> KafkaError | None:
     if isinstance(response, add_partitions_to_txn.AddPartitionsToTxnResponse):
         topics = response.results_by_topic_v3_and_below
         codes = [
-            each.partition_error_code for topic in topics for each in topic.results_by_partition
+            (topic.name, each.partition_error_code)
+            for topic in topics
+            for each in topic.results_by_partition
         ]
     elif isinstance(response, txn_offset_commit.TxnOffsetCommitResponse):
-        codes = [each.error_code for topic in response.topics for each in topic.partitions]
+        codes = [
+            (topic.name, each.error_code) for topic in response.topics for each in topic.partitions
+        ]
     else:
-        codes = [response.error_code]
+        codes = [("", response.error_code)]
+    denied = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     errors = [
-        KafkaError(each) for each in codes if each not in (0, ErrorCode.OPERATION_NOT_ATTEMPTED)
+        KafkaError(code, f"topic {topic}: {denied.description}" if code == denied else None)
+        for topic, code in codes
+        if code not in (0, ErrorCode.OPERATION_NOT_ATTEMPTED)
     ]
     return min(errors, key=lambda error: error.retriable, default=None)
