@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any
 from minikafka.broker.api_table import APIS
 from minikafka.broker.needs import CLUSTER, CONFIGURED, GROUP, TOPIC, TRANSACTION, Need
 from minikafka.broker.own_requests import ITSELF
-from minikafka.metadata.image import GROUP_RESOURCE, TOPIC_RESOURCE, changed
+from minikafka.metadata.image import GROUP_RESOURCE, LOGGER_RESOURCE, TOPIC_RESOURCE, changed
 from minikafka.node import MS, Channel, Closed, Request
 from minikafka.security.acls import CLUSTER_NAME, Operation, ResourceType
 from minikafka.security.authorizer import LONGEST_NAME, Authorizer
@@ -172,8 +172,13 @@ class Access:
         entries, kept = getattr(body, need.field), []
         for entry in entries:
             kind, name = self._resource(entry, need.kind, version)
+            operation = need.operation
+            if operation == Operation.ALTER_CONFIGS and self._is_for_controller_loggers(
+                request, entry
+            ):
+                operation = Operation.CLUSTER_ACTION
             if name is not None and (
-                error := self.denial(request, need.operation, kind, name, need.or_cluster)
+                error := self.denial(request, operation, kind, name, need.or_cluster)
             ):
                 result = _results_field(body.RESPONSE, version).kind.element.cls
                 _, refused = self._split.setdefault(request.channel, (request, []))
@@ -186,6 +191,11 @@ class Access:
             return None
         body = changed(body, **{need.field: kept})
         return Request(request.channel, body, version, request.correlation_id, request.client_id)
+
+    def _is_for_controller_loggers(self, request: Request, entry: Any) -> bool:
+        """Kafka lets only nodes change a controller's log levels."""
+        is_controller = request.channel.server in self.broker.controller_addresses
+        return is_controller and entry.resource_type == LOGGER_RESOURCE
 
     def _resource(
         self, entry: Any, kind: ResourceType, version: int
