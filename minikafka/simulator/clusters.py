@@ -53,5 +53,7 @@ def members(
         rack = {} if node.rack is None else {"broker_rack": node.rack}
         at = Endpoint("", 9093)
         own = (Listener(CONTROLLER, at, at),) if node.is_controller else ()
+        config = BrokerConfig.of(node_id=node.id, **rack, **configs)
         membership = Membership(voters, own, node.is_broker, cluster_id=cluster_id, quorum=quorum)
-        yield prefix + node.name, BrokerConfig.of(node_id=node.id, **rack, **configs), membership
+        between = config.every_listener[0].name
+        yield prefix + node.name, config, membership._replace(inter_broker_listener=between)
