@@ -23,7 +23,7 @@ from minikafka import moved
 from minikafka.version import __version__ as __version__
 
 if TYPE_CHECKING:
-    from minikafka.admin import Admin, NewTopic
+    from minikafka.admin import Acl, Admin, NewTopic
     from minikafka.broker.broker import Broker
     from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
     from minikafka.config import ConfigError
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 sys.meta_path.append(moved.Finder())
 
 _MODULES = {
+    "Acl": "admin",
     "Admin": "admin",
     "App": "program",
     "AuthenticationError": "wire.errors",
@@ -78,6 +79,7 @@ _MODULES = {
 }
 
 __all__ = [
+    "Acl",
     "Admin",
     "App",
     "AuthenticationError",

@@ -15,7 +15,7 @@ awaitable (client/waiting.py). They all wait for one thing: a condition of a nod
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
@@ -24,7 +24,7 @@ from typing import Any, NoReturn, Protocol, Self, TypeVar
 
 from minikafka.admin import Admin
 from minikafka.client.arguments import function, milliseconds
-from minikafka.client.facade import Facade, warn
+from minikafka.client.facade import Facade, given_configs, warn
 from minikafka.client.waiting import Awaited, waits
 from minikafka.consumer.consumer import Consumer
 from minikafka.consumer.records import ConsumerRecord
@@ -35,6 +35,8 @@ from minikafka.ruleset import RuleError
 T = TypeVar("T")
 C = TypeVar("C", bound="_Client")
 Program = Callable[["App"], Awaitable[T]]
+Servers = str | Sequence[str] | Mapping[str, Any]
+"""A cluster's addresses, or a dict with `bootstrap.servers` and configs such as a password."""
 
 UNCOMMITTED = "the program has ended without commit_transaction, so its transaction is aborted"
 
@@ -62,9 +64,7 @@ class Runner(World, Protocol):
 class App:
     """A program's argument. It provides everything that differs between simulator and sockets."""
 
-    def __init__(
-        self, runner: Runner, servers: str | Sequence[str], name: str, random: Random
-    ) -> None:
+    def __init__(self, runner: Runner, servers: Servers, name: str, random: Random) -> None:
         self.name = name
         """The name of the process. It stays the same after a restart."""
         self.random = random
@@ -83,6 +83,11 @@ class App:
 
     def admin(self, **configs: Any) -> AsyncAdmin:
         return self._client(AsyncAdmin, "admin", configs)
+
+    def configure(self, configs: Mapping[str, Any]) -> None:
+        """Set defaults, such as a password, for the clients and children that are created later."""
+        merged = given_configs(self._servers, {}), as_override(configs)
+        self._servers = {k.replace("_", "."): v for each in merged for k, v in each.items()}
 
     @property
     def now_ms(self) -> float:
@@ -139,8 +144,9 @@ class App:
         self._counts[word] = number = self._counts.get(word, 0) + 1
         if "client.id" not in configs:
             configs.setdefault("client_id", f"{self.name}-{word}-{number}")
-        servers = configs.pop("bootstrap_servers", self._servers)  # those of another cluster
-        client = kind(servers, world=self._runner, **configs)
+        # A client of another cluster does not get this one's password.
+        servers = configs.pop("bootstrap_servers", self._servers)
+        client = kind(servers, world=self._runner, **as_override(configs))
         client._app = self
         self._clients = [each for each in self._clients if not each._closed] + [client]
         return client
@@ -227,6 +233,12 @@ class Child:
     def _abandon(self) -> None:
         self._cancel = None
         self._app.abandon()
+
+
+def as_override(configs: Mapping[str, Any]) -> dict[str, Any]:
+    """Prepare configs to replace others. An inherited `sasl.username` would beat a JAAS config."""
+    has_jaas = configs.get("sasl.jaas.config") or configs.get("sasl_jaas_config")
+    return {**dict.fromkeys(("sasl_username", "sasl_password") if has_jaas else ()), **configs}
 
 
 def never() -> bool:

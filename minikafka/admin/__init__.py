@@ -7,8 +7,10 @@ machine.py        the state machine, which sends requests and retries them
 answers.py        the results, and how they are read from responses
 groups.py         the same for groups
 quorum.py         the same for the quorum, features, elections and reassignments
+security.py       the methods for ACLs and users
 transactions.py   the methods and the results for transactions
 """
 
 from minikafka.admin.admin import Admin as Admin
 from minikafka.admin.arguments import NewTopic as NewTopic
+from minikafka.admin.security import Acl as Acl

@@ -20,6 +20,7 @@ elapsed. The destination depends on the request:
     broker configs             that broker: only it knows its own file
     log directories, loggers   each broker separately
     quotas, features, voters   any broker
+    ACLs, SCRAM users          any broker
     one group or transaction   its coordinator
     list groups, transactions  each broker separately
 
@@ -27,8 +28,8 @@ A call that names several resources tries them all; if some fail, it raises the 
 can be visible: if the response to CreateTopics is lost, the call raises TOPIC_ALREADY_EXISTS, as in
 Kafka's own client.
 
-Not done: operations on ACLs and replicas; Connect, share and streams groups; appending to and
-subtracting from list configs.
+Not done: operations on replicas; Connect, share and streams groups; appending to and subtracting
+from list configs.
 """
 
 from __future__ import annotations
@@ -74,6 +75,7 @@ from minikafka.admin.machine import (
     Group,
 )
 from minikafka.admin.quorum import METADATA_TOPIC, QuorumDescription, Reassignment
+from minikafka.admin.security import SecurityCalls
 from minikafka.admin.transactions import TransactionCalls
 from minikafka.client.arguments import (
     INT32_MAX,
@@ -166,7 +168,7 @@ _CHANGES = "{('topic', 'my-topic'): {'retention.ms': 60000}}"
 _ENTITY = "{'client-id': 'reports'}"
 
 
-class Admin(TransactionCalls):
+class Admin(TransactionCalls, SecurityCalls):
     """Creates, deletes and describes topics. `configs` use Kafka's names in snake case.
 
     Every method raises KafkaError with the broker's reason, or with REQUEST_TIMED_OUT after

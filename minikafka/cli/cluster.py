@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from minikafka.cli.common import Group, as_json, bootstrap, settings, show, warn
+from minikafka.cli.common import Group, Server, as_json, bootstrap, settings, show, warn
 from minikafka.cli.reach import administer, no_leader, require_leaders
 
 
@@ -19,7 +19,7 @@ def topics() -> None:
 @topics.command("list")
 @bootstrap
 @as_json
-def list_topics(server: str, json_: bool) -> None:
+def list_topics(server: Server, json_: bool) -> None:
     """Print the names of all topics."""
     with administer(server) as admin:
         for name in sorted(admin.list_topics()):
@@ -46,7 +46,7 @@ def create_topic(
     partitions: int | None,
     replication_factor: int | None,
     configs: tuple[tuple[str, str], ...],
-    server: str,
+    server: Server,
 ) -> None:
     """Create a topic."""
     import minikafka as mk
@@ -58,7 +58,7 @@ def create_topic(
 @topics.command("delete")
 @click.argument("names", metavar="TOPIC...", nargs=-1, required=True)
 @bootstrap
-def delete_topics(names: tuple[str, ...], server: str) -> None:
+def delete_topics(names: tuple[str, ...], server: Server) -> None:
     """Delete topics and all their records."""
     with administer(server, names) as admin:
         admin.delete_topics(list(names))
@@ -75,7 +75,7 @@ def delete_topics(names: tuple[str, ...], server: str) -> None:
 @bootstrap
 @as_json
 def describe_topics(
-    names: tuple[str, ...], offline: bool, under_replicated: bool, server: str, json_: bool
+    names: tuple[str, ...], offline: bool, under_replicated: bool, server: Server, json_: bool
 ) -> None:
     """Show each topic's partitions, with leaders and replicas.
 
@@ -103,7 +103,7 @@ def describe_topics(
     "--partitions", type=click.IntRange(min=1), required=True, help="The new number of partitions."
 )
 @bootstrap
-def grow_topic(topic: str, partitions: int, server: str) -> None:
+def grow_topic(topic: str, partitions: int, server: Server) -> None:
     """Add partitions to a topic.
 
     Existing keys may then map to different partitions. Partitions cannot be removed.
@@ -124,7 +124,7 @@ def grow_topic(topic: str, partitions: int, server: str) -> None:
     help="The offset of the first record to keep; -1 keeps none.",
 )
 @bootstrap
-def trim_topic(topic: str, partition: int, before: int, server: str) -> None:
+def trim_topic(topic: str, partition: int, before: int, server: Server) -> None:
     """Delete the oldest records in a partition.
 
     Prints the partition's new start offset.
@@ -139,14 +139,14 @@ def trim_topic(topic: str, partition: int, before: int, server: str) -> None:
 @click.argument("names", metavar="[TOPIC...]", nargs=-1)
 @bootstrap
 @as_json
-def offsets(names: tuple[str, ...], server: str, json_: bool) -> None:
+def offsets(names: tuple[str, ...], server: Server, json_: bool) -> None:
     """Show the start and end offsets of partitions.
 
     The end is the offset that the next record will get. Without a TOPIC, all topics are shown.
     """
     import minikafka as mk
 
-    with administer(server, names) as admin, mk.Consumer(server) as consumer:
+    with administer(server, names) as admin, mk.Consumer(server.configs()) as consumer:
         described = admin.describe_topics(list(names) or sorted(admin.list_topics()))
         leaders = {
             mk.TopicPartition(name, partition.partition): partition.leader
@@ -163,7 +163,7 @@ def offsets(names: tuple[str, ...], server: str, json_: bool) -> None:
 @click.command("log-dirs")
 @bootstrap
 @as_json
-def log_dirs(server: str, json_: bool) -> None:
+def log_dirs(server: Server, json_: bool) -> None:
     """Show the location and disk usage of each partition."""
     with administer(server) as admin:
         directories = admin.describe_log_dirs()
@@ -206,7 +206,7 @@ def named_topics(kind: str, name: str) -> list[str]:
 @click.option("--all", "all_", is_flag=True, help="Include configs that have their default value.")
 @bootstrap
 @as_json
-def describe_configs(kind: str, name: str, all_: bool, server: str, json_: bool) -> None:
+def describe_configs(kind: str, name: str, all_: bool, server: Server, json_: bool) -> None:
     """Show configs, and where each was set.
 
     NAME is a topic, a group or a broker id. `broker ""` shows the cluster-wide defaults, and
@@ -229,7 +229,11 @@ def describe_configs(kind: str, name: str, all_: bool, server: str, json_: bool)
 @click.option("--unset", multiple=True, metavar="KEY", help="Reset a config to its default.")
 @bootstrap
 def alter_configs(
-    kind: str, name: str, configs: tuple[tuple[str, str], ...], unset: tuple[str, ...], server: str
+    kind: str,
+    name: str,
+    configs: tuple[tuple[str, str], ...],
+    unset: tuple[str, ...],
+    server: Server,
 ) -> None:
     """Change the configs for a topic, group or broker.
 
@@ -269,7 +273,7 @@ def entity(command: Any) -> Any:
 @bootstrap
 @as_json
 def describe_quotas(
-    client_id: str | None, user: str | None, ip: str | None, server: str, json_: bool
+    client_id: str | None, user: str | None, ip: str | None, server: Server, json_: bool
 ) -> None:
     """Show the quotas that are set."""
     from minikafka.runtime.journal import word
@@ -295,7 +299,7 @@ def alter_quotas(
     ip: str | None,
     configs: tuple[tuple[str, str], ...],
     unset: tuple[str, ...],
-    server: str,
+    server: Server,
 ) -> None:
     """Set or remove quotas.
 

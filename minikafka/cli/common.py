@@ -4,15 +4,23 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
+from functools import wraps
+from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 import click
 
 if TYPE_CHECKING:
     from rich.progress import Progress
+
+    from minikafka.config import Config
+
+DEFAULT_ADDRESS = "127.0.0.1:9092"
+Pairs = Sequence[tuple[str, str]]
 
 
 class Group(click.Group):
@@ -71,15 +79,93 @@ def separator(text: str) -> bytes:
     return text.replace("\\t", "\t").encode()
 
 
-bootstrap = click.option(
-    "-b",
-    "--bootstrap-server",
-    "server",
-    type=Addresses(),
-    default="127.0.0.1:9092",
-    show_default=True,
-    help="The address of a broker.",
-)
+FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+
+
+def read_settings(path: Path) -> dict[str, Any]:
+    """Read a JSON object or a .properties file."""
+    from minikafka.config import ConfigError
+    from minikafka.properties import read_properties
+
+    data = path.read_bytes()
+    try:
+        is_json = path.suffix == ".json" or data.lstrip(b"\xef\xbb\xbf \t\r\n").startswith(b"{")
+        found = json.loads(data) if is_json else read_properties(data)
+    except (ValueError, RecursionError) as error:
+        text = re.sub("(?<=has no key): .*", "", str(error))  # the line may hold a password
+        raise ConfigError(f"{path}: {text}") from None
+    if not isinstance(found, dict):
+        raise ConfigError(f"{path}: the JSON must be an object")
+    return found
+
+
+class Server:
+    """Where a command connects, and the configs for its clients, such as a password.
+
+    As with Kafka's tools, one file can serve all kinds of client: each takes the keys that it
+    knows. `properties` override the file, and each of them must be known to some client.
+    """
+
+    def __init__(
+        self, address: str | None, file: Path | None = None, properties: Pairs = ()
+    ) -> None:
+        self.properties = {**(read_settings(file) if file else {}), **dict(properties)}
+        if self.properties:
+            _check_names(self.properties, dict(properties))
+        configured = str(self.properties.pop("bootstrap.servers", DEFAULT_ADDRESS))
+        self.address = address or Addresses().convert(configured, None, None)
+
+    def configs(self, kind: type[Config] | None = None, overrides: Pairs = ()) -> dict[str, Any]:
+        """The configs for one kind of client. The default is those that all clients have."""
+        from minikafka.client.config import ClientConfig
+
+        table = (kind or ClientConfig).TABLE
+        known = {name: value for name, value in self.properties.items() if name in table}
+        return {"bootstrap.servers": self.address, **known, **dict(overrides)}
+
+
+def _check_names(names: Collection[str], required: Collection[str]) -> None:
+    """A file may have keys for Java, but a mistyped one should not go unnoticed."""
+    from minikafka.config import ConfigTable, most_similar
+    from minikafka.consumer.config import ConsumerConfig
+    from minikafka.producer.config import ProducerConfig
+
+    table = ConfigTable("client", [*ProducerConfig.TABLE, *ConsumerConfig.TABLE])
+    for name in names:
+        if name in required:
+            table[name]  # raises ConfigError
+        elif name not in table and (near := most_similar(name, table.keys, cutoff=0.95)):
+            warn(f"the config {name} is ignored; did you mean {near}?")
+
+
+def bootstrap(command: Callable[..., Any]) -> Any:
+    """Add the options that say how to connect. The command gets them as one `Server`."""
+
+    @click.option(
+        "-b",
+        "--bootstrap-server",
+        "address",
+        type=Addresses(),
+        help=f"The address of a broker.  [default: {DEFAULT_ADDRESS}]",
+    )
+    @click.option(
+        "--command-config", type=FILE, help="A .properties file with client configs, as for Kafka."
+    )
+    @click.option(
+        "--command-property",
+        type=Setting(),
+        multiple=True,
+        help="A client config, such as security.protocol=SASL_SSL; can be repeated.",
+    )
+    @wraps(command)
+    def connected(
+        address: str | None, command_config: Path | None, command_property: Pairs, **options: Any
+    ) -> Any:
+        return command(server=Server(address, command_config, command_property), **options)
+
+    return connected
+
+
 as_json = click.option("--json", "json_", is_flag=True, help="Print one JSON object per line.")
 settings = click.option(
     "--set",
@@ -117,11 +203,6 @@ def show(rows: Sequence[dict[str, Any]], json_: bool) -> None:
     """Print rows that have the same fields, one per line."""
     for line in map(json.dumps, rows) if json_ else aligned(rows):
         click.echo(line)
-
-
-def client_configs(server: str, configs: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    """Build a client's configs: the address from -b, and the values from --set."""
-    return {"bootstrap.servers": server, **dict(configs)}
 
 
 def require_partitions(topic: str, known: Collection[int], wanted: Collection[int]) -> None:

@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import re
 import socket
 import sys
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
 
-from minikafka.cli.common import bootstrap, settings
+from minikafka.cli.common import FILE, Server, bootstrap, read_settings, settings
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
 from minikafka.config import ConfigError
-from minikafka.properties import read_properties
-
-FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+from minikafka.launch.credentials import Credentials, is_loopback
 
 
 @click.command()
@@ -37,9 +33,10 @@ FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 )
 @click.argument("files", nargs=-1, type=FILE, metavar="[CONNECTOR_FILE]...")
 def connect(
-    server: str,
+    server: Server,
     listen: str,
     hosts: tuple[str, ...],
+    credentials: Credentials,
     file: Path | None,
     configs: tuple[tuple[str, str], ...],
     plugins: tuple[str, ...],
@@ -54,13 +51,13 @@ def connect(
         from minikafka.web.connect import worker_with_api
 
     given = {**(read_settings(file) if file else {}), **dict(configs)}
-    configured = given.pop("bootstrap.servers", server)
-    source = click.get_current_context().get_parameter_source("server")
-    server = configured if source is click.core.ParameterSource.DEFAULT else server
+    configured = given.pop("bootstrap.servers", server.address)
+    source = click.get_current_context().get_parameter_source("address")
+    server.address = configured if source is click.core.ParameterSource.DEFAULT else server.address
     # No other worker can have this address, so it identifies the worker after a restart.
     instance_id = re.sub(r"[^\w.]", "-", f"{socket.gethostname()}-{listen}", flags=re.ASCII)
     given.setdefault("group.instance.id", "" if listen.endswith(":0") else instance_id)
-    if not re.fullmatch(r"(localhost|127\.[0-9.]+|\[?::1\]?):\d+", listen):
+    if not is_loopback(listen.rpartition(":")[0]):
         given.setdefault("allowed.paths", "")
     connectors: dict[str, Any] = {}
     for path in files:
@@ -79,22 +76,10 @@ def connect(
         paths = ", ".join(worker.settings.config.allowed_paths) or "no directory"
         click.echo(f"minikafka connect ready at {url} with files in {paths}")
 
+    server.properties.update(worker.settings.security)
     reach(server)
     logging.basicConfig(format="%(asctime)s %(message)s")
     logging.getLogger("minikafka.connect").setLevel(logging.INFO)
-    program = partial(worker_with_api, worker=worker, listen=listen, on_ready=on_ready, hosts=hosts)
-    run_until_stopped(program, server)
-
-
-def read_settings(path: Path) -> dict[str, Any]:
-    """Read a JSON object or a .properties file."""
-    data = path.read_bytes()
-    try:
-        is_json = path.suffix == ".json" or data.lstrip(b"\xef\xbb\xbf \t\r\n").startswith(b"{")
-        found = json.loads(data) if is_json else read_properties(data)
-    except (ValueError, RecursionError) as error:
-        text = re.sub("(?<=has no key): .*", "", str(error))  # the line may hold a password
-        raise ConfigError(f"{path}: {text}") from None
-    if not isinstance(found, dict):
-        raise ConfigError(f"{path}: the JSON must be an object")
-    return found
+    run_until_stopped(
+        lambda app: worker_with_api(app, worker, listen, on_ready, hosts, credentials), server
+    )

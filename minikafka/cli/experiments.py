@@ -10,7 +10,7 @@ from typing import IO, Any, TypeVar
 
 import click
 
-from minikafka.cli.common import Address, Group, as_json, in_words, progress
+from minikafka.cli.common import Address, Group, Server, as_json, in_words, progress
 from minikafka.cli.reach import reach
 from minikafka.runtime.system import IS_LINUX
 
@@ -442,7 +442,7 @@ def bench_calibrate(address: str | None, apache: bool, rounds: int, file: IO[str
                 address = server.address
                 stack.enter_context(topic(server, TOPIC))
             else:
-                reach(address)
+                reach(Server(address))
                 stack.enter_context(Sockets(address).topic())
             with progress("measuring", rounds + 1) as advance:
                 apart(warm, address)

@@ -21,6 +21,7 @@ import click
 
 from minikafka.cli.common import (
     Group,
+    Server,
     aligned,
     as_json,
     bootstrap,
@@ -48,7 +49,7 @@ def groups() -> None:
 @groups.command("list")
 @bootstrap
 @as_json
-def list_groups(server: str, json_: bool) -> None:
+def list_groups(server: Server, json_: bool) -> None:
     """Print the names of all groups."""
     with administer(server) as admin:
         found = admin.list_consumer_groups()
@@ -62,7 +63,7 @@ def list_groups(server: str, json_: bool) -> None:
 @click.argument("names", metavar="[GROUP...]", nargs=-1)
 @bootstrap
 @as_json
-def describe_groups(names: tuple[str, ...], server: str, json_: bool) -> None:
+def describe_groups(names: tuple[str, ...], server: Server, json_: bool) -> None:
     """Show each group's members, assignments and lag.
 
     The lag is the number of records between the committed offset and the end of a partition.
@@ -70,7 +71,7 @@ def describe_groups(names: tuple[str, ...], server: str, json_: bool) -> None:
     """
     import minikafka as mk
 
-    with administer(server, groups=names) as admin, mk.Consumer(server) as consumer:
+    with administer(server, groups=names) as admin, mk.Consumer(server.configs()) as consumer:
         wanted = names or sorted(admin.list_consumer_groups())
         described = admin.describe_consumer_groups(wanted)
         for group in described.values():
@@ -188,7 +189,7 @@ def reset_group(
     position: Position,
     numbers: tuple[int, ...],
     dry_run: bool,
-    server: str,
+    server: Server,
     json_: bool,
 ) -> None:
     """Change a group's committed offsets.
@@ -199,7 +200,7 @@ def reset_group(
     """
     import minikafka as mk
 
-    with administer(server, topics, [group]) as admin, mk.Consumer(server) as consumer:
+    with administer(server, topics, [group]) as admin, mk.Consumer(server.configs()) as consumer:
         committed = admin.list_consumer_group_offsets(group)
         before = {tp: found.offset for tp, found in committed.items()}
         chosen = partitions_to_reset(admin, topics, numbers, sorted(before))
@@ -268,7 +269,7 @@ def check_is_empty(admin: Admin, group: str) -> None:
 @groups.command("delete")
 @click.argument("names", metavar="GROUP...", nargs=-1, required=True)
 @bootstrap
-def delete_groups(names: tuple[str, ...], server: str) -> None:
+def delete_groups(names: tuple[str, ...], server: Server) -> None:
     """Delete groups and their committed offsets.
 
     The groups must have no members.

@@ -170,6 +170,7 @@ _FILES = {
     "steer": ["quorum", "elect", "reassign"],
     "storage": ["storage"],
     "cluster": ["topics", "offsets", "log-dirs", "configs", "quotas"],
+    "security": ["acls", "users"],
     "groups": ["groups"],
     "transactions": ["transactions"],
     "produce": ["produce"],

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import Addresses, settings, warn
+from minikafka.cli.common import FILE, Addresses, Pairs, Server, settings, warn
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import run_until_stopped
 from minikafka.runtime.journal import word
@@ -34,22 +34,30 @@ REPORT_MS = 1_000
     help="Name the two clusters, and copy `orders` to `A.orders`, as MirrorMaker 2 does.",
 )
 @click.option("--until-end", is_flag=True, help="Stop when all records so far are copied.")
+@click.option("--from-config", type=FILE, help="A .properties file with client configs for FROM.")
+@click.option("--to-config", "--command-config", type=FILE, help="The same for TO.")
 @settings
-def mirror(source: str, target: str, configs: tuple[tuple[str, str], ...], **options: Any) -> None:
+def mirror(source: str, target: str, configs: Pairs, **options: Any) -> None:
     """Copy topics and group offsets from one cluster to another.
 
     Topics keep their names. The command prints how far it is behind, and continues where it
     stopped when it is started again.
     """
-    reach(source, "FROM")
-    reach(target, "TO")
+    theirs = Server(source, options.pop("from_config"))
+    ours = Server(target, options.pop("to_config"))
+    for name, value in configs:
+        side, _, key = name.partition(".cluster.")
+        if key.startswith(("security.", "ssl.", "sasl.")):
+            (theirs if side == "source" else ours).properties[key] = value
+    reach(theirs, "FROM")
+    reach(ours, "TO")
     logging.basicConfig(format="minikafka: %(message)s")
-    run_until_stopped(partial(run, source=source, configs=dict(configs), **options), target)
+    run_until_stopped(partial(run, source=theirs, configs=dict(configs), **options), ours)
 
 
 async def run(
     app: App,
-    source: str,
+    source: Server,
     configs: dict[str, str],
     topics: str,
     groups: str,
@@ -58,22 +66,28 @@ async def run(
 ) -> None:
     from minikafka.connect import Worker
     from minikafka.connect.connectors import mirror
+    from minikafka.connect.settings import security_of
 
-    admins = app.admin(bootstrap_servers=source), app.admin()
+    admins = app.admin(bootstrap_servers=source.configs()), app.admin()
     source_id, target_id = await mirror.require_two_clusters(*admins)
     alias, own_alias = aliases or (source_id, "target")
-    common = {"source.cluster.bootstrap.servers": source, "source.cluster.alias": alias}
+    security = security_of(source.properties)
+    common = {"bootstrap.servers": source.address, "alias": alias, **security}
+    common = {f"source.cluster.{name}": value for name, value in common.items()}
+    files = [value for name, value in security.items() if name.endswith("location")]
     common["target.cluster.alias"] = own_alias
     policy = mirror.PREFIXED if aliases else mirror.IDENTITY
     given = {**common, "topics": topics, "replication.policy.class": policy, **configs}
-    worker = Worker({"mirror": {**given, "connector.class": "MirrorSource"}}, **_settings(alias))
+    worker = Worker(
+        {"mirror": {**given, "connector.class": "MirrorSource"}}, **_settings(alias, files)
+    )
     config = mirror.MirrorConfig.of(
         {k: v for k, v in given.items() if k in mirror.MirrorConfig.TABLE}
     )
     checkpoints = mirror.CheckpointConfig.of(common, groups=groups)
     if not aliases:
         await _require_free_names(app, source, config, worker, target_id)
-    reader = app.consumer(bootstrap_servers=source, isolation_level="read_committed")
+    reader = app.consumer(bootstrap_servers=source.configs(), isolation_level="read_committed")
     read_ranges = partial(_read_ranges, admins[0], reader, config)
 
     ranges, child, shown = await read_ranges(), app.spawn(worker), ""
@@ -115,12 +129,13 @@ async def _read_ranges(
     return {each: (firsts[each], end) for each, end in ends.items()}
 
 
-def _settings(alias: str) -> dict[str, Any]:
+def _settings(alias: str, key_files: list[str]) -> dict[str, Any]:
     """The worker's settings. A mirror leaves out topics with these names."""
     kinds = "config", "offset", "status"
     return {
         "group_id": f"mirror-{alias}",
         "group_instance_id": "mirror",  # a restart need not wait for the old session to end
+        "allowed_paths": key_files,
         "offset_storage_partitions": 1,
         "status_storage_partitions": 1,
         **{f"{kind}_storage_topic": f"mm2-mirror-{kind}.{alias}.internal" for kind in kinds},
@@ -128,10 +143,14 @@ def _settings(alias: str) -> dict[str, Any]:
 
 
 async def _require_free_names(
-    app: App, source: str, config: MirrorConfig, worker: Worker, target_id: str
+    app: App, source: Server, config: MirrorConfig, worker: Worker, target_id: str
 ) -> None:
     """Without prefixes, a copy could mix with other records, or be copied back forever."""
-    theirs, ours, reader = app.admin(bootstrap_servers=source), app.admin(), app.consumer()
+    theirs, ours, reader = (
+        app.admin(bootstrap_servers=source.configs()),
+        app.admin(),
+        app.consumer(),
+    )
     reverse = (await theirs.list_consumer_groups()).get(f"mirror-{target_id}")
     if reverse is not None and reverse.state != "Empty":
         raise click.ClickException("a mirror in the other direction is running; use --aliases")

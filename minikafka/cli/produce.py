@@ -15,9 +15,9 @@ from typing import IO, TYPE_CHECKING
 import click
 
 from minikafka.cli.common import (
+    Server,
     Setting,
     bootstrap,
-    client_configs,
     progress,
     require_partitions,
     separator,
@@ -83,7 +83,7 @@ def produce(
     headers: tuple[tuple[str, str], ...],
     binary: bool,
     configs: tuple[tuple[str, str], ...],
-    server: str,
+    server: Server,
 ) -> None:
     """Send each line of a file as a record.
 
@@ -91,8 +91,10 @@ def produce(
     ending is accepted.
     """
     import minikafka as mk
+    from minikafka.producer.config import ProducerConfig
     from minikafka.producer.partitioner import partition_of_key
 
+    server.properties.update(configs)
     offline = {tp.partition: no_leader(tp) for tp in check_topic(server, topic)}
     null = None if null_marker is None else null_marker.encode()
     common = [(name, None if text == null_marker else text.encode()) for name, text in headers]
@@ -100,7 +102,7 @@ def produce(
     read = binary_lines if binary else text_lines
     with (
         progress("sending", size_of(file)) as advance,
-        mk.Producer(client_configs(server, configs)) as producer,
+        mk.Producer(server.configs(ProducerConfig, configs)) as producer,
     ):
         known = producer.partitions_for(topic) if offline or partition is not None else []
         usable = known if partition is None else [partition]
@@ -229,7 +231,7 @@ def quoted(data: bytes) -> str:
     return json.dumps(text + "…" * (len(data) > 40), ensure_ascii=False)
 
 
-def check_topic(server: str, topic: str) -> list[TopicPartition]:
+def check_topic(server: Server, topic: str) -> list[TopicPartition]:
     """Return the topic's partitions that have no leader.
 
     Fails if the topic does not exist and the brokers do not create topics automatically.
@@ -241,7 +243,12 @@ def check_topic(server: str, topic: str) -> list[TopicPartition]:
             if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 raise
             broker = ("broker", str(min(admin.describe_cluster().brokers)))
-            (configs,) = admin.describe_configs([broker]).values()
+            try:
+                (configs,) = admin.describe_configs([broker]).values()
+            except KafkaError as refusal:
+                if refusal.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                    return []  # the producer will find out
+                raise
             if configs["auto.create.topics.enable"].value == "false":
                 raise
             return []

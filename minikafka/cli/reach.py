@@ -9,7 +9,8 @@ request, which every Kafka broker supports:
     no response yet                               a notice after 1 s, an error after 30 s
 
 In the last case the command waits, because a broker that loads a large log at startup accepts
-connections long before it responds.
+connections long before it responds. With TLS, `reach` only connects, and the client reports
+everything else.
 
 `administer` creates a command's admin client, and suggests corrections for mistyped names:
 
@@ -31,7 +32,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from minikafka.cli.common import warn
+from minikafka.cli.common import Server, warn
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -46,17 +47,19 @@ _CORRELATION_ID = struct.pack(">i", 0x6D6B)
 _HEADER = struct.pack(">hh", 18, 0) + _CORRELATION_ID + struct.pack(">h", -1)  # no client id
 PROBE = struct.pack(">i", len(_HEADER)) + _HEADER
 """An ApiVersions request, version 0."""
+TLS_ALERT = b"\x15\x03"
 
 
-def reach(servers: str, option: str = "-b") -> None:
+def reach(cluster: Server, option: str = "-b") -> None:
     """Fail unless a Kafka broker responds at one of the addresses."""
-    *others, last = servers.split(",")
+    *others, last = cluster.address.split(",")
+    uses_tls = str(cluster.properties.get("security.protocol")).strip().upper().endswith("SSL")
     problems, hint = [], f"specify another address with {option}"
     for server in (*others, last):
         timeout_s = GIVE_UP_AFTER_S if server is last else NOTICE_AFTER_S
         try:
             with notice(f"no response from {server} yet; still waiting"):
-                response = ask(server, timeout_s)
+                response = ask(server, timeout_s, b"" if uses_tls else PROBE)
         except UnicodeError:
             raise click.UsageError(f"{server}: the host name is not valid") from None
         except OSError as error:
@@ -65,23 +68,25 @@ def reach(servers: str, option: str = "-b") -> None:
                 start = f"minikafka broker --listen {server} --data DIR"
                 hint = f"start one with `{start}` or specify another with {option}"
             continue
-        if response[4:] == _CORRELATION_ID:
+        if uses_tls or response[4:] == _CORRELATION_ID:
             return
-        if response:
-            what = f"is not a Kafka broker, or needs TLS (not supported): it sent {response!r}"
+        if response.startswith(TLS_ALERT):
+            what, hint = "needs TLS", "set security.protocol to SSL or SASL_SSL in --command-config"
+        elif response:
+            what = f"is not a Kafka broker: it sent {response!r}"
         else:
             what = "closed the connection; it may be stopping, need TLS, or not be a Kafka broker"
         problems.append(f"{server} {what}")
     raise click.ClickException(f"{'; '.join(problems)}; {hint}")
 
 
-def ask(server: str, timeout_s: float) -> bytes:
+def ask(server: str, timeout_s: float, probe: bytes = PROBE) -> bytes:
     """Send ApiVersions, and return the response's size and correlation id. Raises OSError."""
     host, _, port = server.rpartition(":")
     with socket.create_connection((host.strip("[]"), int(port)), timeout_s) as connection:
-        connection.sendall(PROBE)
+        connection.sendall(probe)
         try:
-            return connection.recv(8)
+            return connection.recv(8) if probe else b""
         except (ConnectionResetError, ConnectionAbortedError):
             return b""
 
@@ -100,17 +105,18 @@ def notice(text: str) -> Iterator[None]:
 
 @contextmanager
 def administer(
-    server: str, topics: Iterable[str] = (), groups: Iterable[str] = ()
+    server: Server, topics: Iterable[str] = (), groups: Iterable[str] = ()
 ) -> Iterator[Admin]:
     """Check that a broker responds, and yield an Admin.
 
     `topics` and `groups` are the command's arguments. If one does not exist, the error suggests a
     similar name.
     """
-    import minikafka as mk
+    from minikafka.admin import Admin
+    from minikafka.admin.machine import AdminConfig
 
     reach(server)
-    with mk.Admin(server) as admin:
+    with Admin(server.configs(AdminConfig)) as admin:
         try:
             require_coordinators(admin, groups)
             yield admin

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import (
+    Server,
     as_json,
     bootstrap,
-    client_configs,
     require_partitions,
     separator,
     settings,
@@ -85,7 +85,7 @@ def consume(
     key_separator: bytes | None,
     null_marker: str,
     configs: tuple[tuple[str, str], ...],
-    server: str,
+    server: Server,
     json_: bool,
 ) -> None:
     """Print the records in a topic, one per line.
@@ -96,8 +96,13 @@ def consume(
     beginning.
     """
     import minikafka as mk
+    from minikafka.consumer.config import ConsumerConfig
 
+    configured = server.properties.pop("group.id", None)
+    if group is None and not partitions and start is None:
+        group = configured
     check_group_options(group, partitions, start, dict(configs))
+    server.properties.update(configs)
     to_line = record_as_json if json_ else record_as_text(key_separator, null_marker.encode())
     with administer(server, [topic], [group] if group else []) as admin:
         known = [row.partition for row in admin.describe_topics([topic])[topic].partitions]
@@ -107,7 +112,7 @@ def consume(
             require_leaders(admin, chosen)
         elif offline := leaderless(admin, [topic]):  # a member can read the other partitions
             warn(no_leader(offline[0]))
-    given = client_configs(server, configs)
+    given = server.configs(ConsumerConfig, configs)
     if isolation is not None:
         given["isolation.level"] = isolation
     if group is not None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from minikafka.cli.common import as_json, bootstrap, client_configs, progress, settings, warn
+from minikafka.cli.common import Server, as_json, bootstrap, progress, settings, warn
 from minikafka.cli.reach import reach
 
 File = click.Path(dir_okay=False, path_type=Path)
@@ -27,7 +27,7 @@ File = click.Path(dir_okay=False, path_type=Path)
 def rehearse(
     ctx: click.Context,
     snapshot: Path | None,
-    server: str,
+    server: Server,
     topics: str,
     save: Path | None,
     case: str | None,
@@ -47,10 +47,11 @@ def rehearse(
     if case is not None and find_spec("anywidget") is None:
         raise click.ClickException('the theatre needs more packages: pip install ".[lab]"')
     if snapshot is None:
+        server.properties.update(configs)
         reach(server)
-        with Admin(client_configs(server, configs)) as admin:
+        with Admin(server.configs(overrides=configs)) as admin:
             layout = Snapshot.of(admin, names)
-    elif ctx.get_parameter_source("server") is click.core.ParameterSource.COMMANDLINE:
+    elif ctx.get_parameter_source("address") is click.core.ParameterSource.COMMANDLINE:
         raise click.UsageError("give a snapshot or -b, not both")
     else:
         layout = Snapshot.of(snapshot, names)

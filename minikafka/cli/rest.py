@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
-from minikafka.cli.common import bootstrap
+from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+from minikafka.launch.credentials import Credentials
 
 
 @click.command()
 @bootstrap
 @listen_option(8082)
 @allow_host
-def rest(server: str, listen: str, hosts: tuple[str, ...]) -> None:
+def rest(server: Server, listen: str, hosts: tuple[str, ...], credentials: Credentials) -> None:
     """Write and read records over HTTP, until SIGTERM or Ctrl-C.
 
     The API is version 2 of Confluent's REST Proxy. GET /openapi.json describes it.
@@ -27,4 +26,4 @@ def rest(server: str, listen: str, hosts: tuple[str, ...]) -> None:
         click.echo(f"minikafka rest ready at {url}")
 
     reach(server)
-    run_until_stopped(partial(proxy, listen=listen, on_ready=on_ready, hosts=hosts), server)
+    run_until_stopped(lambda app: proxy(app, listen, on_ready, hosts, credentials), server)

@@ -6,11 +6,13 @@ import gc
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import Address
+from minikafka.cli.common import FILE, Address, Server, read_settings
+from minikafka.launch.credentials import VARIABLE, Credentials
 from minikafka.runtime.system import STOP_SIGNALS, YOUNG_OBJECTS
 
 if TYPE_CHECKING:
@@ -18,13 +20,32 @@ if TYPE_CHECKING:
 
 
 def listen_option(port: int) -> Callable[[Any], Any]:
-    return click.option(
+    """Add --listen and --credentials. They are checked before the command connects."""
+    listen = click.option(
         "--listen",
         type=Address(),
         default=f"127.0.0.1:{port}",
         show_default=True,
+        is_eager=True,  # `_credentials` reads it
         help="Serve HTTP at this address. Port 0 picks a free port.",
     )
+    credentials = click.option(
+        "--credentials",
+        type=FILE,
+        callback=_credentials,
+        help="A file with a line USER=PASSWORD for each user of the HTTP server. The default is "
+        f"USER:PASSWORD in {VARIABLE}. Beyond loopback, one of them is required.",
+    )
+    return lambda command: listen(credentials(command))
+
+
+def _credentials(ctx: click.Context, option: click.Parameter, file: Path | None) -> Credentials:
+    passwords = None if file is None else read_settings(file)
+    if passwords == {}:
+        raise click.BadParameter("the file has no line USER=PASSWORD")
+    found = Credentials(passwords)
+    found.require_for(ctx.params["listen"].rpartition(":")[0], ", or use --credentials FILE")
+    return found
 
 
 allow_host = click.option(
@@ -46,7 +67,7 @@ def needs(hint: str) -> Iterator[None]:
         raise click.ClickException(text) from error
 
 
-def run_until_stopped(program: Program[object], server: str) -> None:
+def run_until_stopped(program: Program[object], server: Server) -> None:
     """Run a program. Ctrl-C or SIGTERM cancels it, and this function then returns normally."""
     import asyncio
 
@@ -54,7 +75,7 @@ def run_until_stopped(program: Program[object], server: str) -> None:
     from minikafka.runtime.accepting import CannotListen
 
     async def main() -> None:
-        task = asyncio.create_task(run_async(program, server))
+        task = asyncio.create_task(run_async(program, server.configs()))
 
         def cancel(*_: object) -> None:
             task.get_loop().call_soon_threadsafe(task.cancel)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from minikafka.cli.common import as_json, bootstrap, require_partitions, show, warn
+from minikafka.cli.common import Server, as_json, bootstrap, require_partitions, show, warn
 from minikafka.cli.reach import administer
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 @click.command()
 @bootstrap
 @as_json
-def quorum(server: str, json_: bool) -> None:
+def quorum(server: Server, json_: bool) -> None:
     """Show the active controller and the lag of each node."""
     with administer(server) as admin:
         found = admin.describe_quorum()
@@ -45,7 +45,7 @@ def quorum(server: str, json_: bool) -> None:
 )
 @bootstrap
 @as_json
-def elect(names: tuple[str, ...], unclean: bool, server: str, json_: bool) -> None:
+def elect(names: tuple[str, ...], unclean: bool, server: Server, json_: bool) -> None:
     """Make the first replica of each partition its leader again.
 
     Prints the partitions whose leader has changed. Without a TOPIC, this applies to all topics.
@@ -84,7 +84,7 @@ def reassign(
     cancel: bool,
     throttle: int | None,
     verify: bool,
-    server: str,
+    server: Server,
     json_: bool,
 ) -> None:
     """Move a partition to other brokers.

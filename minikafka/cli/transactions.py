@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import Group, as_json, bootstrap, require_partitions, show
+from minikafka.cli.common import Group, Server, as_json, bootstrap, require_partitions, show
 from minikafka.cli.reach import administer, require, require_leaders
 from minikafka.client.arguments import TopicPartition
 from minikafka.runtime.journal import word
@@ -32,7 +32,7 @@ def transactions() -> None:
 @click.option("--topic", help="List the open transactions in this topic's partitions instead.")
 @bootstrap
 @as_json
-def list_transactions(topic: str | None, server: str, json_: bool) -> None:
+def list_transactions(topic: str | None, server: Server, json_: bool) -> None:
     """Print all transactional ids and their states.
 
     With --topic, a transaction that keeps showing no transactional id hangs.
@@ -49,7 +49,7 @@ def list_transactions(topic: str | None, server: str, json_: bool) -> None:
 @click.argument("names", metavar="[ID...]", nargs=-1)
 @bootstrap
 @as_json
-def describe_transactions(names: tuple[str, ...], server: str, json_: bool) -> None:
+def describe_transactions(names: tuple[str, ...], server: Server, json_: bool) -> None:
     """Show each transaction's state, producer and partitions.
 
     An ID is a transactional id. Without one, all are shown.
@@ -68,7 +68,7 @@ def describe_transactions(names: tuple[str, ...], server: str, json_: bool) -> N
 @click.option("--partition", type=click.IntRange(min=0), help="Its partition.")
 @click.option("--start-offset", type=click.IntRange(min=0), help="The offset of its first record.")
 @bootstrap
-def abort_transaction(name: str | None, server: str, **hanging: Any) -> None:
+def abort_transaction(name: str | None, server: Server, **hanging: Any) -> None:
     """Abort a transaction, and fence its producer.
 
     ID is its transactional id. A hanging transaction has none: name it with the three options,

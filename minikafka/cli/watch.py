@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import click
 
-from minikafka.cli.common import bootstrap
+from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+from minikafka.launch.credentials import Credentials
 
 
 @click.command()
 @bootstrap
 @listen_option(8090)
 @allow_host
-def watch(server: str, listen: str, hosts: tuple[str, ...]) -> None:
+def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Credentials) -> None:
     """Show a cluster live in a web page, until SIGTERM or Ctrl-C.
 
     The page shows alarms, the quorum, leaders, ISRs, offsets, groups and lag, and keeps the last
@@ -30,7 +31,8 @@ def watch(server: str, listen: str, hosts: tuple[str, ...]) -> None:
         click.echo(f"minikafka watch ready at {url}")
 
     reach(server)
-    state = {"title": "minikafka watch", "settings": f"`{server}`", "source": "view"}
+    state = {"title": "minikafka watch", "settings": f"`{server.address}`", "source": "view"}
     page = page_of(module("cluster_watch"), style_sheet("cluster_watch"), state, "minikafka watch")
-    with Watcher(server) as watcher:
-        run_until_stopped(lambda app: serve(routes(watcher, page), listen, on_ready, hosts), server)
+    with Watcher(server.configs()) as watcher:
+        pages = routes(watcher, page)
+        run_until_stopped(lambda app: serve(pages, listen, on_ready, hosts, credentials), server)

@@ -10,6 +10,8 @@ A connector's config is one flat map, which has several readers:
 
 Differs: Kafka Connect accepts any unknown setting. Here it is an error, unless it is known to have
 no effect.
+Differs: a task's clients log in as the worker, unless `producer.*`, `consumer.*` or `admin.*` say
+otherwise. In Kafka Connect they do not inherit the worker's security configs.
 """
 
 from __future__ import annotations
@@ -43,6 +45,8 @@ from minikafka.connect.transforms import transforms
 from minikafka.consumer.config import ConsumerConfig
 from minikafka.group.regex import Regex
 from minikafka.producer.config import ProducerConfig
+from minikafka.program import as_override
+from minikafka.security.config import SecurityConfig
 from minikafka.wire.errors import KafkaError
 
 CLIENTS: dict[str, type[Config]] = {
@@ -143,7 +147,10 @@ class WorkerSettings:
         self.clients = {kind: _client(kind, _under(f"{kind}.", rest)) for kind in CLIENTS}
         for name in CONVERTERS:
             _converter(name, [rest])
-        prefixes = (*CONVERTERS, *(f"{kind}." for kind in CLIENTS))
+        self.security = security_of(rest)
+        """The worker's own login. It is also the default for the clients of its tasks."""
+        SecurityConfig.TABLE.parse_given(self.security)
+        prefixes = (*CONVERTERS, *(f"{kind}." for kind in CLIENTS), *self.security)
         self.config = WorkerConfig.of({k: v for k, v in rest.items() if not k.startswith(prefixes)})
 
 
@@ -154,6 +161,7 @@ class Setup:
         self.errors: dict[str, str] = {}
         """A message for each wrong setting, without passwords."""
         self.ignored: list[str] = []
+        self.key_files = [v for k, v in given.items() if v and fnmatchcase(k, "*ssl?*location")]
         self.passwords = Passwords(given, Config.TABLE)
         self.plugin: type[Connector] = self._try(
             "connector.class", plugins.find, given.get("connector.class") or "(none is set)"
@@ -189,7 +197,9 @@ class Setup:
         self.value_converter = self._try(CONVERTERS[1], _converter, CONVERTERS[1], layers)
         self.transform = self._try("transforms", transforms, merged)
         self.clients = {
-            kind: self._try(kind, _client, kind, worker.clients[kind] | _under(prefix, merged))
+            kind: self._try(
+                kind, _client, kind, worker.clients[kind] | as_override(_under(prefix, merged))
+            )
             for kind, prefix in zip(CLIENTS, overrides, strict=True)
         }
         if issubclass(self.plugin, Sink):
@@ -248,6 +258,11 @@ def _text(name: str, value: object) -> str:
     if re.search("[\ud800-\udfff]", name + text):
         raise ConfigError(f"{name!r} contains an unpaired surrogate")
     return text
+
+
+def security_of(configs: Mapping[str, Any]) -> dict[str, Any]:
+    """The configs that say how a client encrypts and logs in."""
+    return {name: value for name, value in configs.items() if name in SecurityConfig.TABLE}
 
 
 def _matches(name: str, patterns: Iterable[str]) -> bool:

@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.admin import NewTopic
 from minikafka.config import ConfigError
 from minikafka.connect.plugins import log
+from minikafka.connect.settings import security_of
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -78,6 +79,8 @@ class Store:
         self.claims: dict[str, ConsumerRecord] = {}  # the first one for each free name
         self.slot_count = 0  # the partitions of the offset topic
         self.admin = app.admin(**settings.clients["admin"])
+        self.admin_security = security_of(settings.clients["admin"])
+        self._own_admin = app.admin() if self.admin_security else self.admin  # for these topics
         self.producer = app.producer(linger_ms=0, max_block_ms=TIMEOUT_MS)
         self._consumer = app.consumer(
             auto_offset_reset="earliest",
@@ -100,12 +103,14 @@ class Store:
             ),
         }
         for topic, (count, replicas) in topics.items():
-            await create_topic(self.admin, topic, count, replicas, {"cleanup.policy": "compact"})
-        found = await self.admin.describe_configs([("topic", topic) for topic in topics])
+            await create_topic(
+                self._own_admin, topic, count, replicas, {"cleanup.policy": "compact"}
+            )
+        found = await self._own_admin.describe_configs([("topic", topic) for topic in topics])
         for (_, topic), configs in found.items():
             if configs["cleanup.policy"].value != "compact":
                 raise ConfigError(f"topic {topic} would lose data: set cleanup.policy=compact")
-        for topic, description in (await self.admin.describe_topics(topics)).items():
+        for topic, description in (await self._own_admin.describe_topics(topics)).items():
             partitions += [(topic, number) for number in range(len(description.partitions))]
         if (config.config_storage_topic, 1) in partitions:
             raise ConfigError(f"topic {config.config_storage_topic} must have only one partition")

@@ -23,6 +23,7 @@ from zlib import crc32
 from minikafka.connect.connector import NO_LEASE, Context, Record, RetriableError, Sink, Source
 from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
+from minikafka.connect.settings import security_of
 from minikafka.connect.store import create_topic, to_json
 from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from minikafka.connect.settings import Setup
     from minikafka.connect.store import Store
     from minikafka.consumer.records import ConsumerRecord
-    from minikafka.program import App, AsyncProducer
+    from minikafka.program import App, AsyncAdmin, AsyncProducer
 
 FIRST_RETRY_MS = 250
 DISCOVERY_MS = 2_000
@@ -110,6 +111,9 @@ class Loop:
         share = task.number, self.setup.task_count
         self.context = Context(task.name, *share, offsets, directories, self.store.all_offsets)
         self.context.has_lease = task.has_lease
+        for name in self.setup.key_files:  # a connector must not borrow any key on this machine
+            self.context.path(name)
+        self._admin = self.admin_like("admin")
         self.connector: Any = self.setup.plugin(self.setup.config, self.context, app)
         self.producer: AsyncProducer | None = None
         self._committed_ms = app.now_ms
@@ -125,6 +129,12 @@ class Loop:
             await self.connector.stop()
         except Exception as error:  # it must not hide the reason for the stop
             log.warning("task %s did not stop cleanly: %s", self.task, self.task.describe(error))
+
+    def admin_like(self, kind: str) -> AsyncAdmin:
+        """An admin client that logs in as the task's client of this kind does."""
+        security = security_of(self.setup.clients[kind])
+        is_same = security == self.store.admin_security
+        return self.store.admin if is_same else self.app.admin(**security)
 
     def new_producer(self) -> AsyncProducer:
         # A record that expired would leave a gap before later ones, so none ever expires.
@@ -226,7 +236,7 @@ class SourceLoop(Loop):
         common = self.setup.common
         if partitions := common.topic_creation_default_partitions:
             replicas = common.topic_creation_default_replication_factor
-            await create_topic(self.store.admin, topic, partitions, replicas)
+            await create_topic(self._admin, topic, partitions, replicas)
         await super().use_topic(topic)
 
     def _note_offset(self, record: Record) -> None:
@@ -273,6 +283,7 @@ class SinkLoop(Loop):
         configs = {"group_id": f"connect-{task.name}", "auto_offset_reset": "earliest"}
         configs |= self.setup.clients["consumer"]
         self._consumer = app.consumer(**{**configs, "enable_auto_commit": False})
+        self._finder = self.admin_like("consumer")  # it must see the topics that the consumer sees
         self._offsets: dict[tuple[str, int], int] = {}  # of the records since the last commit
         self._discovery_ms = 0.0
 
@@ -291,7 +302,7 @@ class SinkLoop(Loop):
 
     async def _discover(self) -> None:
         """Assign this task's share of the partitions."""
-        admin, count = self.store.admin, self.setup.task_count
+        admin, count = self._finder, self.setup.task_count
         topics = [topic for topic in await admin.list_topics() if self.setup.reads(topic)]
         share = [
             (topic, number)
@@ -354,7 +365,7 @@ class SinkLoop(Loop):
             return
         if self.producer is None:
             replicas = common.errors_deadletterqueue_topic_replication_factor
-            await create_topic(self.store.admin, topic, 1, replicas)
+            await create_topic(self._admin, topic, 1, replicas)
         culprits = {
             "KEY_CONVERTER": type(self.setup.key_converter).__name__,
             "VALUE_CONVERTER": type(self.setup.value_converter).__name__,

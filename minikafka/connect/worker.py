@@ -102,6 +102,7 @@ class Worker:
         self._connectors = None
         if ignored := self.settings.ignored:
             log.warning("these worker settings have no effect: %s", ", ".join(ignored))
+        app.configure(self.settings.security)
         store = Store(app, self.settings)
         connectors = Connectors(store, self.plugins, self.settings)
         await _retry(app, store.open)

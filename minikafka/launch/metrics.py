@@ -18,6 +18,9 @@ As in Kafka, a broker reports the alarms (alarms.py) of the partitions that it l
 ISR changes that it has proposed. A replica that the controller removes, because it has fenced its
 broker, is not counted as a shrink. Each controller reports the alarms of the whole cluster.
 
+With MINIKAFKA_HTTP_CREDENTIALS, a scrape needs that password. The metrics name all topics and
+groups, so a broker with an authorizer serves them beyond loopback only with a password.
+
 Differs: Kafka's brokers do not report consumer lag. Here a group's coordinator does, for the
 partitions of which it has an in-sync replica.
 
@@ -29,13 +32,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from prometheus_client import CollectorRegistry, start_http_server
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.process_collector import ProcessCollector
 
 from minikafka import alarms
+from minikafka.launch.credentials import CHALLENGE, Credentials
 from minikafka.node import WorldStopped
 from minikafka.runtime.accepting import server_socket
 from minikafka.runtime.meter import Meter
@@ -62,14 +66,27 @@ def serve_metrics(
 ) -> tuple[int, Callable[[], None]]:
     """Serve http://host:port/metrics in a thread, and return the port and a stop function.
 
-    While the broker starts or stops, only process metrics are available. Raises OSError.
+    While the broker starts or stops, only process metrics are available. Raises OSError
+    or ConfigError.
     """
+    credentials = Credentials()
+    if broker.config.authorizer_class_name:
+        credentials.require_for(host)
     registry = CollectorRegistry(auto_describe=True)  # for /metrics?name[]=…
+    server_socket(host, port).close()  # on Windows, the HTTP server would share a busy port
+    server, thread = start_http_server(port, host, registry)
+    metrics: Any = server.get_app()
+
+    def guarded(request: dict[str, Any], begin: Any) -> Any:
+        if credentials.admit(request.get("HTTP_AUTHORIZATION", "")):
+            return metrics(request, begin)
+        begin("401 Unauthorized", list(CHALLENGE.items()))
+        return []
+
+    server.set_app(guarded)  # the registry is empty until the guard is in place
     registry.register(_Collector(driver, broker))  # type: ignore[arg-type, unused-ignore]
     ProcessCollector(registry=registry)
     driver.meter = Meter(registry)
-    server_socket(host, port).close()  # on Windows, the HTTP server would share a busy port
-    server, thread = start_http_server(port, host, registry)
 
     def end() -> None:
         server.shutdown()

@@ -10,13 +10,13 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from random import Random
 from typing import Any, TypeVar
 
-from minikafka.program import App, Program, name_of
+from minikafka.program import App, Program, Servers, name_of
 from minikafka.runtime.tcp import PROGRAM_THREAD, Driver, Sockets
 
 T = TypeVar("T")
@@ -25,13 +25,12 @@ SHARE_S = 0.005
 """How long a program may make calls that need no waiting, before other tasks get a turn."""
 
 
-def run(
-    program: Program[T], bootstrap_servers: str | Sequence[str], *, name: str | None = None
-) -> T:
+def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
     """Run a program until it ends, and return its result or raise its exception.
 
     Ctrl-C cancels the program, closes its clients, and raises KeyboardInterrupt. The default `name`
-    is the function's name with a random suffix.
+    is the function's name with a random suffix. For a secured cluster, pass a dict with
+    `bootstrap.servers` and the configs that all the program's clients share.
     """
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("an event loop is running here: write `await mk.run_async(…)` instead")
@@ -39,7 +38,7 @@ def run(
 
 
 async def run_async(
-    program: Program[T], bootstrap_servers: str | Sequence[str], *, name: str | None = None
+    program: Program[T], bootstrap_servers: Servers, *, name: str | None = None
 ) -> T:
     """Like `run`, but in the running event loop. Cancelling it closes the program's clients."""
     random = Random()

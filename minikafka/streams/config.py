@@ -76,6 +76,7 @@ class StreamsConfig(Config, kind="streams"):
     )
     client_configs: Mapping[str, Mapping[str, Any]] = {}
     max_request_size: int = 0  # the producer's
+    HIDDEN = ("client_configs",)
 
     @classmethod
     def with_clients(cls, given: Mapping[str, object]) -> Self:

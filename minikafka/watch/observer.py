@@ -12,6 +12,9 @@ broker that has not answered the last round is skipped. An answer that is older 
 unknown. A broker that is cut off still serves its old metadata, so the observer prefers brokers
 that have just reached the controller.
 
+With ACLs, the picture has the topics and groups that the user may describe. If a broker refuses a
+request, the observer warns once, and names the missing right.
+
 Not done: log end offsets, and the voters' roles during an election. Brokers do not tell clients the
 latter. Groups whose members are not consumers, such as Connect's, are left out.
 """
@@ -31,7 +34,7 @@ from minikafka.client.connections import Connection
 from minikafka.client.node import ClientNode
 from minikafka.metadata.image import TOPIC_RESOURCE
 from minikafka.node import MS
-from minikafka.wire.errors import KafkaError
+from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import describe_quorum, list_offsets
 from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from minikafka.wire.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
@@ -60,6 +63,11 @@ STARTING_ROUNDS = 4
 LANE = "watch"
 QUORUM_LANE = "quorum"  # without an active controller, this request waits at the broker
 LAST_FETCH_BY_NAME = 9  # OffsetFetch 10 has topic ids
+REFUSALS = (
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+    ErrorCode.GROUP_AUTHORIZATION_FAILED,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+)
 
 
 class Placement(NamedTuple):
@@ -106,6 +114,8 @@ class Observer(ClientNode):
         self.commits: Answers[str, dict[Key, int]] = Answers()  # by group
         self.changes: Counter[alarms.Alarm] = Counter()  # seen between two rounds
         self._eligible: dict[Key, list[int]] = {}  # the ELR of partitions below min.insync.replicas
+        self.warn: Callable[[str], None] = lambda text: None
+        self._missing_rights: set[str] = set()
         self._report = report
         self._round = 0
         self._asked: list[Connection] = []  # in this round
@@ -166,6 +176,12 @@ class Observer(ClientNode):
         at_most = LAST_FETCH_BY_NAME if isinstance(body, OffsetFetchRequest) else None
         if connection := self.connections.ready(now, self.addresses[broker], lane):
             self.send(now, connection, body, on_response, at_most)
+
+    def _note_refusal(self, error_code: int, right: str, what: str) -> None:
+        """Say once which right is missing."""
+        if error_code in REFUSALS and right not in self._missing_rights:
+            self._missing_rights.add(right)
+            self.warn(f"this user needs the right {right} to see {what}")
 
     def _ask_offsets(self, now: int, broker: int) -> None:
         led = [key for key, found in self.partitions.items() if found.leader == broker]
@@ -232,6 +248,9 @@ class Observer(ClientNode):
     def _ask_configs(self, now: int, broker: int, topics: list[str]) -> None:
         def on_configs(now: int, response: Any) -> None:
             for result in response.results:
+                self._note_refusal(
+                    result.error_code, "describe_configs on topics", alarms.UNDER_MIN_ISR.name
+                )
                 for config in result.configs:
                     self.min_isr[result.resource_name] = int(config.value)
 
@@ -245,6 +264,7 @@ class Observer(ClientNode):
             self._ask(now, broker, DescribeConfigsRequest(resources), on_configs)
 
     def _on_quorum(self, broker: int, now: int, response: Any) -> None:
+        self._note_refusal(response.error_code, "describe on the cluster", "the controllers")
         for topic in response.topics:
             if not topic.partitions[0].error_code:
                 self.quorums.note(now, broker, topic.partitions[0])
@@ -280,6 +300,7 @@ class Observer(ClientNode):
 
     def _on_described(self, read: Callable[[Any], Any], now: int, response: Any) -> None:
         for each in response.groups:
+            self._note_refusal(each.error_code, "describe on groups", "their members and lag")
             with suppress(KafkaError):
                 if group := read(type(response)(groups=[each])):
                     self.groups.note(now, group.group_id, group)

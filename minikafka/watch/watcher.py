@@ -8,11 +8,12 @@ Like the other clients, it has its own thread on sockets, and also runs in a sim
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Self
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Self
 
 from minikafka.client.config import ClientConfig
-from minikafka.client.facade import Facade, given_configs
+from minikafka.client.facade import Facade, given_configs, warn
 from minikafka.client.waiting import waits
 from minikafka.watch.moments import History, Moment, moment_of, view_of
 from minikafka.watch.observer import Observer
@@ -32,12 +33,19 @@ CONFIGS = {
 
 
 class Watcher(Facade):
-    """Watches from now on, until it is closed."""
+    """Watches from now on, until it is closed. `configs` are those of all clients."""
 
-    def __init__(self, bootstrap_servers: str | Sequence[str], *, world: World | None = None):
+    def __init__(
+        self,
+        bootstrap_servers: str | Sequence[str] | Mapping[str, Any],
+        *,
+        world: World | None = None,
+        **configs: object,
+    ) -> None:
         history = self.history = History()
-        config = ClientConfig.of(given_configs(bootstrap_servers, CONFIGS))
+        config = self.config = ClientConfig.of(CONFIGS | given_configs(bootstrap_servers, configs))
         node: Observer = Observer(config, lambda now: history.add(moment_of(node, now)))
+        node.warn = partial(warn, node.name)
         super().__init__(node, world)
         node.trouble.warn = None  # the picture shows which brokers do not answer
 

@@ -28,6 +28,7 @@ from minikafka.web.server import HttpError, read_json, respond, serve
 
 if TYPE_CHECKING:
     from minikafka.connect.worker import Worker
+    from minikafka.launch.credentials import Credentials
     from minikafka.program import App
 
 Handler = Callable[..., Awaitable[Any]]
@@ -39,6 +40,7 @@ async def worker_with_api(
     listen: str,
     on_ready: Callable[[str], object],
     hosts: Collection[str] = (),
+    credentials: Credentials | None = None,
 ) -> None:
     """Run a worker, and serve its API as soon as it is ready."""
 
@@ -46,7 +48,10 @@ async def worker_with_api(
         worker.worker_id = worker.worker_id or url.removeprefix("http://")
         on_ready(url)
 
-    await worker(app, beside=lambda app: serve(Api(worker).routes(), listen, on_listening, hosts))
+    async def api(app: App) -> None:
+        await serve(Api(worker).routes(), listen, on_listening, hosts, credentials)
+
+    await worker(app, beside=api)
 
 
 class Api:

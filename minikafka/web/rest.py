@@ -28,6 +28,7 @@ from starlette.routing import Route
 from minikafka.admin.answers import PartitionDescription
 from minikafka.client.arguments import TopicPartition
 from minikafka.consumer.records import ConsumerRecord
+from minikafka.launch.credentials import Credentials
 from minikafka.program import App, AsyncConsumer
 from minikafka.web import formats
 from minikafka.web.consumers import JOIN_S, POLL_MS, Instance, now_s
@@ -53,6 +54,9 @@ ERROR_CODES = {
     ErrorCode.REBALANCE_IN_PROGRESS: 40903,
     ErrorCode.UNKNOWN_MEMBER_ID: 40903,
     ErrorCode.OFFSET_OUT_OF_RANGE: 40903,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED: 40301,
+    ErrorCode.GROUP_AUTHORIZATION_FAILED: 40301,
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: 40301,
     ErrorCode.MESSAGE_TOO_LARGE: 413,
     ErrorCode.INVALID_RECORD: 422,
     ErrorCode.INVALID_REGULAR_EXPRESSION: 422,
@@ -64,14 +68,18 @@ Handler = Callable[[Request], Awaitable[object]]
 
 
 async def proxy(
-    app: App, listen: str, on_ready: Callable[[str], object], hosts: Collection[str] = ()
+    app: App,
+    listen: str,
+    on_ready: Callable[[str], object],
+    hosts: Collection[str] = (),
+    credentials: Credentials | None = None,
 ) -> None:
     """The program. It runs until it is cancelled."""
     running = Proxy(app)
     await running.admin.describe_cluster()
     expiry = asyncio.create_task(running.end_idle_consumers())
     try:
-        await serve(running.routes(), listen, on_ready, hosts)
+        await serve(running.routes(), listen, on_ready, hosts, credentials)
     finally:
         expiry.cancel()
         await asyncio.gather(*map(running.end, list(running.instances)), return_exceptions=True)

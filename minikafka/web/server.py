@@ -14,7 +14,10 @@ request to it. These requests are refused:
     its own name resolves to this machine     Host is an unknown name         403
     a body that needs no CORS preflight       Content-Type is not JSON        415
 
-Not done: TLS and credentials. Everybody who can connect may use every route.
+Beyond loopback, a server starts only with credentials (launch/credentials.py).
+
+Not done: TLS, and rights per user. Everybody who has a password may use every route, and acts in
+Kafka as the server's own user.
 """
 
 from __future__ import annotations
@@ -37,6 +40,7 @@ from starlette.responses import Response
 from starlette.routing import BaseRoute
 from starlette.types import Receive, Scope, Send
 
+from minikafka.launch.credentials import CHALLENGE, Credentials
 from minikafka.runtime.accepting import CannotListen, server_socket, written
 from minikafka.wire.errors import KafkaError
 
@@ -64,22 +68,29 @@ async def serve(
     listen: str,
     on_ready: Callable[[str], object],
     hosts: Collection[str] = (),
+    credentials: Credentials | None = None,
 ) -> None:
     """Serve until the task is cancelled. Call it when the routes are ready for requests.
 
     `on_ready` gets the server's URL. `hosts` are further names under which clients know the server.
-    Raises CannotListen.
+    The default `credentials` are the environment's. Raises CannotListen or ConfigError.
     """
     host, _, port = listen.rpartition(":")
     host = host.strip("[]")
+    credentials = credentials or Credentials()
+    credentials.require_for(host)
     names = {name.lower() for name in ("localhost", socket.gethostname(), host, *hosts)}
     errors = (HttpError, HTTPException, KafkaError, ClientDisconnect, Exception)
     routed = Starlette(routes=routes, exception_handlers=dict.fromkeys(errors, _error_response))
 
     async def guarded(scope: Scope, receive: Receive, send: Send) -> None:
-        reason = _why_foreign(Headers(scope=scope), names)
+        headers, refusal = Headers(scope=scope), None
+        if reason := _why_foreign(headers, names):
+            refusal = _failure(403, reason)
+        elif not credentials.admit(headers.get("authorization", "")):
+            refusal = _failure(401, "the user name or password is missing or wrong", CHALLENGE)
         try:
-            await (_failure(403, reason) if reason else routed)(scope, receive, send)
+            await (refusal or routed)(scope, receive, send)
         except asyncio.CancelledError:  # uvicorn would log a traceback, and answer 500
             with suppress(RuntimeError):  # the response may have begun
                 await _failure(503, "the server is stopping")(scope, receive, send)

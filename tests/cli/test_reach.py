@@ -51,7 +51,7 @@ def test_a_name_that_is_unknown(call: Call, monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.mark.parametrize(
     ("answer", "words"),
     [
-        (b"SSH-2.0-OpenSSH_9.9\r\n", "is not a Kafka broker, or needs TLS"),
+        (b"SSH-2.0-OpenSSH_9.9\r\n", "is not a Kafka broker: it sent"),
         (b"", "closed the connection; it may be stopping"),
     ],
     ids=["another protocol", "closes"],

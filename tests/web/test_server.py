@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
@@ -9,6 +10,8 @@ import pytest
 import requests
 from starlette.routing import Route
 
+from minikafka.config import ConfigError
+from minikafka.launch.credentials import VARIABLE, Credentials
 from minikafka.runtime.accepting import CannotListen
 from minikafka.web.server import MAX_BODY_BYTES, HttpError, read_json, respond, serve
 
@@ -99,3 +102,42 @@ def test_a_busy_port_is_named():
         address = f"127.0.0.1:{busy.getsockname()[1]}"
         with pytest.raises(CannotListen, match=address):
             asyncio.run(serve([], address, print))
+
+
+def basic(text):
+    return {"Authorization": "Basic " + b64encode(text.encode()).decode()}
+
+
+def test_with_credentials_each_request_needs_them(in_thread):
+    users = Credentials({"ann": "grün:1", "bob": "two"})
+    routes = [Route("/", echo, methods=["POST"])]
+    with in_thread(lambda on_ready: serve(routes, "127.0.0.1:0", on_ready, (), users)) as url:
+        for right in "ann:grün:1", "bob:two":
+            assert requests.post(url, json=1, headers=basic(right)).json() == 1
+        wrong = [{}, basic("ann:two"), basic("bob:tw"), basic(":"), {"Authorization": "Basic é"}]
+        for headers in wrong:
+            response = requests.post(f"{url}/unknown", json=1, headers=headers)
+            assert response.status_code == response.json()["error_code"] == 401
+            assert response.headers["WWW-Authenticate"].startswith("Basic realm=")
+
+
+@pytest.mark.parametrize("host", ["0.0.0.0", "[::]", "", "192.0.2.1", "127.0.0.1.site.invalid"])
+def test_beyond_loopback_a_server_does_not_start_without_credentials(host, monkeypatch):
+    def refuse_to_bind(*_):
+        raise OSError(0, "this test binds nothing")
+
+    monkeypatch.setattr("minikafka.web.server.server_socket", refuse_to_bind)
+    monkeypatch.delenv(VARIABLE, raising=False)
+    with pytest.raises(ConfigError, match=f"needs a password: set .* {VARIABLE}"):
+        asyncio.run(serve([], f"{host}:0", print))
+    monkeypatch.setenv(VARIABLE, "ann:one")
+    with pytest.raises(CannotListen, match="cannot listen"):
+        asyncio.run(serve([], f"{host}:0", print))
+
+
+@pytest.mark.parametrize("text", ["s3cret", ":s3cret", "s3cret:"])
+def test_malformed_credentials_are_refused_and_not_shown(text, monkeypatch):
+    monkeypatch.setenv(VARIABLE, text)
+    with pytest.raises(ConfigError, match="must be USER:PASSWORD") as caught:
+        Credentials()
+    assert "s3cret" not in str(caught.value)

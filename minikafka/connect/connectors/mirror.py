@@ -29,6 +29,7 @@ from minikafka.admin.answers import ConfigSource, TopicDescription
 from minikafka.client.arguments import TopicPartition, regular_expression
 from minikafka.config import Config, ConfigError, at_least, boolean, int_, list_, one_of, string
 from minikafka.connect.connector import Record, RetriableError, Source
+from minikafka.security.config import SecurityConfig
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -53,15 +54,31 @@ IGNORED = (
     "target.cluster.bootstrap.servers", "emit.*", "sync.*", "refresh.*", "offset-syncs.*",
     "*.topic.replication.factor", "offset.lag.max", "replication.policy.*", "replication.factor",
     "topics", "topics.exclude", "groups", "groups.exclude",
-    "source.cluster.security.protocol=plaintext", "target.cluster.security.protocol=plaintext",
 )  # fmt: skip
 """MirrorMaker 2's connectors often share their settings, so each accepts those of the others."""
 
 
-class CommonConfig(Config, kind="mirror"):
+SECURITY = [
+    key._replace(name=f"{side}.cluster.{key.name}", default=None)
+    for side in ("source", "target")
+    for key in SecurityConfig.TABLE
+]
+"""How to log in to each cluster. The target's default is the worker's login."""
+
+
+class CommonConfig(Config, kind="mirror", more=SECURITY):
     source_cluster_alias: str = string("source", "The name of the cluster that is read.")
     target_cluster_alias: str = string("target", "The name of the worker's cluster.")
     source_cluster_bootstrap_servers: tuple[str, ...] = list_((), "The source's brokers.")
+
+    def client_configs(self, side: str) -> dict[str, Any]:
+        """The address and the security configs for the clients of "source" or "target"."""
+        prefix = f"{side}_cluster_"
+        return {
+            name.removeprefix(prefix): value
+            for name, value in vars(self).items()
+            if name.startswith(prefix) and value is not None and name != f"{prefix}alias"
+        }
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
@@ -191,12 +208,12 @@ class MirrorSource(Source):
     }
 
     async def start(self) -> None:
-        source = {"bootstrap_servers": self.config.source_cluster_bootstrap_servers}
+        source, target = map(self.config.client_configs, ("source", "target"))
         patience = {"default_api_timeout_ms": TIMEOUT_MS}
         self._source = self.app.admin(**source, **patience)
-        self._target = self.app.admin(**patience)
+        self._target = self.app.admin(**target, **patience)
         await require_two_clusters(self._source, self._target)
-        self._target_ends = self.app.consumer(allow_auto_create_topics=False, **patience)
+        self._target_ends = self.app.consumer(allow_auto_create_topics=False, **target, **patience)
         self._consumer = self.app.consumer(
             isolation_level="read_committed",
             auto_offset_reset="earliest",
@@ -311,9 +328,9 @@ class MirrorCheckpoint(Source):
     ignored = IGNORED
 
     async def start(self) -> None:
-        servers = self.config.source_cluster_bootstrap_servers
-        self._source = self.app.admin(bootstrap_servers=servers, default_api_timeout_ms=TIMEOUT_MS)
-        self._target = self.app.admin(default_api_timeout_ms=TIMEOUT_MS)
+        source, target = map(self.config.client_configs, ("source", "target"))
+        self._source = self.app.admin(**source, default_api_timeout_ms=TIMEOUT_MS)
+        self._target = self.app.admin(**target, default_api_timeout_ms=TIMEOUT_MS)
         self._sync_ms = 0.0
 
     async def poll(self) -> Sequence[Record]:

@@ -11,7 +11,9 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import traitlets
@@ -28,16 +30,27 @@ FIRST_VIEW_S = 4.0
 
 
 class ClusterWatch(Widget, files="cluster_watch"):
-    """Watches a cluster. It shows the partitions and groups whose names contain `filter`."""
+    """Watches a cluster. It shows the partitions and groups whose names contain `filter`.
+
+    `configs` are those of all clients, such as `security_protocol`.
+    """
 
     view = traitlets.Dict().tag(sync=True)
     query = traitlets.Dict().tag(sync=True)
     invitation = "Run this cell to watch a cluster"
     _watcher: Watcher | None = None
 
-    def __init__(self, bootstrap_servers: str, *, filter: str = "", caption: str = "") -> None:
-        self._servers = bootstrap_servers
-        self._watcher = watcher = Watcher(bootstrap_servers)
+    def __init__(
+        self,
+        bootstrap_servers: str | Mapping[str, Any],
+        *,
+        filter: str = "",
+        caption: str = "",
+        **configs: Any,
+    ) -> None:
+        self._new_watcher = partial(Watcher, bootstrap_servers, **configs)
+        self._watcher = watcher = self._new_watcher()
+        self._servers = ",".join(watcher.config.bootstrap_servers)
         query: dict[str, Any] = {"at_ms": None, "text": filter, "rows": ROWS}
         deadline = time.monotonic() + FIRST_VIEW_S
         while None in watcher.view()["alarms"].values() and time.monotonic() < deadline:
@@ -46,7 +59,7 @@ class ClusterWatch(Widget, files="cluster_watch"):
             view=watcher.view(**query),
             query=query,
             title="A real cluster",
-            settings=f"`{bootstrap_servers}`",
+            settings=f"`{self._servers}`",
             caption=caption,
         )
         self._start(watcher)
@@ -62,7 +75,7 @@ class ClusterWatch(Widget, files="cluster_watch"):
     def open(self) -> None:
         super().open()
         if self._watcher is None:
-            self._watcher = Watcher(self._servers)
+            self._watcher = self._new_watcher()
             self._start(self._watcher)
 
     def close(self) -> None:

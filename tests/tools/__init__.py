@@ -1,0 +1,1 @@
+"""Our tools and programs on a secured broker."""

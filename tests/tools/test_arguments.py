@@ -1,0 +1,101 @@
+"""Mistakes in ACLs, passwords and connection options are reported before anything is sent."""
+
+import pytest
+
+import minikafka as mk
+from minikafka.cli.common import Server
+from minikafka.launch import metrics
+from minikafka.launch.credentials import VARIABLE
+from minikafka.producer.config import ProducerConfig
+from tests.cli.conftest import call  # noqa: F401
+
+ACL = mk.Acl("User:a", "read", "topic", "t")
+
+
+@pytest.mark.parametrize(
+    ("mistake", "words"),
+    [
+        (lambda admin: mk.Acl("User:a", "reed", "topic", "t"), "one of all, read, write"),
+        (lambda admin: admin.create_acls([("User:a", "read")]), "must be an Acl"),
+        (lambda admin: admin.delete_acls(mk.Acl("User:a", "any", "topic", "t")), "only describe"),
+        (lambda admin: admin.delete_acls(mk.Acl(None, "all", "topic", "t")), "all its values"),
+        (lambda admin: admin.describe_acls(7), "must be a str"),
+        (lambda admin: admin.alter_user_scram_credentials([("a", "s3cret")]), "must be a dict"),
+        (lambda admin: admin.alter_user_scram_credentials({"a": b"s3cret"}), "password of a"),
+        (lambda admin: admin.alter_user_scram_credentials({"a": ""}), "not empty"),
+        (lambda admin: admin.alter_user_scram_credentials({}, mechanism="PLAIN"), "SCRAM-SHA-256"),
+        (lambda admin: admin.alter_user_scram_credentials({}, iterations=1), "iterations"),
+    ],
+)
+def test_a_wrong_argument_is_named(mistake, words):
+    sim = mk.Simulator()
+    sim.broker()
+    with pytest.raises((TypeError, ValueError), match=words) as caught:
+        mistake(sim.admin())
+    assert "s3cret" not in str(caught.value)
+
+
+def test_without_an_authorizer_there_are_no_acls():
+    sim = mk.Simulator()
+    sim.broker()
+    with pytest.raises(mk.KafkaError, match="SECURITY_DISABLED"):
+        sim.admin().create_acls(ACL)
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("acls add --principal User:a --topic t", "--operation, --producer or --consumer"),
+        ("acls add --principal a --topic t --producer", "write User:a"),
+        ("acls remove --principal User:a --topic t --consumer", "needs --topic and --group"),
+        ("acls add --principal User:a --topic t --cluster --producer", "for the cluster"),
+        ("topics list --command-property sasl.pasword=s3cret", "did you mean sasl.password"),
+        ("topics list --command-config missing.properties", "does not exist"),
+    ],
+)
+def test_a_wrong_command_line_is_explained(line, words, call):  # noqa: F811
+    done = call(*line.split(), "-b", "127.0.0.1:0")
+    assert (done.code, done.errors.count("\n")) == (2, 1)
+    assert words in done.errors
+    assert "s3cret" not in done.errors
+
+
+def test_each_client_takes_its_own_keys_from_a_file(tmp_path, capsys):
+    text = "bootstrap.servers=127.0.0.1:1\r\nacks=1\r\nclient.id=a\r\nsasl.pasword=x\r\njava=y\r\n"
+    (file := tmp_path / "client.properties").write_bytes(text.encode("utf-16"))
+    server = Server(None, file, [("client.id", "b")])
+    assert server.configs() == {"bootstrap.servers": "127.0.0.1:1", "client.id": "b"}
+    assert server.configs(ProducerConfig)["acks"] == "1"
+    assert capsys.readouterr().err == (
+        "minikafka: the config sasl.pasword is ignored; did you mean sasl.password?\n"
+    )
+    assert Server("127.0.0.1:2", file).address == "127.0.0.1:2"
+
+
+@pytest.mark.parametrize("command", ["rest", "connect", "watch"])
+def test_a_server_beyond_loopback_needs_credentials(command, call, monkeypatch, tmp_path):  # noqa: F811
+    def stop(*_):
+        raise OSError(0, "the guard has passed")
+
+    monkeypatch.setattr(f"minikafka.cli.{command}.reach", stop)  # so nothing is ever bound
+    monkeypatch.delenv(VARIABLE, raising=False)
+    done = call(command, "--listen", "0.0.0.0:0")
+    assert done.code == 2 and "--credentials FILE" in done.errors
+    (file := tmp_path / "users.txt").write_text("# nobody\n")
+    assert call(command, "--credentials", str(file), "--listen", "0.0.0.0:0").code == 2
+    file.write_text("ann=one\n")
+    assert "passed" in call(command, "--credentials", str(file), "--listen", "0.0.0.0:0").errors
+
+
+def test_metrics_beyond_loopback_need_credentials_only_with_an_authorizer(monkeypatch):
+    def stop(*_):
+        raise OSError("the guard has passed")
+
+    monkeypatch.setattr(metrics, "server_socket", stop)  # so nothing is ever bound
+    monkeypatch.delenv(VARIABLE, raising=False)
+    with pytest.raises(OSError, match="passed"):
+        metrics.serve_metrics(None, mk.Simulator().broker().node, "0.0.0.0", 0)
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    broker = mk.Simulator().broker(authorizer_class_name=authorizer).node
+    with pytest.raises(mk.ConfigError, match=VARIABLE):
+        metrics.serve_metrics(None, broker, "0.0.0.0", 0)
