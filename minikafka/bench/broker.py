@@ -30,6 +30,7 @@ from typing import Any, TypeVar
 
 from minikafka.bench.apart import apart
 from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server
+from minikafka.testing.security import Security
 
 OURS, APACHE, DISK = "minikafka", "apache", "disk"
 Figures = dict[str, float]
@@ -61,6 +62,7 @@ class Plan:
     rounds: int = 6
     size_bytes: int = 200_000_000
     beside_apache: bool = True
+    tls: bool = False
 
     @property
     def step_count(self) -> int:
@@ -79,12 +81,23 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
         servers: dict[str, Server] = {OURS: Minikafka(directory / OURS)}
         if plan.beside_apache:
             servers[APACHE] = ApacheKafka(directory / APACHE, jvm=FAST)
+        security = Security(None, plan.tls, place)
+        addresses = {}
         for server in servers.values():
+            addresses[server] = server.add_listener("SSL") if plan.tls else server.address
+            if plan.tls:
+                configs = security.broker_configs() | {"ssl_client_auth": "none"}
+                server.configs |= {key.replace("_", "."): text for key, text in configs.items()}
             stack.enter_context(server)
+
+        def measure(server: Server, topic: str, size_bytes: int) -> Figures:
+            configs = security.client_configs(None, "confluent-kafka", "")
+            return one_round(server, topic, size_bytes, addresses[server], configs)
+
         once = {name: {"ready_ms": 1000 * s.ready_s} for name, s in servers.items()}
         for name, server in servers.items():
             once[name]["rss_idle_mb"] = server.rss_bytes() / 1e6
-        rounds = take_turns(plan, servers, one_round, directory, advance)
+        rounds = take_turns(plan, servers, measure, directory, advance)
         for name, server in servers.items():
             once[name]["rss_loaded_mb"] = server.rss_bytes() / 1e6
             server.stop()
@@ -113,8 +126,10 @@ def take_turns(
     return {name: figures[1:] for name, figures in rounds.items()}
 
 
-def one_round(server: Server, topic: str, size_bytes: int) -> Figures:
-    """Run the load once against one server."""
+def one_round(
+    server: Server, topic: str, size_bytes: int, address: str = "", security: Mapping[str, str] = {}
+) -> Figures:
+    """Run the load once against one server, by default on its first listener."""
     from confluent_kafka.admin import AdminClient
     from confluent_kafka.cimpl import NewTopic
 
@@ -122,7 +137,7 @@ def one_round(server: Server, topic: str, size_bytes: int) -> Figures:
 
     admin = AdminClient({"bootstrap.servers": server.address, "log_level": 0})
     admin.create_topics([NewTopic(topic, 1, 1)])[topic].result()
-    figures = apart(load.measure, server.address, topic, size_bytes)
+    figures = apart(load.measure, address or server.address, topic, size_bytes, security)
     admin.delete_topics([topic])[topic].result()
     return figures
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import ctypes
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from ctypes import POINTER, byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_void_p
 from typing import Any
 
@@ -215,9 +215,9 @@ def produce_copies(address: str, topic: str, length: int, count: int) -> float:
     return produce(address, topic, b"x" * length, count, LARGE_BATCHES)
 
 
-def consume(address: str, topic: str, count: int) -> float:
+def consume(address: str, topic: str, count: int, security: Mapping[str, str] = {}) -> float:
     """Records per second for reading the last `count` records."""
-    client = Client(CONSUMER, address, topic, LARGE_FETCHES)
+    client = Client(CONSUMER, address, topic, {**LARGE_FETCHES, **security})
     start = client.end_offset() - count
     started = time.perf_counter()
     client.consume(start, count)
@@ -227,11 +227,15 @@ def consume(address: str, topic: str, count: int) -> float:
 
 
 def latencies(
-    address: str, topic: str, rate_per_s: int = RATE_PER_S, count: int | None = None
+    address: str,
+    topic: str,
+    rate_per_s: int = RATE_PER_S,
+    count: int | None = None,
+    security: Mapping[str, str] = {},
 ) -> list[float]:
     """Sorted produce-to-ack latencies in ms, for records sent at a steady rate."""
     taken: list[float] = []
-    configs = {"bootstrap.servers": address, "acks": "all", "linger.ms": 0}
+    configs = {"bootstrap.servers": address, "acks": "all", "linger.ms": 0, **security}
     producer = confluent_kafka.Producer(configs)
     clock = time.perf_counter
 
@@ -258,20 +262,22 @@ def latencies(
     return sorted(taken)
 
 
-def measure(address: str, topic: str, size_bytes: int) -> dict[str, float]:
+def measure(
+    address: str, topic: str, size_bytes: int, security: Mapping[str, str] = {}
+) -> dict[str, float]:
     """Take all measurements in turn. The topic must exist."""
     figures: dict[str, float] = {}
     for length in (100, 1024):
         count = size_bytes // length
         megabyte = 1e6 / length
         figures[f"produce_{length}"] = (
-            produce(address, topic, b"x" * length, count, LARGE_BATCHES) / megabyte
+            produce(address, topic, b"x" * length, count, {**LARGE_BATCHES, **security}) / megabyte
         )
-        figures[f"consume_{length}"] = consume(address, topic, count) / megabyte
+        figures[f"consume_{length}"] = consume(address, topic, count, security) / megabyte
     for name, limit in (("pipelined", "1000000"), ("5", "5"), ("1", "1")):
-        configs = {**SINGLE_RECORDS, "max.in.flight.requests.per.connection": limit}
+        configs = {**SINGLE_RECORDS, **security, "max.in.flight.requests.per.connection": limit}
         figures[f"single_{name}"] = produce(address, topic, b"x" * 100, SINGLES, configs)
-    times = latencies(address, topic)
+    times = latencies(address, topic, security=security)
     figures["ack_p50_ms"] = times[len(times) // 2]
     figures["ack_p99_ms"] = times[len(times) * 99 // 100]
     return figures

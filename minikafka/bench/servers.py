@@ -36,6 +36,7 @@ from typing import ClassVar
 
 from minikafka.admin import Admin, NewTopic
 from minikafka.properties import properties_text
+from minikafka.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
 KAFKA_VERSION = "4.3.1"
@@ -79,6 +80,13 @@ class Server:
     def data(self) -> Path:
         """The directory that holds the partitions."""
         return self.directory / "data"
+
+    def add_listener(self, protocol: str) -> str:
+        """Before the first start, add a listener with this name, and return its address."""
+        address = f"127.0.0.1:{free_port()}"
+        others = self.configs.get("listeners", f"PLAINTEXT://{self.address}")
+        self.configs["listeners"] = f"{others},{protocol}://{address}"
+        return address
 
     def command(self) -> list[str]:
         """The command line of the broker process."""
@@ -174,9 +182,15 @@ class Minikafka(Server):
     def command(self) -> list[str]:
         configs = {"group.initial.rebalance.delay.ms": "0", **self.configs}
         settings = [f"--set={key}={value}" for key, value in configs.items()]
+        if "listeners" in configs:
+            file = self.directory / "server.properties"
+            file.write_text(properties_text(configs), encoding="utf-8")
+            settings = ["--config", str(file)]
+        else:
+            settings += ["--listen", self.address]
         return [
             *(sys.executable, "-m", "minikafka", "broker", "--node-id", "1"),
-            *("--listen", self.address, "--data", str(self.data), *settings),
+            *("--data", str(self.data), *settings),
             *("--log-level", self.log_level),
         ]
 
@@ -214,14 +228,15 @@ class ApacheKafka(Server):
 
     def properties(self) -> str:
         """The contents of the node's server.properties."""
+        listeners = self.configs.get("listeners", f"PLAINTEXT://{self.address}")
+        protocols = [f"{name}:{name}" for name in PROTOCOLS]
         properties = {
             "process.roles": "broker,controller",
             "node.id": "1",
             "controller.quorum.voters": f"1@127.0.0.1:{self.controller_port}",
             "controller.listener.names": "CONTROLLER",
-            "listeners": f"PLAINTEXT://{self.address},CONTROLLER://127.0.0.1:{self.controller_port}",
-            "advertised.listeners": f"PLAINTEXT://{self.address}",
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+            "advertised.listeners": listeners,
+            "listener.security.protocol.map": ",".join(["CONTROLLER:PLAINTEXT", *protocols]),
             "log.dirs": str(self.data),
             # One node cannot keep three replicas of Kafka's internal topics.
             "offsets.topic.replication.factor": "1",
@@ -232,7 +247,9 @@ class ApacheKafka(Server):
             "group.initial.rebalance.delay.ms": "0",  # avoids a 3 s wait for each new group
             **self.configs,
         }
-        return properties_text(properties)
+        if "CONTROLLER://" not in listeners:
+            listeners += f",CONTROLLER://127.0.0.1:{self.controller_port}"
+        return properties_text({**properties, "listeners": listeners})
 
     @property
     def cluster_id(self) -> str:

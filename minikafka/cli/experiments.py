@@ -207,7 +207,8 @@ bench.command_class = LinuxCommand
 @size_mb
 @alone
 @results_file
-def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) -> None:
+@click.option("--tls", is_flag=True, help="Encrypt the load's connections. This needs trustme.")
+def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None, tls: bool) -> None:
     """Compare the broker's speed with Apache Kafka's.
 
     librdkafka generates the load. Disk speed is measured too.
@@ -215,7 +216,7 @@ def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None) -
     require_librdkafka()
     from minikafka.bench import broker
 
-    run_benchmark(broker, broker.Plan(rounds, size_mb * 1_000_000, not alone), file)
+    run_benchmark(broker, broker.Plan(rounds, size_mb * 1_000_000, not alone, tls), file)
 
 
 @bench.command("clients")

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Unavailable, free_port, keep_classes, run_tool
+from minikafka.bench.servers import ApacheKafka, Unavailable, keep_classes, run_tool
 from minikafka.security import scram
 from minikafka.security.config import MECHANISMS, PROTOCOLS, jaas_text
 from minikafka.testing.security import keystore_of
@@ -34,13 +34,11 @@ def pem(tmp_path_factory):
     return SimpleNamespace(**{name: str(folder / f"{name}.pem") for name in blobs})
 
 
-def listener_configs(pem, ports=(0, 0, 0, 0)):
+def listener_configs(pem):
     """The same settings work for Apache Kafka."""
     plain = jaas_text("PLAIN", {f"user_{name}": text for name, text in USERS.items()})
     configs = {
-        "listeners": ",".join(
-            f"{name}://127.0.0.1:{port}" for name, port in zip(PROTOCOLS, ports, strict=True)
-        ),
+        "listeners": ",".join(f"{name}://127.0.0.1:0" for name in PROTOCOLS),
         "ssl.keystore.type": "PEM",
         "ssl.keystore.location": pem.broker,
         "ssl.truststore.type": "PEM",
@@ -98,16 +96,12 @@ SECURE = [
 @pytest.fixture(scope="session")
 def apache(pem, tmp_path_factory):
     """The addresses of an Apache Kafka with the same listeners and users."""
-    ports = [free_port() for _ in PROTOCOLS[1:]]
     server = ApacheKafka(tmp_path_factory.mktemp("apache"))
-    ports.insert(0, int(server.address.rpartition(":")[2]))
-    configs = listener_configs(pem, ports)
-    server.configs |= configs | {
-        "advertised.listeners": configs["listeners"],
-        "listeners": f"{configs['listeners']},CONTROLLER://127.0.0.1:{server.controller_port}",
-        "listener.security.protocol.map": ",".join(
-            ["CONTROLLER:PLAINTEXT", *(f"{name}:{name}" for name in PROTOCOLS)]
-        ),
+    server.configs |= {
+        key: text for key, text in listener_configs(pem).items() if key != "listeners"
+    }
+    found = {"PLAINTEXT": server.address} | {
+        name: server.add_listener(name) for name in PROTOCOLS[1:]
     }
     try:
         keep_classes()
@@ -120,6 +114,6 @@ def apache(pem, tmp_path_factory):
                 *("kafka.admin.ConfigCommand", "--bootstrap-server", server.address, "--alter"),
                 *("--user", "alice", "--add-config", f"{mechanism}=[password={USERS['alice']}]"),
             )
-        yield {name: f"127.0.0.1:{port}" for name, port in zip(PROTOCOLS, ports, strict=True)}
+        yield found
     finally:
         server.kill()
