@@ -218,6 +218,19 @@ def convert(key: ConfigKey, given: object) -> Value:
     raise ConfigError(f"{key.name} = {shown}: must be {KINDS[key.type]}")
 
 
+SECRET_ENDINGS = ("password", "passphrase", "secret", "jaas.config", "keystore.key", "key.pem")
+
+
+def is_secret(name: str) -> bool:
+    """Whether the value of this config must never be shown. The name may have a prefix."""
+    return name.lower().replace("_", ".").endswith(SECRET_ENDINGS)
+
+
+def hidden(name: str, value: str | None) -> str | None:
+    """A config's value for a log or a trace."""
+    return "***" if value and is_secret(name) else value
+
+
 def shown_as(given: object) -> str:
     try:
         return repr(given)
@@ -428,9 +441,9 @@ class Config:
     __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        hidden = {*self.HIDDEN, *(it.snake for it in self.TABLE if it.type is ConfigType.PASSWORD)}
+        secrets = {*self.HIDDEN, *(it.snake for it in self.TABLE if it.type is ConfigType.PASSWORD)}
         changed = [
-            f"{name}={'***' if name in hidden else repr(value)}"
+            f"{name}={'***' if name in secrets else repr(value)}"
             for name, value in vars(self).items()
             if value != self.DEFAULTS[name]
         ]

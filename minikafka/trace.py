@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 
 from minikafka.loggers import EVENTS
 from minikafka.node import Closed, Message, Request, Response
-from minikafka.wire.schema import Struct
+from minikafka.wire.schema import Struct, shown_value
 from minikafka.wire.types import UuidKind, uuid_text
 
 NO_CAUSE = -1
@@ -174,7 +174,7 @@ def plain(value: Any) -> Any:
     if isinstance(value, Struct):
         return {
             field.name: uuid_text(part) if isinstance(field.kind, UuidKind) else plain(part)
-            for field, part in ((field, getattr(value, field.name)) for field in value.FIELDS)
+            for field, part in ((field, shown_value(value, field.name)) for field in value.FIELDS)
         }
     if hasattr(value, "__len__"):
         return f"<{len(value)} bytes>"

@@ -48,6 +48,7 @@ from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.dynamic import LeftOut, left_out_of_topics, stored
 from minikafka.broker.settings.listeners import PROTOCOLS, Endpoint
 from minikafka.broker.storage.identity import BOOTSTRAP, WrongDirectory, identify
+from minikafka.config import hidden
 from minikafka.controller.controller import PRODUCER_ID_BLOCK, Controller, NewTopic
 from minikafka.controller.topics import check_case
 from minikafka.coordinator.coordinator import Coordinator
@@ -706,7 +707,7 @@ class Broker(Node):
                 "config_changed",
                 resource=change.resource_name,
                 config=change.name,
-                value=change.value,
+                value=hidden(change.name, change.value),
             )
 
     def _configure_all(self) -> None:

@@ -18,6 +18,7 @@ from collections.abc import Set
 from typing import Any
 
 from minikafka.config import Config, ConfigError, ListOf, list_, one_of, password, string
+from minikafka.config import is_secret as is_secret
 
 PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
     "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL",
@@ -27,17 +28,10 @@ PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 TLS_VERSIONS = ("TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3")
 
-SECRET_ENDINGS = ("password", "passphrase", "secret", "jaas.config", "keystore.key", "key.pem")
-
 _QUOTED = r'"(?:[^"\\]|\\.)*"' + r"|'(?:[^'\\]|\\.)*'"
 _OPTION = rf"""\s+([^\s="';]+|{_QUOTED})\s*=\s*({_QUOTED}|[^\s="';]+)"""
 _JAAS = rf"(?s)\s*[\w.$]+\s+(?i:required|requisite|sufficient|optional)((?:{_OPTION})*)\s*;\s*"
 _ESCAPES = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
-
-
-def is_secret(name: str) -> bool:
-    """Whether the value of this config must never be shown. The name may have a prefix."""
-    return name.lower().replace("_", ".").endswith(SECRET_ENDINGS)
 
 
 def jaas_options(text: str, name: str = "sasl.jaas.config") -> dict[str, str]:

@@ -26,6 +26,7 @@ from __future__ import annotations
 import struct as struct_module
 from typing import Any, ClassVar, Generic, TypeVar, dataclass_transform
 
+from minikafka.config import hidden
 from minikafka.wire.compiler import (
     Decode,
     Encode,
@@ -81,9 +82,17 @@ class Struct(metaclass=_Declared):
         shown = [
             f"{field.name}={_show(field, value)}"
             for field in self.FIELDS
-            if (value := getattr(self, field.name)) != field.default
+            if (value := shown_value(self, field.name)) != field.default
         ]
         return f"{type(self).__name__}({', '.join(shown)})"
+
+
+def shown_value(struct: Struct, name: str) -> Any:
+    """A field's value, unless it is that of a secret config. Bytes are shown only as a size."""
+    value = getattr(struct, name)
+    if name == "value" and isinstance(value, str):
+        return hidden(getattr(struct, "name", ""), value)
+    return value
 
 
 def _show(field: Field, value: Any) -> str:

@@ -105,7 +105,7 @@ def survives_kills(cluster):
                         producer.send("orders", sent[-1], partition=partition)
                     producer.commit_transaction()
                 while any(
-                    len(it.isr) < 3
+                    len(it.in_sync_replicas) < 3
                     for topic in admin.describe_topics(["orders", "__transaction_state"]).values()
                     for it in topic.partitions
                 ):

@@ -181,18 +181,18 @@ def test_no_secret_is_in_a_log_a_trace_a_repr_or_a_description(pem, caplog):
         broker.node.loggers = Loggers(Level.TRACE)
         address = addresses(broker)["SASL_SSL"]
         with mk.Admin(address, **client) as admin:
-            described = admin.describe_configs(broker=1)
+            described = admin.describe_configs([("broker", "1")])
             with pytest.raises(mk.KafkaError) as refused:
-                admin.alter_configs({"ssl.key.password": "new-secret"}, broker=1)
+                admin.alter_configs({("broker", "1"): {"ssl.key.password": "new-secret"}})
             shown = [
                 repr(described),
                 repr(admin.config),
                 repr(broker.node.config),
                 str(refused.value),
             ]
-        with mk.Admin(address, **client | {"sasl_password": "typo-secret"}) as admin:
-            with pytest.raises(mk.AuthenticationError):
-                admin.list_topics()
+        client["sasl_password"] = "typo-secret"
+        with mk.Admin(address, **client) as admin, pytest.raises(mk.AuthenticationError):
+            admin.list_topics()
     shown += [*broker.trace.lines(), *map(repr, broker.trace), caplog.text]
     shown.append(repr(BrokerConfig.of(configs).of_listener("SASL_SSL")))
     assert "listener.name.sasl_ssl.plain.sasl.jaas.config" in shown[0]

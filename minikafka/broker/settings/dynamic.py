@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.ignored import changeable_keys, update_modes
-from minikafka.config import ConfigError, at_least
+from minikafka.config import ConfigError, at_least, hidden
 from minikafka.log.config import SYNONYMS, LogConfig
 from minikafka.metadata.image import BROKER_RESOURCE, TOPIC_RESOURCE
 
@@ -88,15 +88,16 @@ def layered(
     waiting += [(broker_name, *item) for item in own.items()]
     layers = Layers(static, {}, {}, static)
     while True:
-        refused = []
+        refused, left = [], []
         for resource, name, text in waiting:
             try:
                 layers = _with(layers, resource == broker_name, name, text)
             except ConfigError as error:
-                refused.append(LeftOut(resource, name, text, str(error)))
-        if len(refused) == len(waiting):
+                refused.append(LeftOut(resource, name, hidden(name, text) or "", str(error)))
+                left.append((resource, name, text))
+        if len(left) == len(waiting):
             return layers, refused
-        waiting = [each[:3] for each in refused]
+        waiting = left
 
 
 def _with(layers: Layers, is_per_broker: bool, name: str, text: str) -> Layers:

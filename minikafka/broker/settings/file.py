@@ -22,13 +22,21 @@ from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.described import other_keys, read_lines
 from minikafka.broker.settings.listeners import PLAINTEXT, PROTOCOL_MAP, PROTOCOLS, elements, only
 from minikafka.broker.settings.security import is_for_listener
-from minikafka.config import ConfigError, most_similar, text_of
+from minikafka.config import ConfigError, hidden, most_similar, text_of
 from minikafka.properties import read_properties
-from minikafka.security.config import is_secret
 
 OLDER_NAMES = {"broker.id": "node.id", "log.dir": "log.dirs"}
 
-SECURITY_WORDS = {"ssl", "sasl", "security", "authorizer", "policy", "principal", "delegation"}
+SECURITY_WORDS = {
+    "ssl",
+    "sasl",
+    "security",
+    "authorizer",
+    "policy",
+    "principal",
+    "delegation",
+    "reauth",
+}
 """A setting whose name contains one of these words is a security setting."""
 HARMLESS = {"", "none", "plaintext"}
 """Values that switch a security setting off."""
@@ -125,9 +133,8 @@ def _check_quotes(name: str, value: str) -> None:
     """Raises ConfigError for `log.dirs="/data"`: Java keeps the quotes as part of the path."""
     value = value.strip()
     if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
-        shown = "***" if is_secret(name) else value
         raise ConfigError(
-            f"{name} = {shown}: remove the quotes, which would become part of the value"
+            f"{name} = {hidden(name, value)}: remove the quotes, which would become part of the value"
         )
 
 
