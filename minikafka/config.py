@@ -111,7 +111,7 @@ class OneOf(NamedTuple):
         return value in self.values
 
     def __str__(self) -> str:
-        return "one of " + ", ".join(map(text_of, self.values))
+        return "one of " + ", ".join(text_of(each) or '""' for each in self.values)
 
 
 class ListOf(NamedTuple):

@@ -23,7 +23,7 @@ import tempfile
 import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from statistics import median
 from typing import Any, TypeVar
@@ -62,7 +62,7 @@ class Plan:
     rounds: int = 6
     size_bytes: int = 200_000_000
     beside_apache: bool = True
-    tls: bool = False
+    tls: bool = field(default=False, kw_only=True)
 
     @property
     def step_count(self) -> int:

@@ -216,7 +216,7 @@ def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None, t
     require_librdkafka()
     from minikafka.bench import broker
 
-    run_benchmark(broker, broker.Plan(rounds, size_mb * 1_000_000, not alone, tls), file)
+    run_benchmark(broker, broker.Plan(rounds, size_mb * 1_000_000, not alone, tls=tls), file)
 
 
 @bench.command("clients")

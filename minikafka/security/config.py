@@ -17,7 +17,7 @@ import re
 from collections.abc import Set
 from typing import Any
 
-from minikafka.config import Config, ConfigError, ListOf, list_, one_of, password, string
+from minikafka.config import Config, ConfigError, list_, password, string
 from minikafka.config import is_secret as is_secret
 
 PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
@@ -26,7 +26,6 @@ PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
 """In the order of their numbers in the protocol."""
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
-TLS_VERSIONS = ("TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3")
 
 _QUOTED = r'"(?:[^"\\]|\\.)*"' + r"|'(?:[^'\\]|\\.)*'"
 _OPTION = rf"""\s+([^\s="';]+|{_QUOTED})\s*=\s*({_QUOTED}|[^\s="';]+)"""
@@ -94,14 +93,11 @@ class SslConfig(Config, kind="TLS"):
         "https",
         "With https, a server's certificate must name the host that was connected to. An empty "
         "value turns this check off.",
-        one_of("https", "HTTPS", ""),
     )
     ssl_enabled_protocols: tuple[str, ...] = list_(
-        TLS_VERSIONS[2:], "The TLS versions. Those before 1.2 are never used.", ListOf(TLS_VERSIONS)
+        ("TLSv1.2", "TLSv1.3"), "The TLS versions. Those before 1.2 are never used."
     )
-    ssl_protocol: str = string(
-        "TLSv1.3", "The newest TLS version.", one_of("TLS", *TLS_VERSIONS[2:])
-    )
+    ssl_protocol: str = string("TLSv1.3", "The newest TLS version.")
 
 
 class SecurityConfig(SslConfig, kind="security"):

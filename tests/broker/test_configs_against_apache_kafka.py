@@ -18,6 +18,7 @@ from minikafka.broker.settings import described
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.described import NOT_IN_KAFKA as OUR_OWN
 from minikafka.broker.settings.dynamic import DYNAMIC, ONLY_DYNAMIC
+from minikafka.broker.settings.security import ListenerConfig
 from minikafka.config import ConfigError
 from minikafka.log.config import LogConfig
 from minikafka.wire.messages.create_topics import (
@@ -61,6 +62,9 @@ OURS = {
         ("queued.max.request.bytes", odd): "a request that exceeds the budget is read alone"
         for odd in (" 5 ", "+5", "1", "\uff11\uff12", "3000000")
     },
+    **{("authorizer.class.name", odd): "Kafka fails later, when it loads it" for odd in ODD},
+    **{("sasl.server.max.receive.size", odd): "nobody could log in" for odd in ("-1", "-2", "0")},
+    ("sasl.enabled.mechanisms", "compact,,delete"): "checked only if a listener uses SASL",
 }
 """Where the two differ, and why."""
 
@@ -175,6 +179,9 @@ def test_a_running_broker_takes_what_apache_kafka_takes(
 ) -> None:
     if (name, resource) == ("min.insync.replicas", "1"):
         pytest.xfail("Kafka refuses it while leaders are elected from eligible replicas")
+    if resource and name in ListenerConfig.TABLE:
+        assert name not in DYNAMIC  # Kafka can change some of them; see broker/settings/ignored.py
+        return
     for odd in ODD if name in DYNAMIC else ODD[:3]:
         if (name, odd) not in OURS:
             judge.agree(lambda peer, odd=odd: asked(BROKER, resource, name, odd), 1)  # type: ignore[misc]

@@ -8,6 +8,7 @@ import pytest
 
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.file import likely_mistakes, read_file
+from minikafka.broker.settings.listeners import check_unsecured
 from minikafka.config import ConfigError
 
 COMMON = """
@@ -128,30 +129,37 @@ def test_what_is_said_beside_the_file_is_read_alike_and_is_stronger() -> None:
 @pytest.mark.parametrize(
     "line",
     [
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "ssl.keystore.location=/etc/kafka/keystore.jks",
-        "sasl.enabled.mechanisms=PLAIN",
-        "listener.name.outside.ssl.client.auth=required",
-        "security.inter.broker.protocol=SSL",
+        "ssl.cipher.suites=TLS_AES_256_GCM_SHA384",
+        "sasl.kerberos.service.name=kafka",
+        "listener.name.outside.oauthbearer.sasl.jaas.config=Module required;",
+        "principal.builder.class=Ours",
         "create.topic.policy.class.name=Ours",
     ],
 )
 def test_what_would_protect_is_refused(line: str) -> None:
-    with pytest.raises(ConfigError, match=r"^[a-z.]+: encryption, authentication and auth.* not s"):
+    with pytest.raises(ConfigError, match=r"^[a-z.]+: this security setting is not supported"):
         read_file(line)
 
 
 def test_protection_that_is_off_is_without_effect() -> None:
-    lines = "authorizer.class.name=\nssl.client.auth=none\nsecurity.inter.broker.protocol=PLAINTEXT"
+    lines = "ssl.cipher.suites=\nssl.keymanager.algorithm=SunX509\nconnections.max.reauth.ms=0"
     assert read_file(lines)[0] == {}
     assert len(read_file(lines)[1]) == 3
 
 
+def test_protection_that_no_listener_uses_gets_a_warning() -> None:
+    given, _ = read_file("ssl.client.auth=required\nsasl.enabled.mechanisms=PLAIN")
+    assert list(likely_mistakes(given | {"listeners": "SSL://:1"})) == [
+        "sasl.enabled.mechanisms protects nothing, because no listener uses SASL"
+    ]
+
+
 @pytest.mark.parametrize("protocols", ["PLAINTEXT:SSL", "plaintext:ssl"])
-def test_a_listener_that_would_be_encrypted_is_refused(protocols: str) -> None:
+def test_the_map_decides_the_protocol_of_a_listener(protocols: str) -> None:
     given, _ = read_file(f"listeners=PLAINTEXT://:1\nlistener.security.protocol.map={protocols}")
-    with pytest.raises(ConfigError, match="PLAINTEXT uses SSL; only PLAINTEXT"):
-        BrokerConfig.of(given)
+    assert BrokerConfig.of(given).of_listener("PLAINTEXT").uses_tls
+    with pytest.raises(ConfigError, match="--listen would replace the SSL listener"):
+        check_unsecured(given["listeners"], protocols, "--listen")
 
 
 @pytest.mark.parametrize(

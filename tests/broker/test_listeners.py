@@ -52,8 +52,6 @@ def test_every_listener_has_an_advertised_address() -> None:
         ("PLAINTEXT://a:99999", None, "must be PLAINTEXT://host:port"),
         ("PLAINTEXT://a b:1", None, "must be PLAINTEXT://host:port"),
         ("", None, "listeners must name at least one listener"),
-        ("SSL://a:1", None, "SSL uses SSL; only PLAINTEXT is supported"),
-        ("SECURE://a:1", None, "SECURE uses SASL_SSL; only PLAINTEXT is supported"),
         ("OTHER://a:1", None, "set listener.security.protocol.map=OTHER:PLAINTEXT"),
         ("INSIDE://a:1,inside://b:2", None, "inside is listed twice"),
         ("INSIDE://:9092,OUTSIDE://:9092", None, "two of them have the same address"),

@@ -283,15 +283,15 @@ def test_a_hidden_config_is_shown_where_it_is_set(broker: Conversation) -> None:
 def test_configs_without_effect_are_shown_as_they_were_given(broker: Conversation) -> None:
     threads = one(broker, BROKER, "1", "num.io.threads")
     assert (threads.value, threads.config_source, threads.read_only) == ("8", 5, False)
-    given = {"num.io.threads": "4", "ssl.key.password": "secret"}
+    given = {"num.io.threads": "4", "delegation.token.secret.key": "secret"}
     layers = broker.broker.layers
     broker.broker.layers = layers._replace(static=layers.static.replace(without_effect=given))
     threads = one(broker, BROKER, "1", "num.io.threads")
     assert (threads.value, threads.config_source) == ("4", 4)
     assert synonyms(threads) == [("num.io.threads", "4", 4), ("num.io.threads", "8", 5)]
-    secret = one(broker, BROKER, "1", "ssl.key.password")
+    secret = one(broker, BROKER, "1", "delegation.token.secret.key")
     assert (secret.value, secret.is_sensitive) == (None, True)
-    assert synonyms(secret) == [("ssl.key.password", None, 4)]
+    assert synonyms(secret) == [("delegation.token.secret.key", None, 4)]
 
 
 def test_the_only_dynamic_default_is_the_one_that_kafka_writes(broker: Conversation) -> None:

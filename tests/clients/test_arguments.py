@@ -211,7 +211,7 @@ def test_configs_are_given_as_python_has_them(sim: Simulator) -> None:
         (lambda sim, b: Producer("x:1", partitioner="t"), TypeError, "partitioner must be a func"),
         (lambda sim, b: Producer("x:1", value_serializer="json"), TypeError, "such as str.encode"),
         (lambda sim, b: Producer("x:1", world="x"), TypeError, "world must be a Simulator"),
-        (lambda sim, b: Producer("x:1", security_protocol="SSL"), ConfigError, "of PLAINTEXT"),
+        (lambda sim, b: Producer("x:1", security_protocol="TLS"), ConfigError, "of PLAINTEXT"),
         (lambda sim, b: sim.consumer().subscribe(["t"]), ValueError, "subscribe needs a group: "),
         (lambda sim, b: sim.consumer().commit(), ValueError, "commit needs a group: Consumer"),
         (lambda sim, b: _member(sim).subscribe("t", pattern="t.*"), ValueError, "not both"),

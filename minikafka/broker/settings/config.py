@@ -50,9 +50,6 @@ from minikafka.metadata.controller_config import ControllerConfig
 from minikafka.replica.config import ReplicaConfig
 from minikafka.transaction.config import TransactionConfig
 
-FAILED_AUTHENTICATION_MS = 100
-"""connection.failed.authentication.delay.ms. connections.max.idle.ms must be longer."""
-
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 RACK_SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
@@ -281,10 +278,11 @@ class BrokerConfig(
                     f" {cls.TABLE[name].name}, which is {values[name]}"
                 )
         idle_ms = values["connections_max_idle_ms"]
-        if 0 <= idle_ms <= FAILED_AUTHENTICATION_MS:
+        delay_ms = values["connection_failed_authentication_delay_ms"]
+        if 0 <= idle_ms <= delay_ms:
             raise ConfigError(
                 f"connections.max.idle.ms = {idle_ms}: must be more than"
-                f" {FAILED_AUTHENTICATION_MS}, or negative"
+                f" {delay_ms}, or negative (see connection.failed.authentication.delay.ms)"
             )
         if values["max_connections_per_ip"] == 0 and not values["max_connections_per_ip_overrides"]:
             raise ConfigError(

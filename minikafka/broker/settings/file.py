@@ -118,6 +118,12 @@ def read_arguments(arguments: Mapping[str, Any]) -> tuple[dict[str, object], dic
 
 def likely_mistakes(settings: Mapping[str, str]) -> Iterator[str]:
     """Warnings about values that Kafka accepts, but does not read as their author intended."""
+    protocols = f"{settings.get('listeners', '')} {settings.get(PROTOCOL_MAP, '')}".upper()
+    for name, value in settings.items():
+        for word in ("SSL", "SASL"):
+            is_on = word.lower() in name.split(".") and value.strip().lower() not in HARMLESS
+            if is_on and word not in protocols:
+                yield f"{name} protects nothing, because no listener uses {word}"
     for name, value in settings.items():
         for names, pattern, explanation in MISTAKES:
             if name in names and re.search(pattern, value.strip()):
@@ -133,8 +139,9 @@ def _check_quotes(name: str, value: str) -> None:
     """Raises ConfigError for `log.dirs="/data"`: Java keeps the quotes as part of the path."""
     value = value.strip()
     if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
+        shown = hidden(name, value)
         raise ConfigError(
-            f"{name} = {hidden(name, value)}: remove the quotes, which would become part of the value"
+            f"{name} = {shown}: remove the quotes, which would become part of the value"
         )
 
 
