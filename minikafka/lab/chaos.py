@@ -28,6 +28,7 @@ from minikafka.lab.clerks import Clerks
 from minikafka.lab.faults import CHECK_MS, MIN_ISR, Machines
 from minikafka.lab.invariants import Invariants, Violation, read_batches
 from minikafka.lab.operations import Operator
+from minikafka.lab.secured import SecuredSimulator
 from minikafka.lab.story import (
     CLERK_STEPS,
     CONSUMER_STEPS,
@@ -66,6 +67,7 @@ LONGEST_MS = 900_000
 SETTINGS = (
     "seed", "brokers", "controllers", "kraft.version", "topics", "protocols", "subscription",
     "static", "careless", "burst", "tail.ms", "idle.ms", "clerks", "transaction.version",
+    "security",
 )  # fmt: skip
 SECTIONS = (
     "cluster", "producer", "reader", "classic", "consumer", "clerk",
@@ -92,7 +94,8 @@ class Chaos(Workload):
         """
         count, invented = invent(seed)
         self.faults = invented if faults is None else list(faults)
-        super().__init__(Simulator(seed, trace=False, rules=rules), setup or {})
+        kind = SecuredSimulator if (setup or {}).get("security") == "true" else Simulator
+        super().__init__(kind(seed, trace=False, rules=rules), setup or {})
         self.sim.warns_of_nesting = False  # the operator's steps may overlap
         usual = {
             "min_insync_replicas": MIN_ISR,
@@ -158,6 +161,8 @@ class Chaos(Workload):
         if "clerks" in setup:
             self.admin.create_topics([self.operator.new_topic(each) for each in (REQUESTS, LEDGER)])
             self.clerks.start()
+        if isinstance(sim, SecuredSimulator):
+            sim.invite_guest(self.topics[0])
         self.producers = [self.producer() for _ in range(2)]
         for protocol in setup.get("protocols", "classic,classic").split(","):
             self.read(self.reader(protocol=protocol))

@@ -155,6 +155,8 @@ KAFKA_TIMING_SEED = 2_000
 number, so their stories do not change."""
 TRANSACTION_SEED = 3_000
 """From this seed on, a story also has transactional programs."""
+SECURITY_SEED = 5_000
+"""From this seed on, the cluster has logins and ACLs (secured.py)."""
 CLERK_SETUP = """
     clerks=1|2|2 transaction.version=1|2|2 cluster.transaction.state.log.num.partitions=2
     cluster.transaction.abort.timed.out.transaction.cleanup.interval.ms=500|10000
@@ -300,6 +302,8 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         setup |= _draw(random, CLERK_SETUP)
         setup.pop("cluster.offsets.retention.minutes", None)  # the clerks would start over
         faults += _clerk_faults(random, setup, max(each.at_ms for each in faults))
+    if seed >= SECURITY_SEED:
+        setup["security"] = "true"
     return setup, sorted(faults)
 
 

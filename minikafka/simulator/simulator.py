@@ -460,6 +460,8 @@ class Simulator:
     def _send_copy(self, message: Request, path: Path, at: int, cause: int) -> None:
         channel = Channel(message.channel.client, message.channel.server)
         channel.link = ENDED
+        channel.principal = message.channel.principal  # the proxy has logged in, too
+        channel.is_authenticated = message.channel.is_authenticated
         path.server.channels[channel] = None
         copy = Request(
             channel, message.body, message.version, message.correlation_id, message.client_id

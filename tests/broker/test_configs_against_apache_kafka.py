@@ -64,6 +64,7 @@ OURS = {
     },
     **{("authorizer.class.name", odd): "Kafka fails later, when it loads it" for odd in ODD},
     **{("sasl.server.max.receive.size", odd): "nobody could log in" for odd in ("-1", "-2", "0")},
+    ("ssl.enabled.protocols", "compact,,delete"): "checked only if a listener uses TLS",
     ("sasl.enabled.mechanisms", "compact,,delete"): "checked only if a listener uses SASL",
 }
 """Where the two differ, and why."""

@@ -16,7 +16,13 @@ HUNDRED_SEEDS = "from minikafka.cli.chaos import play\nfor seed in range(100): p
 
 
 @pytest.mark.parametrize(
-    "options", ["--swarm --seeds 0:2000", "--swarm --seeds 3000:4500", "--seeds 0:1000"]
+    "options",
+    [
+        "--swarm --seeds 0:2000",
+        "--swarm --seeds 3000:4500",
+        "--swarm --seeds 5000:5500",
+        "--seeds 0:1000",
+    ],
 )
 def test_all_seeds_pass(options):
     subprocess.run([sys.executable, "-m", "minikafka", "chaos", *options.split()], check=True)
