@@ -46,6 +46,8 @@ def test_surplus_bytes_are_ignored_in_every_api_and_version(server: Server) -> N
                 body.acks = 1  # with 0 there would be no answer
             if key == 24 and version >= 4:  # Apache Kafka never answers one without a transaction
                 body.transactions = [AddPartitionsToTxnTransaction("a")]
+            if key == 29:  # Apache Kafka closes the connection for a filter with the value UNKNOWN
+                body.resource_type_filter = body.operation = body.permission_type = 1
             request = Request(Channel("client", "broker"), body, version, 7, "client")
             frame = joined(encode_request(request))[4:]
             usual, answer = answer_to(server, frame), answer_to(server, frame + SURPLUS)

@@ -1,6 +1,8 @@
 """DescribeAcls: list the ACLs that match a filter.
 
 Versions: 1 to 3. KIPs: KIP-140, KIP-290 (patterns).
+
+Differs: a filter with the value UNKNOWN gets INVALID_REQUEST. Kafka closes the connection.
 """
 
 from __future__ import annotations
