@@ -9,8 +9,8 @@ therefore builds the refusals of all APIs from their schemas (`refusal`).
 
 The controller decides about a forwarded request, with the client's principal (forwarding.py). A
 broker's requests to itself are always allowed. Until a node has read the metadata log, it does not
-know the ACLs, and admits only super users. The nodes' own principals must therefore be super users
-on the controllers. See Kafka's KafkaApis, ControllerApis and AuthHelper.
+know the ACLs, and admits only super users. Controllers must therefore be super users, or they could
+not elect a leader. See Kafka's KafkaApis, ControllerApis and AuthHelper.
 
 Differs: Kafka logs every denial. minikafka logs a repeated denial once a minute, and at most 20
 different ones a minute for each principal.

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 
+import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Unavailable, free_port
 from minikafka.broker.api_table import APIS
 from minikafka.wire.errors import ErrorCode
@@ -19,6 +20,7 @@ from minikafka.wire.messages import REQUESTS
 from .judge import Peer, comparable
 from .permissions import BROKER, CASES, COMMITS, CONTROLLER, FILTER, build, named, topics
 from .secured import AUTHORIZER, acl
+from .talk import batch_of
 
 PATTERN = ["READ GROUP patterns", "DESCRIBE TOPIC t"]
 PERMISSIONS = [*(each for case in CASES for each in case.permissions), PATTERN]
@@ -288,3 +290,35 @@ def test_acls_are_validated_listed_and_deleted_alike(servers):
 
     ours, kafka = (list(run(server)) for server in servers)
     assert ours == kafka
+
+
+def test_the_documented_differences(servers):
+    """minikafka is stricter about another user's fetch session, and about a transactional id."""
+    reader, writer = USERS[("READ TOPIC t",)], USERS[("WRITE TOPIC t",)]
+    data = topics(["t"], partition_data=[{"records": batch_of(b"x")}])
+    produce = build(REQUESTS[0], {"acks": 1, "transactional_id": "x", "topic_data": data}, 9, {})
+    found = []
+    for server in servers:
+        session = server.ask(1, 12, session_epoch=0, topics=topics(["t"], partitions=[{}]))
+        fetch = REQUESTS[1](session_id=session.session_id, session_epoch=1)
+        responses = (
+            server.peer(reader, BROKER).ask(fetch, 12),
+            server.peer(writer, BROKER).ask(produce, 9),
+        )
+        found.append([code for each in responses for _, code in errors(each, server)])
+    assert found == [["FETCH_SESSION_ID_NOT_FOUND", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"], []]
+
+
+def test_our_clients_name_what_either_server_denies(servers):
+    login = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN"}
+    login |= {"sasl_username": USERS[("WRITE TOPIC t",)], "sasl_password": "pw"}
+    for address in [server.addresses[BROKER] for server in servers]:
+        with mk.Producer(address, **login) as producer:
+            producer.send("t", b"x").result()
+            with pytest.raises(mk.KafkaError, match="TOPIC_AUTHORIZATION_FAILED: topic u"):
+                producer.send("u", b"x").result()
+        for protocol in "classic", "consumer":
+            with mk.Consumer(address, group_id="g", group_protocol=protocol, **login) as consumer:
+                consumer.subscribe(["t"])
+                with pytest.raises(mk.KafkaError, match=r"GROUP_AUTHORIZATION_FAILED: .* group g"):
+                    consumer.poll(30_000)

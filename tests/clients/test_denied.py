@@ -180,3 +180,13 @@ def test_a_pattern_matches_only_the_topics_that_the_consumer_may_see(shop, proto
     consumer.subscribe(pattern="o.*")
     assert [record.value for record in consumer.poll(20_000)] == [b"tea"]
     assert list(consumer.assignment()) == [ORDERS]
+
+
+def test_the_coordinator_matches_a_pattern_again_when_the_acls_change(shop):
+    consumer = shop.consumer("consumer")
+    consumer.subscribe(pattern=mk.SubscriptionPattern("o.*"))
+    consumer.poll(20_000)
+    assert len(consumer.assignment()) == 2
+    shop.deny("DESCRIBE TOPIC other")
+    consumer.poll(20_000)
+    assert list(consumer.assignment()) == [ORDERS]

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from functools import partial
 from itertools import islice
 from pathlib import Path
+from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from minikafka.bench.siege import besiege
 from minikafka.broker.broker import HANDLERS
+from minikafka.broker.settings.config import AUTHORIZER, BrokerConfig
 from minikafka.lab import fuzz
 from minikafka.launch.serve import local_broker
+from minikafka.security.authorizer import Authorizer
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 """What was once found; the names say how it was made."""
@@ -38,13 +43,21 @@ def test_the_same_seed_gives_the_same_cases_in_another_process() -> None:
 
 
 def test_every_way_of_mangling_and_every_api_comes() -> None:
-    row = list(islice(fuzz.cases(1), 20_000))
+    row = list(islice(fuzz.cases(1), 30_000))
     assert {case.how for case in row} == {"valid", *(each.__name__ for each in fuzz.MANGLERS)}
     assert len({case.api for case in row}) == len(fuzz.API_KEYS)
 
 
 def test_nothing_unexpected_comes_of_many_cases() -> None:
     assert fuzz.find(seed=5, count=20_000) == []
+
+
+def test_nothing_unexpected_comes_of_denials(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Any part of any request may be denied, and the response can still be encoded."""
+    random, secured = Random(3), partial(BrokerConfig.of, authorizer_class_name=AUTHORIZER)
+    monkeypatch.setattr(fuzz, "BrokerConfig", SimpleNamespace(of=secured))
+    monkeypatch.setattr(Authorizer, "allows", lambda *question: random.random() < 0.6)
+    assert fuzz.find(seed=6, count=10_000) == []
 
 
 def test_what_nobody_expects_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
