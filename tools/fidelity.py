@@ -3,8 +3,8 @@
     python tools/fidelity.py            writes FIDELITY.md
     python tools/fidelity.py --check    exit code 1 if FIDELITY.md is out of date
 
-The differences are the source lines that begin with `Not done:`. The tests are those that run
-Apache Kafka, its tools or third-party clients.
+The differences are the source lines that begin with `Not done:` or `Differs:`. The tests are those
+that run Apache Kafka, its tools or third-party clients.
 """
 
 from __future__ import annotations
@@ -20,25 +20,28 @@ from minikafka.broker.api_table import APIS
 ROOT = Path(__file__).parent.parent
 MESSAGES = ROOT / "minikafka/wire/messages"
 PAGE = ROOT / "FIDELITY.md"
-FOLDERS = {
-    "producer": "Producer",
-    "consumer": "Consumer",
-    "client": "All clients",
-    "record": "Records",
-    "wire": "Protocol",
-    "broker": "Broker",
-    "group": "Groups",
-    "log": "Log",
-    "replica": "Replication",
-    "quorum": "Quorum and controller",
-    "runtime": "Runtime",
-    "admin": "Admin",
-    "streams": "Streams",
-    "connect": "Connect",
-    "web": "HTTP servers",
-    "": "Other modules",
+PARTS = {
+    "Clients": "producer consumer client admin",
+    "Records and protocol": "record wire",
+    "Broker": "broker",
+    "Log": "log disk",
+    "Replication": "replica",
+    "Quorum and controller": "raft metadata controller",
+    "Groups and transactions": "coordinator group transaction",
+    "Security": "security",
+    "Streams": "streams",
+    "Connect": "connect",
+    "HTTP servers": "web",
+    "Running a node": "runtime launch rules .",
 }
-JUDGES = ("tests/interop/test_*.py", "tests/*/test_*against_apache_kafka.py")
+"""The folders of each section; "." stands for the top-level modules."""
+NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli"}
+JUDGES = (
+    "tests/interop/test_*.py",
+    "tests/*/test_*against_apache_kafka.py",
+    "tests/security/test_logins.py",
+    "tests/security/test_other_clients.py",
+)
 TITLE = re.compile(r"(\w+) \((\d+)\): (.*)\n")
 NOT_DONE = re.compile(
     r"(Not done|Differs): (.*?)(?=\s(?:Not done|Differs): |\n\s*\n|\Z)", re.DOTALL
@@ -49,18 +52,23 @@ HEAD = """# Differences from Apache Kafka
 `make fidelity` writes this page from the code. Whatever is not listed here is meant to work as in
 Apache Kafka 4.3.
 
-## What is missing or simpler
+The largest differences:
 
-| part | file | difference |
-|---|---|---|
+- There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
+  delegation tokens.
+- A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
+- A broker whose process has ended is replaced at once, not after 9 s.
+- Connect and Streams are Python libraries. They do not run Java's connectors or programs.
+
+Below, *Not done* marks what is missing or simpler, and *Differs* marks other behaviour.
 """
 
 
-def modules(folder: str) -> Iterator[Path]:
-    base = ROOT / "minikafka" / folder
-    for path in sorted(base.glob("**/*.py") if folder else base.glob("*.py")):
-        if path.name not in ("__main__.py", "__init__.py"):
-            yield path
+def modules() -> Iterator[tuple[str, Path]]:
+    """All modules with their top folders."""
+    package = ROOT / "minikafka"
+    for path in sorted(package.rglob("*.py")):
+        yield path.relative_to(package).parts[0] if path.parent != package else ".", path
 
 
 def docstring(path: Path) -> str:
@@ -107,14 +115,21 @@ def first_sentence(path: Path) -> str:
 
 
 def differences() -> Iterator[str]:
-    """A table row for each file that leaves something out."""
-    for folder, part in FOLDERS.items():
-        for path in modules(folder):
+    """A section for each part, with a table row for each file that differs."""
+    unknown = {folder for folder, _ in modules()} - {
+        *" ".join(PARTS.values()).split(),
+        *NOT_IN_KAFKA,
+    }
+    assert not unknown, f"add {unknown} to PARTS or to NOT_IN_KAFKA"
+    for part, folders in PARTS.items():
+        yield f"## {part}\n\n| file | difference |\n|---|---|"
+        for folder, path in modules():
+            if folder not in folders.split() or path.parent.name == "apis":
+                continue
             text = docstring(path)
-            missing = gaps(text)
-            if missing and not TITLE.match(text) and path.parent.name != "apis":
-                name = path.relative_to(ROOT / "minikafka").as_posix()
-                yield f"| {part} | `{name}` | {missing} |"
+            if (missing := gaps(text)) and not TITLE.match(text):
+                yield f"| `{path.relative_to(ROOT / 'minikafka').as_posix()}` | {missing} |"
+        yield ""
 
 
 def one_line(text: str) -> str:
@@ -129,8 +144,9 @@ def comparisons() -> Iterator[str]:
 
 def page() -> str:
     parts = [
-        HEAD + "\n".join(differences()),
-        "\n## APIs\n\n| key | API | purpose | versions | handled by | KIPs | difference |",
+        HEAD,
+        *differences(),
+        "## APIs\n\n| key | API | purpose | versions | handled by | KIPs | difference |",
         "|---|---|---|---|---|---|---|",
         *apis(),
         "\n## Tests with Apache Kafka and other clients\n\n| file | what it compares |",

@@ -14,6 +14,10 @@ It leads until that is committed, without counting itself, and then resigns.
 
 With kraft.version 0, the voters are in every node's config, and cannot change. `upgrade` writes
 them to the log, with the directory ids from their fetches. After that, they can change.
+
+Differs: when kraft.version is raised, Kafka's voters report their directory ids to the leader;
+here, the leader takes them from their fetches. It does not ask whether they support version 1,
+because every release that can be a voter does.
 """
 
 from __future__ import annotations
@@ -61,12 +65,7 @@ class Reconfiguration:
         self._change: Change | None = None
 
     def upgrade(self, now: int) -> None:
-        """Raise kraft.version from 0 to 1. Raises KafkaError if a voter has not fetched yet.
-
-        Differs: Kafka's voters report their directory id to a new leader; here, the leader takes it
-        from their fetches. It does not ask whether they support version 1, because every release
-        that can be a voter does.
-        """
+        """Raise kraft.version from 0 to 1. Raises KafkaError if a voter has not fetched yet."""
         raft, voters = self.raft, [self.raft.me]
         for voter in raft.voters.others(raft.me.node_id):
             directory_id = self.leader.followers.directory_of(voter)
