@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from minikafka.properties import properties_text
+from minikafka.security.config import is_secret
 
 HOST = "127.0.0.1"
 DEFAULT_REPLICAS = 3
@@ -18,16 +19,22 @@ def properties(
     quorum: Mapping[int, int],
     data: Path,
     configs: Mapping[str, str],
+    host: str = HOST,
+    inside: Mapping[int, int] = {},
+    security: Mapping[str, str] = {},
 ) -> str:
     """The server.properties for one node. `configs` override the defaults.
 
-    `ports` maps brokers to their ports, and `quorum` maps controllers to theirs. Raises
-    ValueError if `configs` names a config that places the node in its cluster.
+    `ports` maps brokers to their ports at `host`, and `quorum` maps controllers to theirs. A class
+    has `security` configs, and its brokers use the ports `inside` for each other (classroom.py).
+    Raises ValueError if `configs` names a config that secures the node or places it in its cluster.
     """
     roles, listeners = [], []
     if node in ports:
         roles.append("broker")
-        listeners.append(f"PLAINTEXT://{HOST}:{ports[node]}")
+        listeners.append(f"{'SASL_' if security else ''}PLAINTEXT://{host}:{ports[node]}")
+    if node in inside:
+        listeners.append(f"INTERNAL://{HOST}:{inside[node]}")
     if node in quorum:
         roles.append("controller")
         listeners.append(f"CONTROLLER://{HOST}:{quorum[node]}")
@@ -45,9 +52,8 @@ def properties(
         "transaction.state.log.min.isr": max(1, replicas - 1),
         "min.insync.replicas": max(1, replicas - 1),
     }
-    for name in list(given)[:6]:
+    for name in [*list(given)[:6], *security]:
         if name in configs:
-            raise ValueError(
-                f"{name} = {configs[name]}: `minikafka cluster` sets this config itself"
-            )
-    return properties_text({**given, **configs})
+            value = "…" if is_secret(name) else configs[name]
+            raise ValueError(f"{name} = {value}: `minikafka cluster` sets this config itself")
+    return properties_text({**given, **security, **configs})
