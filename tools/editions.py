@@ -3,11 +3,12 @@
     notebooks/src/index.py                     ─►  notebooks/index.ipynb
     notebooks/src/index.py + index.ko.toml     ─►  notebooks/index.ko.ipynb
 
-A translation has up to three tables:
+A translation has up to four tables:
 
     [cells]      3f2a91c4 = "…"          each Markdown cell, by the checksum of its English text
     [phrases]    "How many?" = "…"       questions, titles and comments within code cells
     [chapters]   01 = ["title", "…"]     entries for the list of chapters on the contents page
+    [parts]      11 = "…"                the headings in that list
 
 When an English cell changes, its checksum changes, and the build fails until the translation is
 updated. To translate another chapter, create an empty file: the build lists the missing cells.
@@ -26,7 +27,7 @@ from typing import Any
 import jupytext
 from nbformat import NotebookNode
 
-from minikafka.lab.course import CHAPTERS
+from minikafka.lab.course import CHAPTERS, PARTS
 
 ENGLISH = "en"
 
@@ -70,12 +71,14 @@ class Edition:
                 if cell.source.endswith("\ncontents()"):
                     del cell["outputs"], cell["execution_count"]
                     cell.cell_type = "markdown"
-                    cell.source = self._contents(tables.get("chapters", {}))
+                    cell.source = self._contents(tables.get("chapters", {}), tables.get("parts", {}))
         return notebook
 
-    def _contents(self, translated: dict[str, list[str]]) -> str:
+    def _contents(self, translated: dict[str, list[str]], parts: dict[str, str]) -> str:
         entries = []
         for chapter in CHAPTERS:
+            if chapter.number in PARTS:
+                entries.append(f"### {(PARTS | parts)[chapter.number]}")
             title, about = translated.get(chapter.number, (chapter.title, chapter.about))
             file = f"{self.sibling(chapter.file).name}.ipynb"
             entries.append(f"**[{chapter.number} · {title}]({file})**  \n{about}")

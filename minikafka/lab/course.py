@@ -158,7 +158,18 @@ CHAPTERS = [
         "and malformed requests.",
         "throttle a client, say what is lost in a crash, and read a broker’s log messages.",
     ),
+    Chapter(
+        "21",
+        "21_who_may_do_what.ipynb",
+        "Who may do what",
+        "You find a password on the wire. SCRAM hides it, TLS hides the records too, and ACLs "
+        "limit each user.",
+        "say what an eavesdropper learns, and give a user just the permissions that a task needs.",
+    ),
 ]
+
+PARTS = {"00": "The course: 00 to 10", "11": "Going further"}
+"""The headings in the table of contents, by the number of their first chapter."""
 
 
 class _Contents:
@@ -168,7 +179,9 @@ class _Contents:
         return f"Contents({len(CHAPTERS)} chapters)"
 
     def _repr_markdown_(self) -> str:
+        headings = {number: f"### {text}\n\n" for number, text in PARTS.items()}
         return "\n\n".join(
+            f"{headings.get(chapter.number, '')}"
             f"**[{chapter.number} · {chapter.title}]({chapter.file})**  \n{chapter.about}  \n"
             f"*Afterwards you can* {chapter.skills}"
             for chapter in CHAPTERS

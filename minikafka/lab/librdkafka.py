@@ -1,4 +1,4 @@
-"""Lets a chapter continue without confluent-kafka, which has no wheel for some laptops."""
+"""Lets a chapter continue without confluent-kafka or trustme, which some laptops cannot install."""
 
 from __future__ import annotations
 
@@ -20,10 +20,19 @@ _RECORDED = (
 
 def has_librdkafka(otherwise: str = "It is skipped.") -> bool:
     """Whether confluent-kafka can be imported. If it cannot, this tells the reader."""
+    return _has("confluent-kafka", otherwise)
+
+
+def has_trustme() -> bool:
+    """The same for trustme, which makes certificates."""
+    return _has("trustme", "It is skipped.")
+
+
+def _has(package: str, otherwise: str) -> bool:
     try:
-        import_module("confluent_kafka")
+        import_module(package.replace("-", "_"))
     except ImportError:
-        print(f"This cell needs confluent-kafka, which is not installed. {otherwise}")
+        print(f"This cell needs {package}, which is not installed. {otherwise}")
         return False
     return True
 

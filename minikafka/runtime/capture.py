@@ -66,6 +66,7 @@ class Capture:
         self._server_socket = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self._server_socket.getsockname()[1]}"
         self.frames: list[Captured] = []
+        self.carried = bytearray()  # all bytes in both directions; with TLS, there are no frames
         self._target: tuple[str, int] | None = None
         self._lock = threading.Lock()
         self._sockets: set[socket.socket] = set()
@@ -135,6 +136,7 @@ class Capture:
         rest = bytearray()
         with suppress(OSError):
             while data := source.recv(PIECE_BYTES):
+                self.carried.extend(data)
                 rest += data
                 for frame in _frames(rest):
                     self._keep(frame, pending, is_answer)

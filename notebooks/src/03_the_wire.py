@@ -509,9 +509,8 @@ check("03.3", zigzag)
 #   (`socket.request.max.bytes`). Our buffer grows as the bytes arrive.
 # - **Text.** Kafka decodes a name with invalid UTF-8 as best it can. Our broker closes the
 #   connection.
-# - **Encryption and authentication.** Production clusters usually use TLS, and a client must
-#   identify itself (SASL) before it can send other requests.
-# - **Authorisation.** A production broker rejects requests that a user is not allowed to make.
+# - **Security is off by default in both.** Production clusters usually encrypt these bytes, require
+#   a login, and check each request against the user's permissions. Chapter 21 turns all that on.
 #
 # ## Summary
 #

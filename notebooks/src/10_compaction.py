@@ -336,4 +336,7 @@ check("10.3", configs)
 # enough of their data is dirty. A tombstone deletes a key, and consumers have `delete.retention.ms`
 # to read it.
 #
+# **That was the last chapter of the course.** The others go further, and you can choose among them
+# on the [contents page](index.ipynb).
+#
 # **Next:** [11 · The laboratory: search, measure, and rerun old bugs](11_the_laboratory.ipynb)

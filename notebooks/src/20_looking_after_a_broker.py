@@ -168,7 +168,7 @@ SpaceTime(
 # client has to wait too, because the broker does not read its requests.
 #
 # This quota applies per broker and per client id, and a client can choose any id. To enforce a
-# limit, you need authenticated users.
+# limit, you need authenticated users (chapter 21).
 
 # %% [markdown]
 # ## The power fails
@@ -537,4 +537,4 @@ check("20.4", mended)
 # frame closes only its own connection. Alarms show a failure that has happened, and a rehearsal
 # shows what the next one would do.
 #
-# **That was the last chapter.** [Contents and your progress](index.ipynb)
+# **Next:** [21 · Who may do what](21_who_may_do_what.ipynb)

@@ -34,10 +34,13 @@ Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=4_000, view="plain"
 #
 # ## The chapters
 #
-# If you are new to Kafka, begin with 00. Chapters 01 to 05 follow a record through one broker.
-# Chapters 06 to 08 explain the cluster above: replication, elections and failover. Chapter 09
-# covers consumer groups, chapter 10 log compaction, and chapter 12 transactions. Each chapter runs
-# on its own.
+# **Chapters 00 to 10 are the course.** Begin with 00, and read them in order. Chapters 01 to 05
+# follow a record through one broker. Chapters 06 to 08 explain the cluster above: replication,
+# elections and failover. Chapter 09 covers consumer groups, and chapter 10 log compaction.
+#
+# **The other chapters go further.** Choose those that you need: 11 is for your own experiments, 12
+# to 14 are for building applications, and 20 and 21 are for running a cluster. Each chapter runs on
+# its own.
 
 # %%
 from minikafka.lab import contents

@@ -1,6 +1,7 @@
 """Replacements for Python features that are unavailable in a browser.
 
 sockets, other Kafka clients    raise NeedsSockets, so that the page can skip the cell
+hashlib.pbkdf2_hmac             a Python version, because Pyodide has no OpenSSL
 quickjs                         the browser's own JavaScript engine
 IPython                         the few names that ipywidgets and the chapters import; the
                                 real package would add seconds to every start
@@ -9,6 +10,8 @@ installed packages              are downloaded on their first import
 
 from __future__ import annotations
 
+import hashlib
+import hmac
 import importlib
 import json
 import socket
@@ -18,7 +21,7 @@ from functools import partial
 from types import ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
-SOCKET_MODULES = {"aiokafka", "confluent_kafka", "kafka"}
+SOCKET_MODULES = {"aiokafka", "confluent_kafka", "kafka", "trustme"}
 SOCKET_MODULES |= {"minikafka.launch.serve", "minikafka.launch.running"}
 
 
@@ -34,6 +37,7 @@ def install(
     # Pyodide would open a WebSocket instead, which no Kafka broker accepts.
     socket.socket.__init__ = _refuse  # type: ignore[method-assign]
     socket.socketpair = socket.getaddrinfo = _refuse
+    vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2_hmac)
     _add_module("quickjs", Context=partial(_Context, run_js))
     _add_module("IPython", get_ipython=lambda: None)
     _add_module("IPython.core.interactiveshell", InteractiveShell=None)
@@ -43,6 +47,15 @@ def install(
         Markdown=lambda data: SimpleNamespace(_repr_markdown_=lambda: data),
         SVG=lambda data: SimpleNamespace(_repr_svg_=lambda: data),
     )
+
+
+def pbkdf2_hmac(name: str, password: bytes, salt: bytes, iterations: int) -> bytes:
+    """The first block of PBKDF2 (RFC 8018, 5.2), which is all that SCRAM needs."""
+    block, total = salt + b"\0\0\0\1", 0
+    for _ in range(iterations):
+        block = hmac.digest(password, block, name)
+        total ^= int.from_bytes(block)
+    return total.to_bytes(len(block))
 
 
 def _refuse(*_: object, **__: object) -> NoReturn:

@@ -36,6 +36,7 @@ from minikafka.lab.exercises import (
     chapter_13,
     chapter_14,
     chapter_20,
+    chapter_21,
 )
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
 from minikafka.simulator.budget import OverBudget, budget
@@ -57,6 +58,7 @@ EXERCISES: dict[str, Judge] = {
     **chapter_13.EXERCISES,
     **chapter_14.EXERCISES,
     **chapter_20.EXERCISES,
+    **chapter_21.EXERCISES,
 }
 
 

@@ -1,0 +1,480 @@
+# ---
+# jupyter:
+#   jupytext:
+#     text_representation:
+#       extension: .py
+#       format_name: percent
+#   kernelspec:
+#     display_name: Python 3 (ipykernel)
+#     language: python
+#     name: python3
+# ---
+
+# %% [markdown]
+# # 21 · Who may do what
+#
+# So far, every client that could reach a broker could read everything and delete everything. In
+# this chapter, a broker asks who you are, keeps the conversation private, and refuses what you are
+# not allowed to do. These are three separate mechanisms.
+#
+# **After this chapter you can**
+#
+# - find a password in the bytes of a login,
+# - say what SCRAM hides from an eavesdropper, and what it does not,
+# - say what TLS adds, and why a client checks the broker's name,
+# - give a user the permissions that a task needs, and no others.
+#
+# | question | term | mechanism | in Python |
+# |---|---|---|---|
+# | Who are you? | authentication | SASL: PLAIN or SCRAM | `sasl_mechanism` |
+# | Who can listen? | encryption | TLS, which Kafka calls SSL | `security_protocol` |
+# | What may you do? | authorization | access control lists (ACLs) | `Admin.create_acls` |
+#
+# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
+# choose **Run ▸ Run All Above Selected Cell** first.
+
+# %% [markdown]
+# ## A password on the wire
+#
+# A broker's *listener* is a port with a protocol. With `SASL_PLAINTEXT`, each connection begins
+# with a login. SASL is the frame for that login, and the *mechanism* says how it works. The
+# simplest mechanism is PLAIN. Its users and their passwords are in the broker's config.
+
+# %%
+import minikafka as mk
+from minikafka.lab import predict, reveal, show_rule
+
+USERS = 'PlainLoginModule required user_root="f7kq-29xm" user_alice="green-tea" user_bob="mocha";'
+SECURED = {
+    "listeners": "SASL_PLAINTEXT://:9092",
+    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config": USERS,
+}
+
+
+def login(user: str, password: str, mechanism: str = "PLAIN") -> dict[str, str]:
+    """The configs with which a client logs in."""
+    return {
+        "security_protocol": "SASL_PLAINTEXT",
+        "sasl_mechanism": mechanism,
+        "sasl_username": user,
+        "sasl_password": password,
+    }
+
+
+sim = mk.Simulator(seed=21)
+sim.broker(**SECURED)
+root = sim.admin(**login("root", "f7kq-29xm"))
+root.create_topics([mk.NewTopic("orders")])
+
+# %% [markdown]
+# A wrong password fails at once. The client does not retry, because that would not help.
+
+# %%
+try:
+    sim.admin(**login("alice", "black-tea")).list_topics()
+except mk.AuthenticationError as error:
+    print(error)
+
+# %% [markdown]
+# Now alice uses the right password, and sends an order. We play an *eavesdropper*: somebody on the
+# same network, who sees every byte that she sends.
+
+# %%
+predict(
+    "21.plain",
+    "In which form does alice's password cross the network?",
+    ["as she typed it", "as a hash", "encrypted"],
+)
+
+# %%
+from minikafka.wire.connection import encode_request
+from minikafka.wire.types import joined
+
+
+def requests(client: str) -> list:
+    """All requests that a client has sent."""
+    return [event.what for event in sim.trace.of("sent") if event.node == client]
+
+
+def overheard(client: str) -> bytes:
+    """The bytes of these requests."""
+    return b"".join(joined(encode_request(request)) for request in requests(client))
+
+
+till = sim.producer(client_id="till", **login("alice", "green-tea"))
+till.send("orders", b"two teas").result()
+reveal("21.plain", "as she typed it" if b"green-tea" in overheard("till") else "hidden")
+
+# %% [markdown]
+# <details><summary>The answer, and why</summary>
+#
+# As she typed it. PLAIN sends a zero byte, the user's name, another zero byte, and the password.
+# **It is safe only inside an encrypted connection.**
+# </details>
+#
+# The client asks for the versions, names its mechanism, and logs in. Only then does the broker
+# accept other requests.
+
+# %% jupyter={"outputs_hidden": true}
+[request.body.NAME for request in requests("till")][:4]
+
+# %% [markdown]
+# Here is the third request. Point at `auth_bytes`, and read the letters of its bytes.
+
+# %% jupyter={"outputs_hidden": true}
+from minikafka.viz import WireExplorer
+
+WireExplorer(
+    requests("till")[2],
+    title="Where is the password?",
+    settings="`sasl.mechanism` = PLAIN",
+    caption="seed 21",
+)
+
+# %% [markdown]
+# A password must not end up in a log, so a printed request shows only the size of this field. That
+# does not change what is sent.
+
+# %% jupyter={"outputs_hidden": true}
+requests("till")[2].body
+
+# %% [markdown]
+# ## SCRAM: prove it, but do not say it
+#
+# With SCRAM, the client proves that it knows the password, and does not send it. The broker keeps
+# only keys that are derived from the password. They are in the metadata log, so you can add a user
+# while the cluster runs. We give alice the same password for SCRAM, and she orders again.
+
+# %%
+predict(
+    "21.scram",
+    "What does the eavesdropper find in her bytes now?",
+    ["nothing", "the password", "the order", "the password and the order"],
+)
+
+# %%
+root.alter_user_scram_credentials({"alice": "green-tea"})
+bar = sim.producer(client_id="bar", **login("alice", "green-tea", "SCRAM-SHA-256"))
+bar.send("orders", b"one espresso").result()
+secrets = {"the password": b"green-tea", "the order": b"one espresso"}
+found = [name for name, text in secrets.items() if text in overheard("bar")]
+reveal("21.scram", " and ".join(found) or "nothing")
+
+# %% [markdown]
+# <details><summary>The answer, and why</summary>
+#
+# The order. **SCRAM protects the login, and nothing after it.** Records travel as they did in
+# chapter 03.
+# </details>
+#
+# The login has four messages:
+
+# %%
+channel = requests("bar")[0].channel
+sent = [event.what for event in sim.trace.of("sent") if event.what.channel is channel]
+talk = [each for each in sent if hasattr(each.body, "auth_bytes")]
+hello, challenge, proof, signature = (bytes(each.body.auth_bytes) for each in talk)
+for speaker, message in zip(["alice", "broker"] * 2, [hello, challenge, proof, signature]):
+    print(f"{speaker:>6}:", message.decode().replace(",", ",\n        ").replace("\n        ,", ","))
+
+# %% [markdown]
+# 1. alice sends her name (`n`) and a *nonce* (`r`): a random value that she uses only once.
+# 2. The broker extends the nonce. It adds her *salt* (`s`), and the number of times that the
+#    password is hashed with the salt (`i`).
+# 3. alice sends a *proof* (`p`), which depends on the password and on both nonces. The next login
+#    has other nonces, so a recorded proof is useless.
+# 4. The broker sends a signature (`v`). It proves that the broker has her keys.
+#
+# This is the request with the proof. It has the same field as before, but no password.
+
+# %%
+WireExplorer(
+    talk[2],
+    title="What does SCRAM send instead?",
+    settings="`sasl.mechanism` = SCRAM-SHA-256",
+    caption="seed 21",
+)
+
+# %% [markdown]
+# That is not enough for a weak password. The eavesdropper has seen everything else that went into
+# the proof, and can compute the proof for a *guess*.
+
+# %%
+predict(
+    "21.guess",
+    "The eavesdropper tries four passwords in this way. How many failed logins does the broker see?",
+    ["0", "3", "4"],
+)
+
+# %%
+from minikafka.security import scram
+
+
+def fits(guess: str) -> bool:
+    """Whether this password gives the proof that we have overheard."""
+    client = scram.client("SCRAM-SHA-256", "alice", guess, nonce=hello.decode().split(",r=")[1])
+    next(client)
+    return client.send(challenge) == proof
+
+
+before = len(sim.trace.of("authentication_failed"))
+guesses = {guess: fits(guess) for guess in ["123456", "alice", "black-tea", "green-tea"]}
+reveal("21.guess", str(len(sim.trace.of("authentication_failed")) - before))
+
+# %% [markdown]
+# <details><summary>The answer, and why</summary>
+#
+# None. The guesses never reach the broker, so it can neither notice nor limit them. Hashing 4,096
+# times makes each guess slower, but **only a long random password makes guessing hopeless.**
+# </details>
+
+# %% jupyter={"outputs_hidden": true}
+guesses
+
+# %% [markdown]
+# ## TLS: nobody else can listen
+#
+# TLS encrypts the whole connection, and detects changed bytes. A `SASL_SSL` listener does the login
+# inside it. The broker needs a *certificate*: a statement that a key belongs to a host name, signed
+# by an *authority* that the client trusts. Here, the package trustme plays the authority.
+#
+# The simulator has no TLS, so this function starts a real broker. `Capture` from chapter 03 sits
+# between the client and the broker, and keeps every byte.
+
+
+# %%
+def order_with_tls(certified_host: str) -> bytes:
+    """Send an order with PLAIN inside TLS. Returns the bytes that crossed the network."""
+    import trustme
+
+    authority = trustme.CA()
+    certificate = authority.issue_cert(certified_host)
+    with mk.Capture() as capture:
+        configs = {
+            "listeners": "SASL_SSL://127.0.0.1:0",
+            "advertised.listeners": f"SASL_SSL://{capture.address}",
+            "sasl.enabled.mechanisms": "PLAIN",
+            "listener.name.sasl_ssl.plain.sasl.jaas.config": USERS,
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.key": certificate.private_key_pem.bytes().decode(),
+            "ssl.keystore.certificate.chain": certificate.cert_chain_pems[0].bytes().decode(),
+        }
+        alice = login("alice", "green-tea") | {"security_protocol": "SASL_SSL"}
+        alice["ssl_truststore_certificates"] = authority.cert_pem.bytes().decode()
+        with mk.local_broker(**configs) as broker:
+            capture.forward_to(broker.address)
+            with mk.Producer(capture.address, **alice) as producer:
+                producer.send("orders", b"two teas").result()
+    return bytes(capture.carried)
+
+
+# %%
+import logging
+
+from minikafka.lab.librdkafka import has_trustme
+
+logging.disable(logging.WARNING)  # the refused connection below would trigger warnings
+if has_trustme():
+    carried = order_with_tls("127.0.0.1")
+    print("the first bytes:", carried[:3].hex(" "))
+    for word in (b"alice", b"green-tea", b"orders", b"two teas"):
+        print(f"{word.decode()}: {'readable' if word in carried else 'not found'}")
+
+# %% [markdown]
+# The first bytes are not the size of a frame: `16 03 01` begins a TLS handshake. The user, the
+# password, the topic and the order are all hidden. The eavesdropper still sees which machines talk,
+# when, and how much.
+#
+# Encryption is useless if you talk to the wrong machine. Next, the broker shows a valid certificate
+# from the same authority, but for another host. Does alice send her password?
+
+# %%
+if has_trustme():
+    try:
+        order_with_tls("kafka.example.com")
+    except mk.AuthenticationError as error:
+        print(error.message)
+
+# %% [markdown]
+# She does not. **The client checks the name before it sends anything of its own.** An empty
+# `ssl.endpoint.identification.algorithm` turns this check off. Then anybody with any certificate
+# from that authority can pose as the broker, and collect passwords. Mend the certificate instead.
+#
+# ## ACLs: what a user may do
+#
+# After the login, the connection has a *principal*, such as `User:alice`. She could still delete
+# every topic, because our broker has no *authorizer*. The next one has. Only root, its *super
+# user*, is exempt from the checks.
+
+# %%
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+shop = mk.Simulator(seed=21)
+shop.broker(**SECURED, authorizer_class_name=AUTHORIZER, super_users="User:root")
+owner = shop.admin(**login("root", "f7kq-29xm"))
+owner.create_topics([mk.NewTopic(name) for name in ("shop-orders", "shop-prices", "salaries")])
+alice, bob = login("alice", "green-tea"), login("bob", "mocha")
+
+
+def write(user: dict[str, str], topic: str) -> str:
+    """What happens when this user sends a record to this topic."""
+    with shop.producer(**user) as producer:
+        try:
+            producer.send(topic, b"tea").result()
+        except mk.KafkaError as error:
+            return error.code.name
+    return "written"
+
+
+write(alice, "shop-orders"), list(shop.admin(**alice).list_topics())
+
+# %% [markdown]
+# **Whatever is not allowed is forbidden.** alice cannot even see that the topics exist.
+#
+# An *ACL* is one sentence: this principal may, or may not, apply this operation to this resource. A
+# resource is a topic, a group, a transactional id, or the cluster. We add three ACLs:
+
+# %%
+from minikafka.admin import Acl
+
+owner.create_acls([
+    Acl("User:*", "write", "topic", "shop-", pattern="prefixed"),
+    Acl("User:bob", "write", "topic", "shop-", pattern="prefixed", permission="deny"),
+    Acl("User:bob", "write", "topic", "shop-orders"),
+])  # fmt: skip
+predict(
+    "21.deny",
+    "bob's last ACL is the newest, and the most specific. Who can write to shop-orders?",
+    ["nobody", "alice", "bob", "alice and bob"],
+)
+
+# %%
+writers = [user["sasl_username"] for user in (alice, bob) if write(user, "shop-orders") == "written"]
+reveal("21.deny", " and ".join(writers) or "nobody")
+
+# %% [markdown]
+# <details><summary>The answer, and why</summary>
+#
+# Only alice. **A matching DENY always wins.** Unlike with configs and quotas, it does not matter
+# which entry is more specific.
+# </details>
+#
+# The broker asks this rule about each resource in a request:
+
+# %%
+show_rule("is_allowed")
+
+# %% [markdown]
+# Permission to write implies permission to describe, so alice now sees two of the three topics:
+
+# %%
+list(shop.admin(**alice).list_topics())
+
+# %% [markdown]
+# A denied client learns little. The operator finds the principal, the operation and the resource in
+# the broker's log:
+
+# %%
+shop.trace.of("denied")[-1].what
+
+# %% [markdown]
+# ## Exercises
+#
+# The exercises need only this cell, even after a kernel restart.
+
+# %%
+from minikafka.admin import Acl
+from minikafka.lab import check
+
+# %% [markdown]
+# ### 1 · Overheard
+#
+# You have recorded this frame on a `SASL_PLAINTEXT` listener. What is the password? You can pass
+# the frame to `minikafka.viz.WireExplorer`.
+
+# %%
+frame = bytes.fromhex("0000001f 0024 0001 00000003 0003 626172 0000000e 006361726f6c006f6f6c6f6e6737")
+password = ...
+
+check("21.1", password)
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# password = frame.split(b"\0")[-1].decode()
+# ```
+#
+# API key 36 (`00 24`) is SaslAuthenticate. Its bytes are a zero, `carol`, a zero, and `oolong7`.
+# </details>
+#
+# ### 2 · Just enough
+#
+# The user `kitchen` has to read the topic `orders` as a member of the group `cooks`. Give it the
+# ACLs for that, and for nothing else.
+
+# %%
+for_kitchen = [Acl("User:kitchen", "read", "topic", "orders")]
+
+check("21.2", for_kitchen)
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# for_kitchen = [
+#     Acl("User:kitchen", "read", "topic", "orders"),
+#     Acl("User:kitchen", "read", "group", "cooks"),
+# ]
+# ```
+#
+# A group is a resource too. Otherwise any reader could join it, take its partitions, and change its
+# offsets.
+# </details>
+#
+# ### 3 · A corner of her own
+#
+# ann may create, write and delete all topics whose names begin with `ann-`, with one exception: she
+# must not delete `ann-audit`. The topics of her colleague anna begin with `anna-`. Mend these ACLs.
+
+# %%
+for_ann = [Acl("User:ann", "all", "topic", "ann", pattern="prefixed")]
+
+check("21.3", for_ann)
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# for_ann = [
+#     Acl("User:ann", "all", "topic", "ann-", pattern="prefixed"),
+#     Acl("User:ann", "delete", "topic", "ann-audit", permission="deny"),
+# ]
+# ```
+#
+# A prefix is plain text, so it needs its separator. `minikafka cluster --class` gives each
+# participant a prefix in this way. For a real audit log, deny `alter_configs` too, or ann could
+# shorten its retention.
+# </details>
+
+# %% [markdown]
+# ## What real Kafka does differently
+#
+# - **The logins and the ACLs are the same.** Kafka's clients and tools use them unchanged.
+# - **More mechanisms.** Kafka also has Kerberos, OAuth and delegation tokens. Both can take the
+#   principal from a client's certificate instead of a password.
+# - **Java's files.** Kafka reads certificates from Java keystores by default. minikafka reads only
+#   PEM, which Kafka accepts too. Kafka's Java clients take the user and the password from
+#   `sasl.jaas.config`; `sasl.username` and `sasl.password` are librdkafka's names.
+# - **Logins can expire.** With `connections.max.reauth.ms`, Kafka makes a connection log in again.
+#   Here, and in Kafka by default, an open connection outlives a change of its password.
+# - **Plug-ins.** Kafka can load another authorizer, or check passwords against another system.
+#
+# ## Summary
+#
+# Authentication gives a connection a principal. PLAIN sends the password as it is. SCRAM sends only
+# a proof, but an eavesdropper can still read the records, and test guesses. TLS hides both, if the
+# client checks the broker's name. ACLs say what a principal may do: nothing without an ALLOW, and
+# nothing against a DENY.
+#
+# **That was the last chapter.** [Contents and your progress](index.ipynb)
