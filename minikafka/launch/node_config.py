@@ -52,8 +52,8 @@ def properties(
         "transaction.state.log.min.isr": max(1, replicas - 1),
         "min.insync.replicas": max(1, replicas - 1),
     }
-    for name in [*list(given)[:6], *security]:
-        if name in configs:
+    for name in configs:
+        if name.replace("_", ".") in [*list(given)[:6], *security]:
             value = "…" if is_secret(name) else configs[name]
             raise ValueError(f"{name} = {value}: `minikafka cluster` sets this config itself")
     return properties_text({**given, **security, **configs})

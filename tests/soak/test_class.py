@@ -1,0 +1,19 @@
+"""The activity of docs/teaching.md with twenty participants.
+
+Screenshots of the projector, and the text of each terminal, are in the test's temporary directory.
+"""
+
+from tests.real.classroom import do_the_activity, needs_linux
+from tests.viz.conftest import browser  # noqa: F401
+
+
+@needs_linux
+def test_twenty_participants_do_the_activity(browser, tmp_path):  # noqa: F811
+    page = browser.new_page(viewport={"width": 1920, "height": 1080})
+
+    def look(moment):
+        page.screenshot(path=tmp_path / f"{moment}.png", full_page=True)
+
+    cluster, participants = do_the_activity(tmp_path, 20, page, look)
+    for number, terminal in enumerate([cluster, *participants]):
+        (tmp_path / f"terminal-{number}.txt").write_text(terminal.text)
