@@ -71,7 +71,9 @@ class Edition:
                 if cell.source.endswith("\ncontents()"):
                     del cell["outputs"], cell["execution_count"]
                     cell.cell_type = "markdown"
-                    cell.source = self._contents(tables.get("chapters", {}), tables.get("parts", {}))
+                    cell.source = self._contents(
+                        tables.get("chapters", {}), tables.get("parts", {})
+                    )
         return notebook
 
     def _contents(self, translated: dict[str, list[str]], parts: dict[str, str]) -> str:

@@ -65,7 +65,7 @@ def login(user: str, password: str, mechanism: str = "PLAIN") -> dict[str, str]:
 sim = mk.Simulator(seed=21)
 sim.broker(**SECURED)
 root = sim.admin(**login("root", "f7kq-29xm"))
-root.create_topics([mk.NewTopic("orders")])
+list(root.create_topics([mk.NewTopic("orders")]))
 
 # %% [markdown]
 # A wrong password fails at once. The client does not retry, because that would not help.
@@ -174,9 +174,9 @@ reveal("21.scram", " and ".join(found) or "nothing")
 channel = requests("bar")[0].channel
 sent = [event.what for event in sim.trace.of("sent") if event.what.channel is channel]
 talk = [each for each in sent if hasattr(each.body, "auth_bytes")]
-hello, challenge, proof, signature = (bytes(each.body.auth_bytes) for each in talk)
-for speaker, message in zip(["alice", "broker"] * 2, [hello, challenge, proof, signature]):
-    print(f"{speaker:>6}:", message.decode().replace(",", ",\n        ").replace("\n        ,", ","))
+hello, challenge, proof, signature = messages = [bytes(each.body.auth_bytes) for each in talk]
+for speaker, message in zip(["alice", "broker"] * 2, messages, strict=True):
+    print(f"{speaker:>6}:", "\n        ".join(message.decode().removeprefix("n,,").split(",")))
 
 # %% [markdown]
 # 1. alice sends her name (`n`) and a *nonce* (`r`): a random value that she uses only once.
@@ -203,7 +203,7 @@ WireExplorer(
 # %%
 predict(
     "21.guess",
-    "The eavesdropper tries four passwords in this way. How many failed logins does the broker see?",
+    "The eavesdropper tries four passwords in this way. How many failures does the broker see?",
     ["0", "3", "4"],
 )
 
@@ -294,7 +294,7 @@ if has_trustme():
     try:
         order_with_tls("kafka.example.com")
     except mk.AuthenticationError as error:
-        print(error.message)
+        print(error.message.partition(": ")[2])  # without the address
 
 # %% [markdown]
 # She does not. **The client checks the name before it sends anything of its own.** An empty
@@ -318,7 +318,7 @@ alice, bob = login("alice", "green-tea"), login("bob", "mocha")
 
 def write(user: dict[str, str], topic: str) -> str:
     """What happens when this user sends a record to this topic."""
-    with shop.producer(**user) as producer:
+    with shop.producer(**user, enable_idempotence=False) as producer:
         try:
             producer.send(topic, b"tea").result()
         except mk.KafkaError as error:
@@ -349,7 +349,9 @@ predict(
 )
 
 # %%
-writers = [user["sasl_username"] for user in (alice, bob) if write(user, "shop-orders") == "written"]
+writers = [
+    user["sasl_username"] for user in (alice, bob) if write(user, "shop-orders") == "written"
+]
 reveal("21.deny", " and ".join(writers) or "nobody")
 
 # %% [markdown]
@@ -375,7 +377,7 @@ list(shop.admin(**alice).list_topics())
 # the broker's log:
 
 # %%
-shop.trace.of("denied")[-1].what
+[event.what for event in shop.trace.of("denied") if event.what["principal"] == "User:bob"]
 
 # %% [markdown]
 # ## Exercises
@@ -393,7 +395,9 @@ from minikafka.lab import check
 # the frame to `minikafka.viz.WireExplorer`.
 
 # %%
-frame = bytes.fromhex("0000001f 0024 0001 00000003 0003 626172 0000000e 006361726f6c006f6f6c6f6e6737")
+frame = bytes.fromhex(
+    "0000001f 0024 0001 00000003 0003 626172 0000000e 006361726f6c006f6f6c6f6e6737"
+)
 password = ...
 
 check("21.1", password)

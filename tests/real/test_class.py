@@ -86,7 +86,7 @@ def test_participants_keep_to_their_own_and_return_for_the_next_lesson(tmp_path,
         assert read(ten, "student10-notes") == [b"secret"]
         with mk.Producer(eleven) as producer:
             producer.send("class", b"hello", partition=10).result()
-        rates = {q.entity["user"]: q.values["producer_byte_rate"] for q in admin.describe_quotas()}
+        rates = {q.entity["user"]: q.quotas["producer_byte_rate"] for q in admin.describe_quotas()}
         assert rates == {f"student{n}": 5_000 if n == 1 else 100_000 for n in range(1, 12)}
 
     (tmp_path / "lesson/class/passwords.properties").unlink()
