@@ -74,10 +74,10 @@ async def run(
     security = security_of(source.properties)
     common = {"bootstrap.servers": source.address, "alias": alias, **security}
     common = {f"source.cluster.{name}": value for name, value in common.items()}
-    files = [value for name, value in security.items() if name.endswith("location")]
     common["target.cluster.alias"] = own_alias
     policy = mirror.PREFIXED if aliases else mirror.IDENTITY
     given = {**common, "topics": topics, "replication.policy.class": policy, **configs}
+    files = [value for name, value in given.items() if name.endswith("store.location")]
     worker = Worker(
         {"mirror": {**given, "connector.class": "MirrorSource"}}, **_settings(alias, files)
     )

@@ -28,7 +28,6 @@ ROLES = {
     "consumer": {"topic": ["read", "describe"], "group": ["read"]},
 }
 """The operations that --producer and --consumer stand for, as in kafka-acls."""
-MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512")
 LONGEST_PASSWORD = 1 << 16
 
 
@@ -173,6 +172,7 @@ def add_user(user: str, server: Server) -> None:
     valid for SCRAM-SHA-256 and SCRAM-SHA-512.
     """
     from minikafka.cli.lines import text_lines
+    from minikafka.security.scram import MECHANISMS
 
     with administer(server) as admin:
         if sys.stdin.isatty():

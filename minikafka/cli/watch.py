@@ -34,5 +34,6 @@ def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Cred
     state = {"title": "minikafka watch", "settings": f"`{server.address}`", "source": "view"}
     page = page_of(module("cluster_watch"), style_sheet("cluster_watch"), state, "minikafka watch")
     with Watcher(server.configs()) as watcher:
+        watcher.view()  # fails if the login does
         pages = routes(watcher, page)
         run_until_stopped(lambda app: serve(pages, listen, on_ready, hosts, credentials), server)

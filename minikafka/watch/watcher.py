@@ -46,6 +46,7 @@ class Watcher(Facade):
         config = self.config = ClientConfig.of(CONFIGS | given_configs(bootstrap_servers, configs))
         node: Observer = Observer(config, lambda now: history.add(moment_of(node, now)))
         node.warn = partial(warn, node.name)
+        self._node = node
         super().__init__(node, world)
         node.trouble.warn = None  # the picture shows which brokers do not answer
 
@@ -57,8 +58,13 @@ class Watcher(Facade):
 
     @waits
     async def view(self, at_ms: int | None = None, text: str = "", rows: int = ROWS) -> Moment:
-        """The cluster now, or at an earlier time. `select` explains `text` and `rows`."""
+        """The cluster now, or at an earlier time. `select` explains `text` and `rows`.
+
+        Raises AuthenticationError if the cluster has never let this client in.
+        """
         await self._wait(lambda: bool(self.history.moments), None)
         with self._quietly():
+            if self._trouble.refusal is not None and not self._node.addresses:
+                raise self._trouble.refusal
             moments = list(self.history.moments)
         return view_of(moments, at_ms, text, max(1, min(rows, MAX_ROWS)))

@@ -53,8 +53,12 @@ class ClusterWatch(Widget, files="cluster_watch"):
         self._servers = ",".join(watcher.config.bootstrap_servers)
         query: dict[str, Any] = {"at_ms": None, "text": filter, "rows": ROWS}
         deadline = time.monotonic() + FIRST_VIEW_S
-        while None in watcher.view()["alarms"].values() and time.monotonic() < deadline:
-            time.sleep(PAUSE_S)
+        try:
+            while None in watcher.view()["alarms"].values() and time.monotonic() < deadline:
+                time.sleep(PAUSE_S)
+        except BaseException:
+            watcher.close()  # or it would keep trying a wrong password
+            raise
         super().__init__(
             view=watcher.view(**query),
             query=query,
