@@ -218,6 +218,14 @@ def convert(key: ConfigKey, given: object) -> Value:
     raise ConfigError(f"{key.name} = {shown}: must be {KINDS[key.type]}")
 
 
+OTHER_CLIENTS_NAMES = {
+    "ssl.ca.location": "ssl.truststore.location",
+    "ssl.cafile": "ssl.truststore.location",
+    "ssl.certificate.location": "ssl.keystore.location",
+    "ssl.certfile": "ssl.keystore.location",
+}
+"""For these names of librdkafka and kafka-python, the most similar name would be a wrong hint."""
+
 SECRET_ENDINGS = ("password", "passphrase", "secret", "jaas.config", "keystore.key", "key.pem")
 
 
@@ -329,7 +337,7 @@ class ConfigTable:
         return values
 
     def _guess(self, name: str) -> str:
-        near = most_similar(name, self.keys)
+        near = most_similar(OTHER_CLIENTS_NAMES.get(name.replace("_", "."), name), self.keys)
         return f"; did you mean {near}?" if near else ""
 
 

@@ -73,7 +73,7 @@ class Channel:
         """Who the client is. Only a server reads it, and sets it after authentication."""
         self.is_authenticated = False  # a server with a secured listener has set `principal`
         self.tls: Any = None  # one of the client's `tls_configs`, if the channel is encrypted
-        self.subject = ""  # the name in the client's certificate, which the world has verified
+        self.subject: str | None = None  # the name in the client's verified certificate
         self.has_bare_tokens = False  # frames have no headers, as after SaslHandshake version 0
         # The other attributes belong to the driver. Nodes must not use them.
         self.link: Any = None

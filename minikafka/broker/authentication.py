@@ -67,7 +67,7 @@ class Authenticator:
         channel, name = request.channel, request.body.NAME
         listener = self._listeners.get(channel.server)
         if listener is None or not listener.config.uses_sasl:
-            if listener is not None and channel.subject:
+            if listener is not None and channel.subject is not None:
                 user = user_of(channel.subject, listener.rules)
                 if user is None:
                     return self._close(now, channel, f"no mapping rule matches {channel.subject}")

@@ -335,13 +335,15 @@ class Broker(Node):
         self._take_control()
         listener = self.node_listener(self.static.every_listener[0].name, self.advertised)
         records = self.controller.plan_return([listener], self.static.broker_rack)
-        if not self.image.brokers:
-            records = [*records, *self._first_credentials()]
+        records = [*records, *self._first_credentials()]
         self.decisions.propose(records, now, lambda now, error: None)
 
     def _first_credentials(self) -> list[Any]:
-        """The records for the users that `storage format` has left for a new cluster."""
-        if not self.files.exists(BOOTSTRAP):
+        """The records for the users that `storage format` has left for a new cluster.
+
+        Once a broker has registered, the log has them, and may have changed or removed them.
+        """
+        if self.image.brokers or not self.files.exists(BOOTSTRAP):
             return []
         from minikafka.broker.storage.credentials import read_credentials  # rarely needed
 

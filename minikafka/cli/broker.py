@@ -107,7 +107,7 @@ def broker(
         found, without_effect = read_file(source, dict(configs))
         written = {**read_properties(source), **dict(configs)}
         given.update(found)
-        for mistake in likely_mistakes(found):
+        for mistake in likely_mistakes(written | found):
             warn(mistake)
     if node_id is not None:
         given["node.id"] = node_id

@@ -434,6 +434,11 @@ class Connections:
     def _on_closed(self, now: int, connection: Connection, closed: Closed) -> None:
         if self.security.uses_tls and closed.channel.tls is None:
             self._lost_handshakes = 0  # the probe has failed, so TLS was not the problem
+            if closed.is_refusal:  # the listener is alive, so this attempt must not count as failed
+                del self._by_channel[closed.channel]
+                connection.channel = None
+                connection.in_flight.clear()
+                return
         elif closed.is_refusal:
             error = AuthenticationError(ErrorCode.INVALID_CONFIG, closed.reason)
             self._refuse(now, connection, error)
@@ -470,7 +475,12 @@ class Connections:
             self._has_worked = connection.versions is not None
         call, trouble = calls.popleft(), self._trouble
         # If the next response is overdue as well, the broker has not recovered yet.
-        if trouble and trouble.unreachable and not (calls and calls[0].overdue_at <= now):
+        if (
+            trouble
+            and trouble.unreachable
+            and connection.versions is not None  # a login may still fail
+            and not (calls and calls[0].overdue_at <= now)
+        ):
             trouble.reached(now, connection.address)
         call.then(now, response.body)
 

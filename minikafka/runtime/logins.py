@@ -1,9 +1,10 @@
 """Secured listeners and connections, for the driver.
 
 A stranger can connect to a secured listener, so a connection costs little until it has logged in:
-its requests are limited to `sasl.server.max.receive.size`, and its time to `LOGIN_US`.
+its requests are limited to `LOGIN_BYTES`, and its time to `LOGIN_US`.
 
-Differs: Kafka gives a client `connections.max.idle.ms` for each step of its login.
+Differs: Kafka gives a client `connections.max.idle.ms` for each step of its login, and allows
+`sasl.server.max.receive.size`, by default 512 KiB. Here, that config can only lower the limit.
 """
 
 from __future__ import annotations
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from minikafka.security.config import SslConfig
 
 LOGIN_US = 10_000 * MS
+LOGIN_BYTES = 4096
+"""PLAIN and SCRAM need far less. Decoding a large request would delay all other clients."""
 
 
 class Gate(NamedTuple):
@@ -53,7 +56,8 @@ class Logins:
         gate = self.gates.get(channel.server)
         if gate is None:
             return Connection(sock, channel, reader)
-        reader.limit_bytes = min(gate.max_login_bytes or NEVER, self._max_request_bytes)
+        if gate.max_login_bytes is not None:
+            reader.limit_bytes = min(gate.max_login_bytes, LOGIN_BYTES, self._max_request_bytes)
         connection = _connection(sock, channel, reader, gate.context)
         self.deadlines[connection] = now + LOGIN_US
         return connection

@@ -122,8 +122,9 @@ class TlsConnection(Connection):
             while filled < size and self._has_data:
                 count: int = tls.read(size - filled, buffer[filled:])  # type: ignore[assignment]
                 filled += count
-                # After the peer's "close notify", nothing is read. The socket's end follows.
                 self._has_data = bool(count and (incoming.pending or tls.pending()))
+                if not count and tls.server_side:
+                    self.ended = True  # "close notify"; the client may wait for this end to close
         except ssl.SSLWantReadError:
             self._has_data = False
         if filled:
@@ -137,6 +138,8 @@ class TlsConnection(Connection):
         why = (error.reason or "error").lower().replace("_", " ")
         if self._has_read:
             return ConnectionResetError(errno.ECONNRESET, f"TLS: {why}")
+        if isinstance(error, ssl.SSLZeroReturnError):  # "close notify": the peer is shutting down
+            return ConnectionResetError(errno.ECONNRESET, HANDSHAKE_CLOSED)
         with suppress(OSError):
             self.sock.send(self._outgoing.read() or HANDSHAKE_FAILURE)
         if isinstance(error, ssl.SSLCertVerificationError):

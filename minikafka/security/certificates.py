@@ -44,7 +44,7 @@ def mapping_rules(text: str) -> list[MappingRule]:
             replacement = re.sub(r"\$([0-9])", r"\\g<\1>", replacement).replace(r"\/", "/")
             rules.append(MappingRule(re.compile(pattern), replacement, case))
             rules[-1].pattern.sub(replacement, "")  # checks the numbers of the groups
-    except re.error as error:
+    except (re.error, IndexError) as error:
         raise ConfigError(f"ssl.principal.mapping.rules = {text}: {error}") from None
     return rules
 

@@ -28,7 +28,7 @@ PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 _QUOTED = r'"(?:[^"\\]|\\.)*"' + r"|'(?:[^'\\]|\\.)*'"
-_OPTION = rf"""\s+([^\s="';]+|{_QUOTED})\s*=\s*({_QUOTED}|[^\s="';]+)"""
+_OPTION = rf"""(?:\s+|(?<=["']))([^\s="';]+|{_QUOTED})\s*=\s*({_QUOTED}|[^\s="';]+)"""
 _JAAS = rf"(?s)\s*[\w.$]+\s+(?i:required|requisite|sufficient|optional)((?:{_OPTION})*)\s*;\s*"
 _ESCAPES = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 

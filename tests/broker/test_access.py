@@ -186,3 +186,11 @@ def test_each_user_has_a_quota_of_their_own(broker):
         for name, size in [("alice", 20_000), ("bob", 20_000), ("eve", 10), ("bob", 10)]
     ]
     assert throttled == [False, True, False, True]
+
+
+def test_a_connection_that_the_broker_closes_leaves_no_request_behind(broker):
+    add(broker, acl("bob", "WRITE TOPIC t"))
+    bob, body = user("bob"), produce_request(b"not a batch", acks=0)
+    body.topic_data += produce_request(batch_of(b"x"), "u").topic_data
+    broker.send(body, 9, bob)
+    assert bob.closed and not broker.broker.access._split

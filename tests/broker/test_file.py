@@ -154,6 +154,31 @@ def test_protection_that_no_listener_uses_gets_a_warning() -> None:
     ]
 
 
+KAFKAS_MAP = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL"
+ANONYMOUS = "authorizer.class.name=A super.users=User:a;User:ANONYMOUS"
+
+
+@pytest.mark.parametrize(
+    ("lines", "warning"),
+    [
+        (f"listeners=PLAINTEXT://:1 {KAFKAS_MAP} ssl.client.auth=required", "no listener uses SSL"),
+        ("listeners=SSL://:1 listener.name.sll.ssl.client.auth=required", "listener named SLL"),
+        ("listeners=SSL://:1 listener.name.ssl.ssl.client.auth=required", None),
+        ("listeners=SASL_SSL://:1 ssl.client.auth=required", "set listener.name.sasl_ssl.ssl"),
+        ("listeners=SASL_SSL://:1 super.users=User:a", "without authorizer.class.name"),
+        (f"listeners=SSL://:1,CONTROLLER://:2 {ANONYMOUS}", "anybody may do everything at SSL"),
+        (f"listeners=SSL://:1,CONTROLLER://:2 {ANONYMOUS} ssl.client.auth=required", None),
+        (f"listeners=SASL_SSL://:1,CONTROLLER://:2 {ANONYMOUS}", None),
+        ("listener.security.protocol.map=CONTROLLER:SSL ssl.client.auth=required", None),
+    ],
+)
+def test_a_listener_that_is_more_open_than_it_looks_gets_a_warning(
+    lines: str, warning: str | None
+) -> None:
+    found = list(likely_mistakes(dict(line.split("=") for line in lines.split())))
+    assert len(found) == (warning is not None) and all(warning in each for each in found)
+
+
 @pytest.mark.parametrize("protocols", ["PLAINTEXT:SSL", "plaintext:ssl"])
 def test_the_map_decides_the_protocol_of_a_listener(protocols: str) -> None:
     given, _ = read_file(f"listeners=PLAINTEXT://:1\nlistener.security.protocol.map={protocols}")

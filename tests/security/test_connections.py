@@ -5,6 +5,7 @@ import ssl
 import struct
 import threading
 import time
+from contextlib import suppress
 from random import Random
 
 import pytest
@@ -207,3 +208,53 @@ def test_records_without_acknowledgement_arrive(secured, pem):
         return secured.node.replicas.partition("unacknowledged", 0).log.log_end_offset == 20
 
     assert secured.wait(has_all, 30_000)
+
+
+def test_a_login_needs_only_small_requests(secured):
+    with Line(addresses(secured)["SASL_PLAINTEXT"]) as line:
+        line.ask(SaslHandshakeRequest("SCRAM-SHA-256"), 1)
+        assert line.ask(SaslAuthenticateRequest(b"n,,n=" + b"a" * logins.LOGIN_BYTES), 2) is None
+
+
+def test_close_notify_ends_a_connection_after_its_responses(secured, pem):
+    """asyncio, and therefore aiokafka, waits for the broker to close."""
+    context = ssl.create_default_context(cafile=pem.ca)
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(incoming, outgoing, server_hostname="127.0.0.1")
+    with socket.create_connection(Endpoint.parse(addresses(secured)["SASL_SSL"]), 5) as sock:
+        while not tls.version():
+            with suppress(ssl.SSLWantReadError):
+                tls.do_handshake()
+            if not tls.version():
+                sock.sendall(outgoing.read())
+                incoming.write(sock.recv(1 << 16))
+        request = Request(Channel("", ""), ApiVersionsRequest(), 0, 77, None)
+        tls.write(b"".join(encode_request(request)))
+        with suppress(ssl.SSLWantReadError):
+            tls.unwrap()
+        sock.sendall(outgoing.read())
+        while data := sock.recv(1 << 16):
+            incoming.write(data)
+    assert tls.read(8)[4:] == struct.pack(">i", 77)
+
+
+@pytest.mark.parametrize("alerts", ["15030300020100", "1503030002015a 15030300020100"])
+def test_a_broker_that_shuts_down_in_a_handshake_has_not_refused_it(secured, pem, alerts):
+    """Java sends "close notify", in TLS 1.3 after "user canceled"."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        address = f"127.0.0.1:{server.getsockname()[1]}"
+
+        def shut_down():
+            with server, server.accept()[0] as sock:
+                sock.recv(1 << 16)
+                sock.sendall(bytes.fromhex(alerts))
+
+        thread = threading.Thread(target=shut_down)
+        thread.start()
+        patience = {"default_api_timeout_ms": 300, "request_timeout_ms": 300}
+        with (
+            mk.Admin(address, **patience, **client_configs(pem, "SSL")) as admin,
+            pytest.raises(mk.KafkaError, match="REQUEST_TIMED_OUT"),
+        ):
+            admin.list_topics()
+        thread.join()

@@ -7,7 +7,10 @@ import time
 import pytest
 
 import minikafka as mk
-from minikafka.security.config import PROTOCOLS
+from minikafka.client.peers import ConnectedPeers
+from minikafka.node import HANDSHAKE_CLOSED, Channel, Closed, Node, Request
+from minikafka.security.config import PROTOCOLS, SecurityConfig
+from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from tests.security.conftest import SECURE, USERS, addresses, client_configs
 
 AT_ONCE_S = 10  # far below every timeout of the clients, also on a busy machine
@@ -114,3 +117,43 @@ def test_every_waiting_call_raises_and_closing_does_not(secured, pem):
                 while time.monotonic() - began < AT_ONCE_S:
                     consumer.poll(timeout_ms)
     assert time.monotonic() - began < AT_ONCE_S
+
+
+def test_a_broker_that_refuses_every_login_is_not_reported_as_recovered(secured, pem, caplog):
+    configs = client_configs(pem, "SASL_PLAINTEXT") | {"sasl_password": "wrong"}
+    address = addresses(secured)["SASL_PLAINTEXT"]
+    with mk.Producer(address, transactional_id="t", **configs) as producer:
+        for _ in range(3):
+            with pytest.raises(mk.AuthenticationError):
+                producer.init_transactions()
+    assert "cannot reach" in caplog.text and "responding again" not in caplog.text
+
+
+def test_a_certificate_without_a_name_is_not_anonymous():
+    sim = mk.Simulator()
+    broker = sim.broker(listeners="SSL://:9092")
+    channel = Channel("client", broker.address)
+    channel.subject = ""
+    assert broker.node.authenticator.admits(0, Request(channel, ApiVersionsRequest(), 0, 0, ""))
+    assert channel.principal == "User:"
+
+
+def test_a_probe_without_tls_does_not_take_a_live_node_for_a_dead_one():
+    """BROKER_NOT_AVAILABLE would make a controller fence that node."""
+    node, answers, now = Node("controller"), [], 0
+    peers = ConnectedPeers(node, "127.0.0.1:{}".format, SecurityConfig.of(security_protocol="SSL"))
+
+    def connect(node_id):
+        peers.send(now, node_id, ApiVersionsRequest(), lambda _, it: answers.append(it), "", 5_000)
+        peers.poll(now)
+        return node.outbox.pop().channel
+
+    for dying in 1, 2:
+        peers.receive(now, Closed(connect(dying), HANDSHAKE_CLOSED))
+        peers.poll(now)
+    answers.clear()
+    probe = connect(3)
+    assert probe.tls is None
+    peers.receive(now, Closed(probe, "the listener requires TLS", is_refusal=True))
+    peers.poll(now)
+    assert not answers and node.outbox.pop().channel.tls is not None

@@ -1,8 +1,11 @@
 """Unmodified clients and Apache Kafka's tools log in to our broker."""
 
+import asyncio
 import shlex
+import ssl
 import subprocess
 
+import aiokafka
 import confluent_kafka
 import kafka as kafka_python
 import pytest
@@ -151,3 +154,18 @@ def test_the_message_about_a_java_keystore_has_a_command_that_works(tmp_path, mo
         mk.Admin(broker.address, **trust) as admin,
     ):
         assert admin.list_topics() == {}
+
+
+@pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256", None])
+def test_aiokafka_closes_at_once(brokers, mechanism):
+    kafka = brokers(True, mechanism)
+    configs = kafka.client_configs("root", "kafka-python", mechanism)
+    context = ssl.create_default_context(cafile=configs.pop("ssl_cafile"))
+    if mechanism is None:
+        context.load_cert_chain(configs.pop("ssl_certfile"))
+
+    async def write(topic):
+        async with aiokafka.AIOKafkaProducer(ssl_context=context, **configs) as producer:
+            return await producer.send_and_wait(topic, b"tea")
+
+    assert asyncio.run(asyncio.wait_for(write(kafka.topic()), 20)).offset == 0

@@ -1,16 +1,21 @@
 """SCRAM's arithmetic, the syntax of the configs, bad files, and secrets that must stay hidden."""
 
 import codecs
+import subprocess
+import sys
 from base64 import b64decode
 from pathlib import Path
 
 import pytest
 
 import minikafka as mk
+from minikafka.bench.cluster_servers import MinikafkaNode
+from minikafka.bench.servers import free_ports
 from minikafka.broker.settings.cluster_file import membership_of
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.storage.credentials import parse_credential
 from minikafka.loggers import Level, Loggers
+from minikafka.properties import properties_text
 from minikafka.security import scram
 from minikafka.security.certificates import mapping_rules, subject_text, user_of
 from minikafka.security.config import jaas_options, jaas_text
@@ -62,6 +67,7 @@ def test_jaas_options_keep_any_text():
         "username": "a",
         "password": "b",
     }
+    assert jaas_options('m required user_a="1"user_b="2";') == {"user_a": "1", "user_b": "2"}
 
 
 def test_certificate_names_and_their_rules():
@@ -81,6 +87,7 @@ SASL = {"security_protocol": "sasl_plaintext", "sasl_mechanism": "PLAIN"}
     [
         ({"security_protocol": "TLS"}, "must be one of PLAINTEXT, SSL"),
         ({"security_protocol": "SASL_SSL"}, "sasl.mechanism = GSSAPI"),
+        ({"ssl.ca.location": "ca.pem"}, "did you mean ssl.truststore.location"),
         (SASL, "set sasl.username and sasl.password"),
         (SASL | {"sasl_jaas_config": 'm required password="hidden"'}, "with the semicolon"),
         ({"security_protocol": "SSL", "ssl_truststore_location": "absent"}, "No such file"),
@@ -103,6 +110,7 @@ def test_a_client_with_bad_configs_does_not_start(configs, text):
         ({"listener.name.sasl_ssl.plain.sasl.jaas.config": "m required;"}, "user_NAME"),
         ({"listener.name.ssl.ssl.client.auth": "yes"}, "must be one of none"),
         ({"ssl.principal.mapping.rules": "RULE:(/x/"}, "ssl.principal.mapping.rules"),
+        ({"ssl.principal.mapping.rules": r"RULE:x/\g<x>/"}, "ssl.principal.mapping.rules"),
         ({"ssl.client.aut": "required"}, "did you mean ssl.client.auth"),
         ({"ssl.cipher.suites": "TLS_AES_256_GCM_SHA384"}, "not supported"),
         ({"connections.max.reauth.ms": "60000"}, "not supported"),
@@ -199,3 +207,29 @@ def test_no_secret_is_in_a_log_a_trace_a_repr_or_a_description(pem, caplog):
     assert "authentication_failed" in caplog.text and "User:alice" in caplog.text
     for secret in ("-secret", key.splitlines()[1]):
         assert not [line[:300] for line in shown if secret in line]
+
+
+def test_a_removed_first_user_stays_removed_when_the_broker_becomes_a_cluster(tmp_path):
+    client, controller = (f"127.0.0.1:{port}" for port in free_ports(2))
+    alone = {"node.id": 1, "log.dirs": tmp_path / "data", "listeners": f"PLAINTEXT://{client}"}
+    member = alone | {
+        "process.roles": "broker,controller",
+        "listeners": f"PLAINTEXT://{client},CONTROLLER://{controller}",
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.bootstrap.servers": controller,
+    }
+    users = [f"--add-scram={SHA_256}=[name={name},password=pw]" for name in ("gone", "kept")]
+    for configs, command in (alone, ["format", "-t", "id", *users]), (member, ["convert"]):
+        file = tmp_path / "node.properties"
+        file.write_text(properties_text(configs))
+        storage = [sys.executable, "-m", "minikafka", "storage"]
+        subprocess.run([*storage, *command, "-c", str(file)], check=True)
+        node = MinikafkaNode(tmp_path, int(client.partition(":")[2]), file.read_text())
+        try:
+            node.start()
+            with mk.Admin(client) as admin:
+                if configs is alone:
+                    admin.alter_user_scram_credentials({"gone": None})
+                assert list(admin.describe_user_scram_credentials()) == ["kept"]
+        finally:
+            node.kill()

@@ -122,6 +122,7 @@ def handle(
         if errors:  # there is no response that could report them
             why = f"{errors} partitions failed in a produce with acks=0"
             broker.outbox.append(Closed(request.channel, why))
+            broker.access.forget(request.channel)
         else:
             broker.respond(now, request, None, throttle_ms)
         return None

@@ -20,12 +20,22 @@ from typing import Any
 
 from minikafka.broker.settings.config import BrokerConfig
 from minikafka.broker.settings.described import other_keys, read_lines
-from minikafka.broker.settings.listeners import PLAINTEXT, PROTOCOL_MAP, PROTOCOLS, elements, only
-from minikafka.broker.settings.security import is_for_listener
+from minikafka.broker.settings.listeners import (
+    PLAINTEXT,
+    PROTOCOL_MAP,
+    PROTOCOLS,
+    elements,
+    only,
+    protocols_of,
+)
+from minikafka.broker.settings.security import PREFIXED, is_for_listener
 from minikafka.config import ConfigError, hidden, most_similar, text_of
+from minikafka.node import ANONYMOUS
 from minikafka.properties import read_properties
+from minikafka.security.config import SASL_SSL, SSL
 
 OLDER_NAMES = {"broker.id": "node.id", "log.dir": "log.dirs"}
+CONTROLLER_NAMES, CLIENT_AUTH = "controller.listener.names", "ssl.client.auth"
 
 SECURITY_WORDS = {
     "ssl",
@@ -118,16 +128,60 @@ def read_arguments(arguments: Mapping[str, Any]) -> tuple[dict[str, object], dic
 
 def likely_mistakes(settings: Mapping[str, str]) -> Iterator[str]:
     """Warnings about values that Kafka accepts, but does not read as their author intended."""
-    protocols = f"{settings.get('listeners', '')} {settings.get(PROTOCOL_MAP, '')}".upper()
-    for name, value in settings.items():
-        for word in ("SSL", "SASL"):
-            is_on = word.lower() in name.split(".") and value.strip().lower() not in HARMLESS
-            if is_on and word not in protocols:
-                yield f"{name} protects nothing, because no listener uses {word}"
+    yield from _unused_protection(settings)
+    yield from _anonymous_super_users(settings)
     for name, value in settings.items():
         for names, pattern, explanation in MISTAKES:
             if name in names and re.search(pattern, value.strip()):
                 yield f"{name} is read as {value.strip()!r}: {explanation}"
+
+
+def _protocols(settings: Mapping[str, str], config: str) -> dict[str, str]:
+    """The protocol of each listener that this config names."""
+    known = protocols_of(settings.get(PROTOCOL_MAP, ""))
+    names = [each.partition("://")[0].upper() for each in elements(settings.get(config, ""))]
+    return {name: known.get(name, name if name in PROTOCOLS else PLAINTEXT) for name in names}
+
+
+def _controllers(settings: Mapping[str, str]) -> dict[str, str]:
+    return _protocols({CONTROLLER_NAMES: "CONTROLLER", **settings}, CONTROLLER_NAMES)
+
+
+def _unused_protection(settings: Mapping[str, str]) -> Iterator[str]:
+    used = _protocols(settings, "listeners") | _controllers(settings)
+    if elements(settings.get("process.roles", "")) == ["controller"]:  # it may share its file
+        used |= protocols_of(settings.get(PROTOCOL_MAP, ""))
+    for name, value in settings.items():
+        if value.strip().lower() in HARMLESS:
+            continue
+        protocols, nobody = [*used.values()], "no listener uses"
+        if found := PREFIXED.fullmatch(name):
+            listener = found[1].upper()
+            protocols, nobody = [used.get(listener, "")], f"no listener named {listener} uses"
+        for word in ("SSL", "SASL"):
+            if word.lower() in (found[3] if found else name).split(".") and not any(
+                word in each for each in protocols
+            ):
+                yield f"{name} protects nothing, because {nobody} {word}"
+    if settings.get("super.users") and not settings.get("authorizer.class.name"):
+        yield "super.users protects nothing without authorizer.class.name"
+    for listener, protocol in used.items():
+        own = f"listener.name.{listener.lower()}.{CLIENT_AUTH}"
+        is_ignored = protocol == SASL_SSL and own not in settings and SSL not in used.values()
+        if is_ignored and settings.get(CLIENT_AUTH, "").strip() not in HARMLESS:
+            yield f"{CLIENT_AUTH} does not apply to {SASL_SSL}; set {own}"
+
+
+def _anonymous_super_users(settings: Mapping[str, str]) -> Iterator[str]:
+    """A PLAINTEXT controller listener needs this super user, who may then use others too."""
+    if ANONYMOUS not in map(str.strip, settings.get("super.users", "").split(";")):
+        return
+    for listener, protocol in _protocols(settings, "listeners").items():
+        own = f"listener.name.{listener.lower()}.{CLIENT_AUTH}"
+        needs_certificate = settings.get(own, settings.get(CLIENT_AUTH, "")).strip() == "required"
+        is_open = protocol == PLAINTEXT or (protocol == SSL and not needs_certificate)
+        if is_open and listener not in _controllers(settings):
+            yield f"super.users has {ANONYMOUS}, so anybody may do everything at {listener}"
 
 
 def _is_foreign(name: str, value: str, known: Set[str]) -> bool:
@@ -163,7 +217,7 @@ def _is_unused_security(name: str, value: str, known: Set[str]) -> bool:
 
 def _drop_controllers(given: dict[str, str]) -> None:
     """Remove the controller listeners, unless the node is a dedicated controller."""
-    names = elements(given.get("controller.listener.names", "").upper())
+    names = elements(given.get(CONTROLLER_NAMES, "").upper())
     is_broker = elements(given.get("process.roles", "")) != ["controller"]
     if not is_broker:
         plaintext = [

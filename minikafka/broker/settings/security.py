@@ -55,7 +55,9 @@ class ListenerConfig(SslConfig, kind="listener"):
         None, "Users and passwords. It needs a prefix: listener.name.NAME.MECHANISM."
     )
     sasl_server_max_receive_size: int = int_(
-        512 << 10, "The maximum size of a request before authentication.", at_least(1)
+        512 << 10,
+        "The maximum size of a request before authentication. More than 4 KiB has no effect here.",
+        at_least(1),
     )
     connection_failed_authentication_delay_ms: int = int_(
         100, "How long a client waits to learn that its password is wrong.", at_least(0)
