@@ -116,7 +116,7 @@ reveal("21.plain", "as she typed it" if b"green-tea" in overheard("till") else "
 # The client asks for the versions, names its mechanism, and logs in. Only then does the broker
 # accept other requests.
 
-# %% jupyter={"outputs_hidden": true}
+# %%
 [request.body.NAME for request in requests("till")][:4]
 
 # %% [markdown]
@@ -136,7 +136,7 @@ WireExplorer(
 # A password must not end up in a log, so a printed request shows only the size of this field. That
 # does not change what is sent.
 
-# %% jupyter={"outputs_hidden": true}
+# %%
 requests("till")[2].body
 
 # %% [markdown]
@@ -183,7 +183,7 @@ for speaker, message in zip(["alice", "broker"] * 2, messages, strict=True):
 # 2. The broker extends the nonce. It adds her *salt* (`s`), and the number of times that the
 #    password is hashed with the salt (`i`).
 # 3. alice sends a *proof* (`p`), which depends on the password and on both nonces. The next login
-#    has other nonces, so a recorded proof is useless.
+#    has other nonces, so nobody can log in with a recorded proof.
 # 4. The broker sends a signature (`v`). It proves that the broker has her keys.
 #
 # This is the request with the proof. It has the same field as before, but no password.
@@ -284,7 +284,8 @@ if has_trustme():
 # %% [markdown]
 # The first bytes are not the size of a frame: `16 03 01` begins a TLS handshake. The user, the
 # password, the topic and the order are all hidden. The eavesdropper still sees which machines talk,
-# when, and how much.
+# when, and how much. Use TLS when you set a SCRAM password, too: that request has a hash of the
+# password, which is enough to log in.
 #
 # Encryption is useless if you talk to the wrong machine. Next, the broker shows a valid certificate
 # from the same authority, but for another host. Does alice send her password?
@@ -294,10 +295,10 @@ if has_trustme():
     try:
         order_with_tls("kafka.example.com")
     except mk.AuthenticationError as error:
-        print(error.message.partition(": ")[2])  # without the address
+        print(*error.message.split(": ")[1:], sep=":\n")  # without the address
 
 # %% [markdown]
-# She does not. **The client checks the name before it sends anything of its own.** An empty
+# She does not. **The client checks the name before it sends any request.** An empty
 # `ssl.endpoint.identification.algorithm` turns this check off. Then anybody with any certificate
 # from that authority can pose as the broker, and collect passwords. Mend the certificate instead.
 #
@@ -332,7 +333,7 @@ write(alice, "shop-orders"), list(shop.admin(**alice).list_topics())
 # **Whatever is not allowed is forbidden.** alice cannot even see that the topics exist.
 #
 # An *ACL* is one sentence: this principal may, or may not, apply this operation to this resource. A
-# resource is a topic, a group, a transactional id, or the cluster. We add three ACLs:
+# resource can be a topic, a group, a transactional id, or the cluster. We add three ACLs:
 
 # %%
 from minikafka.admin import Acl
