@@ -13,7 +13,12 @@ from minikafka.bench.cluster_servers import MinikafkaNode
 from minikafka.bench.servers import free_ports
 from minikafka.broker.settings.cluster_file import membership_of
 from minikafka.broker.settings.config import BrokerConfig
-from minikafka.broker.storage.credentials import parse_credential
+from minikafka.broker.storage.credentials import (
+    parse_credential,
+    read_credentials,
+    write_credentials,
+)
+from minikafka.disk.files import RealFiles
 from minikafka.loggers import Level, Loggers
 from minikafka.properties import properties_text
 from minikafka.security import scram
@@ -178,6 +183,20 @@ def test_a_bad_first_user_is_refused(text):
     with pytest.raises(mk.ConfigError, match="--add-scram must be") as raised:
         parse_credential(text, b"salt")
     assert "hidden" not in str(raised.value)
+
+
+@pytest.mark.parametrize("tail", [b"", bytes(1000)], ids=["cut", "overwritten"])
+def test_a_damaged_file_of_first_users_is_named(tmp_path, tail):
+    users = [parse_credential(f"{SHA_256}=[name=a,password=b]", b"salt")]
+    files = RealFiles(str(tmp_path))
+    write_credentials(files, users, 0)
+    assert [each.name for each in read_credentials(files)] == ["a"]
+    file = files.open("bootstrap.checkpoint")
+    file.truncate(150)
+    file.append(tail)
+    with pytest.raises(OSError, match=r"bootstrap\.checkpoint is damaged"):
+        read_credentials(files)
+    files.close()
 
 
 def test_no_secret_is_in_a_log_a_trace_a_repr_or_a_description(pem, caplog):

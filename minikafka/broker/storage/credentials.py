@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from base64 import b64decode
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 from minikafka.broker.storage.identity import BOOTSTRAP
@@ -17,8 +18,9 @@ from minikafka.controller.features import bootstrap_records
 from minikafka.disk.files import Files
 from minikafka.node import MS
 from minikafka.raft.replicated_log import control_batch
-from minikafka.record.batch import batches
+from minikafka.record.batch import batches, check_crc
 from minikafka.record.builder import BatchBuilder
+from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import decode
 from minikafka.security import scram
 from minikafka.wire.messages.control_records import SnapshotFooterRecord, SnapshotHeaderRecord
@@ -71,12 +73,15 @@ def write_credentials(files: Files, credentials: Sequence[Any], now: int) -> Non
 
 
 def read_credentials(files: Files) -> list[Any]:
+    """Raises OSError if the file is damaged."""
     file = files.open(BOOTSTRAP)
-    data = file.read(0, file.size_bytes)
-    found = [
-        decode_record(record.value or b"")
-        for at, header in batches(data)
-        if not header.is_control
-        for record in decode(data, at, header)
-    ]
+    data, found, end = file.read(0, file.size_bytes), [], 0
+    with suppress(CorruptBatch):
+        for at, header in batches(data):
+            check_crc(data, at, header)
+            if not header.is_control:
+                found += [decode_record(each.value or b"") for each in decode(data, at, header)]
+            end = at + header.size_bytes
+    if end < len(data):
+        raise OSError(f"{BOOTSTRAP} is damaged; empty the directory and format it again")
     return [each for each in found if type(each) is UserScramCredentialRecord]
