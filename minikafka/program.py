@@ -145,7 +145,7 @@ class App:
         if "client.id" not in configs:
             configs.setdefault("client_id", f"{self.name}-{word}-{number}")
         # A client of another cluster does not get this one's password.
-        servers = configs.pop("bootstrap_servers", self._servers)
+        servers = configs.pop("bootstrap_servers", configs.pop("bootstrap.servers", self._servers))
         client = kind(servers, world=self._runner, **as_override(configs))
         client._app = self
         self._clients = [each for each in self._clients if not each._closed] + [client]

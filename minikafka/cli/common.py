@@ -6,7 +6,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from minikafka.config import Config
 
 DEFAULT_ADDRESS = "127.0.0.1:9092"
+SECURITY_PREFIXES = ("security.", "ssl.", "sasl.")
 Pairs = Sequence[tuple[str, str]]
 
 
@@ -50,7 +51,8 @@ class Setting(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # clic
             return value
         key, equals, text = value.partition("=")
         if not (key and equals):
-            self.fail(f"{value!r} is not of the form key=value")
+            shown = re.sub(r"(?s)(?<=password|s\.config).+", "…", value)  # as in sasl.password:x
+            self.fail(f"{shown!r} is not of the form key=value")
         return key, text
 
 
@@ -67,10 +69,10 @@ class Address(click.ParamType):  # type: ignore[type-arg, unused-ignore]
 
 
 class Addresses(Address):
-    """One `host:port`, or a comma-separated list of them."""
+    """One `host:port`, or a comma-separated list of them. As in Kafka, `SSL://` has no effect."""
 
     def convert(self, value: Any, param: Any, ctx: Any) -> str:
-        parts = [part.strip() for part in value.split(",")]
+        parts = [part.strip().rpartition("://")[2] for part in value.split(",")]
         return ",".join(super(Addresses, self).convert(part, param, ctx) for part in parts)
 
 
@@ -99,6 +101,18 @@ def read_settings(path: Path) -> dict[str, Any]:
     return found
 
 
+def overridden(configs: Mapping[str, Any], overrides: Pairs | Mapping[str, Any]) -> dict[str, Any]:
+    """Merge configs under their dotted names. A JAAS config replaces an earlier user's name."""
+    old, new = (
+        {name.replace("_", "."): value for name, value in dict(each).items()}
+        for each in (configs, overrides)
+    )
+    if new.get("sasl.jaas.config"):
+        old.pop("sasl.username", None)
+        old.pop("sasl.password", None)
+    return old | new
+
+
 class Server:
     """Where a command connects, and the configs for its clients, such as a password.
 
@@ -109,11 +123,14 @@ class Server:
     def __init__(
         self, address: str | None, file: Path | None = None, properties: Pairs = ()
     ) -> None:
-        self.properties = {**(read_settings(file) if file else {}), **dict(properties)}
+        self.properties = overridden(read_settings(file) if file else {}, properties)
         if self.properties:
-            _check_names(self.properties, dict(properties))
+            _check_names(self.properties, overridden({}, properties))
         configured = str(self.properties.pop("bootstrap.servers", DEFAULT_ADDRESS))
         self.address = address or Addresses().convert(configured, None, None)
+
+    def override(self, configs: Pairs | Mapping[str, Any]) -> None:
+        self.properties = overridden(self.properties, configs)
 
     def configs(self, kind: type[Config] | None = None, overrides: Pairs = ()) -> dict[str, Any]:
         """The configs for one kind of client. The default is those that all clients have."""
@@ -125,7 +142,7 @@ class Server:
 
 
 def _check_names(names: Collection[str], required: Collection[str]) -> None:
-    """A file may have keys for Java, but a mistyped one should not go unnoticed."""
+    """A file may have keys for Java, but a mistyped one or a security one gets a warning."""
     from minikafka.config import ConfigTable, most_similar
     from minikafka.consumer.config import ConsumerConfig
     from minikafka.producer.config import ProducerConfig
@@ -136,6 +153,8 @@ def _check_names(names: Collection[str], required: Collection[str]) -> None:
             table[name]  # raises ConfigError
         elif name not in table and (near := most_similar(name, table.keys, cutoff=0.95)):
             warn(f"the config {name} is ignored; did you mean {near}?")
+        elif name not in table and name.startswith(SECURITY_PREFIXES):
+            warn(f"the config {name} is ignored")
 
 
 def bootstrap(command: Callable[..., Any]) -> Any:

@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from minikafka.cli.common import FILE, Server, bootstrap, read_settings, settings
+from minikafka.cli.common import FILE, Addresses, Server, bootstrap, overridden, read_settings, settings
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
 from minikafka.config import ConfigError
@@ -50,10 +50,10 @@ def connect(
         from minikafka.connect import Worker
         from minikafka.web.connect import worker_with_api
 
-    given = {**(read_settings(file) if file else {}), **dict(configs)}
+    given = overridden(read_settings(file) if file else {}, configs)
     configured = given.pop("bootstrap.servers", server.address)
-    source = click.get_current_context().get_parameter_source("address")
-    server.address = configured if source is click.core.ParameterSource.DEFAULT else server.address
+    if click.get_current_context().params["address"] is None:
+        server.address = Addresses().convert(str(configured), None, None)
     # No other worker can have this address, so it identifies the worker after a restart.
     instance_id = re.sub(r"[^\w.]", "-", f"{socket.gethostname()}-{listen}", flags=re.ASCII)
     given.setdefault("group.instance.id", "" if listen.endswith(":0") else instance_id)
@@ -76,7 +76,7 @@ def connect(
         paths = ", ".join(worker.settings.config.allowed_paths) or "no directory"
         click.echo(f"minikafka connect ready at {url} with files in {paths}")
 
-    server.properties.update(worker.settings.security)
+    server.override(worker.settings.security)
     reach(server)
     logging.basicConfig(format="%(asctime)s %(message)s")
     logging.getLogger("minikafka.connect").setLevel(logging.INFO)

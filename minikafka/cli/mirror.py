@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import FILE, Addresses, Pairs, Server, settings, warn
+from minikafka.cli.common import FILE, SECURITY_PREFIXES, Addresses, Pairs, Server, settings, warn
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import run_until_stopped
 from minikafka.runtime.journal import word
@@ -45,14 +45,15 @@ def mirror(source: str, target: str, configs: Pairs, **options: Any) -> None:
     """
     theirs = Server(source, options.pop("from_config"))
     ours = Server(target, options.pop("to_config"))
-    for name, value in configs:
-        side, _, key = name.partition(".cluster.")
-        if key.startswith(("security.", "ssl.", "sasl.")):
-            (theirs if side == "source" else ours).properties[key] = value
+    rest = dict(configs)
+    for prefix, server in ("source.cluster.", theirs), ("target.cluster.", ours):
+        starts = tuple(prefix + each for each in SECURITY_PREFIXES)
+        names = [name for name in rest if name.startswith(starts)]
+        server.override({name.removeprefix(prefix): rest.pop(name) for name in names})
     reach(theirs, "FROM")
     reach(ours, "TO")
     logging.basicConfig(format="minikafka: %(message)s")
-    run_until_stopped(partial(run, source=theirs, configs=dict(configs), **options), ours)
+    run_until_stopped(partial(run, source=theirs, configs=rest, **options), ours)
 
 
 async def run(
@@ -71,15 +72,23 @@ async def run(
     admins = app.admin(bootstrap_servers=source.configs()), app.admin()
     source_id, target_id = await mirror.require_two_clusters(*admins)
     alias, own_alias = aliases or (source_id, "target")
-    security = security_of(source.properties)
-    common = {"bootstrap.servers": source.address, "alias": alias, **security}
-    common = {f"source.cluster.{name}": value for name, value in common.items()}
+    common = {"source.cluster.bootstrap.servers": source.address, "source.cluster.alias": alias}
     common["target.cluster.alias"] = own_alias
     policy = mirror.PREFIXED if aliases else mirror.IDENTITY
     given = {**common, "topics": topics, "replication.policy.class": policy, **configs}
     files = [value for name, value in given.items() if name.endswith("store.location")]
+
+    class MirrorSource(mirror.MirrorSource):
+        """The worker stores `given` in TO, so the password for FROM must not be part of it."""
+
+        def client_configs(self, side: str) -> dict[str, Any]:
+            login = security_of(source.properties) if side == "source" else {}
+            return super().client_configs(side) | login
+
     worker = Worker(
-        {"mirror": {**given, "connector.class": "MirrorSource"}}, **_settings(alias, files)
+        {"mirror": {**given, "connector.class": "MirrorSource"}},
+        plugins=[MirrorSource],
+        **_settings(alias, files),
     )
     config = mirror.MirrorConfig.of(
         {k: v for k, v in given.items() if k in mirror.MirrorConfig.TABLE}

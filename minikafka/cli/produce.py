@@ -94,7 +94,7 @@ def produce(
     from minikafka.producer.config import ProducerConfig
     from minikafka.producer.partitioner import partition_of_key
 
-    server.properties.update(configs)
+    server.override(configs)
     offline = {tp.partition: no_leader(tp) for tp in check_topic(server, topic)}
     null = None if null_marker is None else null_marker.encode()
     common = [(name, None if text == null_marker else text.encode()) for name, text in headers]

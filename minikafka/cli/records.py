@@ -102,7 +102,7 @@ def consume(
     if group is None and not partitions and start is None:
         group = configured
     check_group_options(group, partitions, start, dict(configs))
-    server.properties.update(configs)
+    server.override(configs)
     to_line = record_as_json if json_ else record_as_text(key_separator, null_marker.encode())
     with administer(server, [topic], [group] if group else []) as admin:
         known = [row.partition for row in admin.describe_topics([topic])[topic].partitions]

@@ -47,7 +47,7 @@ def rehearse(
     if case is not None and find_spec("anywidget") is None:
         raise click.ClickException('the theatre needs more packages: pip install ".[lab]"')
     if snapshot is None:
-        server.properties.update(configs)
+        server.override(configs)
         reach(server)
         with Admin(server.configs(overrides=configs)) as admin:
             layout = Snapshot.of(admin, names)

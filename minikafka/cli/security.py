@@ -179,6 +179,8 @@ def add_user(user: str, server: Server) -> None:
             password = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
         else:
             password = next(text_lines(sys.stdin.buffer, LONGEST_PASSWORD), b"").decode()
+        if not password or password != password.strip():  # clients trim their configs
+            raise click.UsageError("the password must not be empty, or begin or end with a space")
         for mechanism in MECHANISMS:
             admin.alter_user_scram_credentials({user: password}, mechanism=mechanism)
 

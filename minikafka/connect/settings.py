@@ -198,7 +198,7 @@ class Setup:
         self.transform = self._try("transforms", transforms, merged)
         self.clients = {
             kind: self._try(
-                kind, _client, kind, worker.clients[kind] | as_override(_under(prefix, merged))
+                kind, _client, kind, _overridden(worker.clients[kind], _under(prefix, merged))
             )
             for kind, prefix in zip(CLIENTS, overrides, strict=True)
         }
@@ -265,6 +265,12 @@ def security_of(configs: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in configs.items() if name in SecurityConfig.TABLE}
 
 
+def login_of(client: Mapping[str, Any]) -> dict[str, Any]:
+    """Where a client logs in, and how. A password must stay with its cluster's address."""
+    address = {name: value for name, value in client.items() if name == "bootstrap_servers"}
+    return address | security_of(client)
+
+
 def _matches(name: str, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns)
 
@@ -275,6 +281,13 @@ def _known(given: Mapping[str, str], kind: type[Config]) -> dict[str, str]:
 
 def _under(prefix: str, given: Mapping[str, str]) -> dict[str, str]:
     return {k.removeprefix(prefix): v for k, v in given.items() if k.startswith(prefix)}
+
+
+def _overridden(worker: dict[str, Any], own: Mapping[str, str]) -> dict[str, Any]:
+    """A connector that names its own cluster does not get the worker's password."""
+    if own.keys() & {"bootstrap.servers", "bootstrap_servers"}:
+        worker = {name: value for name, value in worker.items() if name not in SecurityConfig.TABLE}
+    return worker | as_override(own)
 
 
 def _client(kind: str, given: Mapping[str, str]) -> dict[str, Any]:

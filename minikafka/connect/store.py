@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.admin import NewTopic
 from minikafka.config import ConfigError
 from minikafka.connect.plugins import log
-from minikafka.connect.settings import security_of
+from minikafka.connect.settings import login_of
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -79,8 +79,9 @@ class Store:
         self.claims: dict[str, ConsumerRecord] = {}  # the first one for each free name
         self.slot_count = 0  # the partitions of the offset topic
         self.admin = app.admin(**settings.clients["admin"])
-        self.admin_security = security_of(settings.clients["admin"])
-        self._own_admin = app.admin() if self.admin_security else self.admin  # for these topics
+        self.admin_login = login_of(settings.clients["admin"])
+        self._own_admin = app.admin() if self.admin_login else self.admin  # for these topics
+        self._denial: KafkaError | None = None  # why `follow` has ended
         self.producer = app.producer(linger_ms=0, max_block_ms=TIMEOUT_MS)
         self._consumer = app.consumer(
             auto_offset_reset="earliest",
@@ -118,12 +119,15 @@ class Store:
         self._consumer.assign(partitions)
 
     async def follow(self, app: App) -> None:
-        """Read the topics forever."""
+        """Read the topics forever, unless the worker may not."""
         while True:
             try:
                 for record in await self._consumer.poll(10_000):
                     self._apply(record)
             except KafkaError as error:
+                if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                    self._denial = error
+                    raise
                 log.warning("cannot read the internal topics: %s", error)
                 await app.sleep(1_000)
 
@@ -165,6 +169,8 @@ class Store:
         ).items():
             position, deadline = 0, 0.0
             while end and (reached := await self._consumer.position(partition)) < end:
+                if self._denial is not None:
+                    raise self._denial
                 if reached > position or not deadline:
                     position, deadline = reached, self.app.now_ms + TIMEOUT_MS
                 if self.app.now_ms > deadline:

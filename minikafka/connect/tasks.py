@@ -23,7 +23,7 @@ from zlib import crc32
 from minikafka.connect.connector import NO_LEASE, Context, Record, RetriableError, Sink, Source
 from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
-from minikafka.connect.settings import security_of
+from minikafka.connect.settings import login_of
 from minikafka.connect.store import create_topic, to_json
 from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -132,9 +132,8 @@ class Loop:
 
     def admin_like(self, kind: str) -> AsyncAdmin:
         """An admin client that logs in as the task's client of this kind does."""
-        security = security_of(self.setup.clients[kind])
-        is_same = security == self.store.admin_security
-        return self.store.admin if is_same else self.app.admin(**security)
+        login = login_of(self.setup.clients[kind])
+        return self.store.admin if login == self.store.admin_login else self.app.admin(**login)
 
     def new_producer(self) -> AsyncProducer:
         # A record that expired would leave a gap before later ones, so none ever expires.
@@ -288,6 +287,12 @@ class SinkLoop(Loop):
         self._discovery_ms = 0.0
 
     async def run(self) -> None:
+        for topic in self.setup.common.topics:  # in a listing, a forbidden one would seem missing
+            try:
+                await self._finder.describe_topics([topic])
+            except KafkaError as error:
+                if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                    raise
         while not self.task.is_stopping:
             if self.app.now_ms >= self._discovery_ms:
                 await self._discover()

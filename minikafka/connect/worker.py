@@ -284,6 +284,9 @@ class Member:
         if status == sent and not (future.done() and self._app.now_ms > sent_ms + 1_000):
             return
         self._reported.pop(key, None)
+        error = future and future.error()
+        if error and error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+            raise error
         if sent not in (None, status) or status != self._store.get(key):
             future = await self._store.send(self._config.status_storage_topic, key, status)
             self._reported[key] = status, future, self._app.now_ms

@@ -424,11 +424,16 @@ class Instance:
         """Delete the committed records of repartition topics. A failure only postpones that."""
         names = self._topics.repartitions
         purged: dict[TopicPartition, int] = {}
+        has_warned = False
         while True:
             await app.sleep(PURGE_INTERVAL_MS)
             ends = {tp: it.offset for tp, it in self._committed.items() if tp.topic in names}
             if ends != purged:
-                with suppress(KafkaError):
+                try:
                     async with app.admin(**self._config.client_configs["admin"]) as admin:
                         await admin.delete_records(ends)
                     purged = ends
+                except KafkaError as error:
+                    if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED and not has_warned:
+                        has_warned = True
+                        warn(app.name, f"repartition topics grow without the right delete: {error}")

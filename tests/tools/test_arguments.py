@@ -50,6 +50,7 @@ def test_without_an_authorizer_there_are_no_acls():
         ("acls remove --principal User:a --topic t --consumer", "needs --topic and --group"),
         ("acls add --principal User:a --topic t --cluster --producer", "for the cluster"),
         ("topics list --command-property sasl.pasword=s3cret", "did you mean sasl.password"),
+        ("topics list --command-property sasl.password:s3cret", "not of the form key=value"),
         ("topics list --command-config missing.properties", "does not exist"),
     ],
 )
@@ -70,6 +71,20 @@ def test_each_client_takes_its_own_keys_from_a_file(tmp_path, capsys):
         "minikafka: the config sasl.pasword is ignored; did you mean sasl.password?\n"
     )
     assert Server("127.0.0.1:2", file).address == "127.0.0.1:2"
+
+
+def test_a_file_may_have_underscores_and_a_protocol_before_the_address(tmp_path, capsys):
+    text = "bootstrap_servers=SSL://127.0.0.1:1\nsecurity_protocol=SSL\nssl.ca.location=ca.pem\n"
+    (file := tmp_path / "client.properties").write_text(text)
+    configs = {"bootstrap.servers": "127.0.0.1:1", "security.protocol": "SSL"}
+    assert Server(None, file).configs() == configs
+    assert capsys.readouterr().err == "minikafka: the config ssl.ca.location is ignored\n"
+
+
+def test_a_jaas_config_replaces_the_user_in_the_file(tmp_path):
+    (file := tmp_path / "client.properties").write_text("sasl.username=admin\nsasl.password=x\n")
+    jaas = {"sasl.jaas.config": 'Module required username="ann" password="y";'}
+    assert Server(None, file, [*jaas.items()]).properties == jaas
 
 
 @pytest.mark.parametrize("command", ["rest", "connect", "watch"])

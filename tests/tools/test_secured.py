@@ -252,6 +252,7 @@ def test_streams_logs_in(way, kafka):
 def test_a_client_of_another_cluster_inherits_no_password(kafka, other):
     async def program(app):
         theirs = app.admin(bootstrap_servers=other.address)
+        assert app.admin(**{"bootstrap.servers": other.address}).config.sasl_password is None
         as_ann = app.admin(sasl_jaas_config=f'{PLAIN} username="ann" password="s3cret-a-ann";')
         return theirs.config.sasl_password, "orders" in await as_ann.list_topics()
 
@@ -295,11 +296,28 @@ def test_a_worker_logs_in_and_its_tasks_can_be_other_users(kafka, tmp_path):
         mk.run(Worker(**kafka.login("admin", "wrong")), kafka.address)
 
 
+def test_a_sink_logs_in_only_to_the_cluster_that_it_reads(kafka, other, tmp_path):
+    other.write("theirs", b"tea")
+    sink = {f"consumer.override.{name}": value for name, value in other.configs().items()}
+    sink |= {"connector.class": "FileStreamSink", "file": tmp_path / "out", "topics": "theirs"}
+    sink |= dict.fromkeys(("key.converter", "value.converter"), "StringConverter")
+    worker = Worker({"a": sink}, group_id="far", allowed_paths=[tmp_path, other.folder])
+
+    def written():
+        return [each.read_text() for each in tmp_path.glob("out")]
+
+    run_until(worker, kafka.configs(), lambda: soon(written, ["tea\n"]))
+
+
 def test_a_mirror_logs_in_to_each_side(kafka, other, call):  # noqa: F811
     sides = kafka.address, other.address, "--from-config", kafka.file(), "--to-config", other.file()
     done = call("mirror", *sides, "--topics=orders", "--until-end")
     assert (done.code, "caught up" in done.output) == (0, True), done
     assert other.read("orders") == [b"tea"]
+    with mk.Admin(other.configs()) as admin:
+        (topic,) = [name for name in admin.list_topics() if name.startswith("mm2-mirror-config")]
+    stored = b"".join(filter(None, other.read(topic)))
+    assert b"source.cluster.alias" in stored and b"s3cret" not in stored
 
 
 def test_a_mirror_connector_takes_the_logins_of_both_clusters(kafka, other):

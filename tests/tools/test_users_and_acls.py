@@ -117,6 +117,8 @@ def test_a_user_gets_a_password_and_rights_and_loses_them(address, as_admin, cal
         options = [f"--command-property={key}={value}" for key, value in login.items()]
         return call(*line.split(), "-b", address, *options)
 
+    type_in("tea \r\n")  # `echo tea | …` on Windows
+    assert "end with a space" in as_admin("users add alice").errors
     type_in("\ufeffgrüner Tee\r\n")
     assert as_admin("users add alice") == (0, "", "")
     alice = {"user": "alice", "mechanisms": ["SCRAM-SHA-256", "SCRAM-SHA-512"]}

@@ -207,8 +207,12 @@ class MirrorSource(Source):
         "producer.override.max.request.size": str(16 << 20),
     }
 
+    def client_configs(self, side: str) -> dict[str, Any]:
+        """A subclass can add a password here, which the config topic then does not hold."""
+        return dict(self.config.client_configs(side))
+
     async def start(self) -> None:
-        source, target = map(self.config.client_configs, ("source", "target"))
+        source, target = map(self.client_configs, ("source", "target"))
         patience = {"default_api_timeout_ms": TIMEOUT_MS}
         self._source = self.app.admin(**source, **patience)
         self._target = self.app.admin(**target, **patience)
