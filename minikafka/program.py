@@ -250,6 +250,8 @@ def name_of(program: object) -> str:
     """A program's default name. Raises TypeError if it is not a function."""
     if isinstance(program, Coroutine):
         program.close()  # or Python would add a warning to the error
+    if isinstance(program, Mapping):  # the error must not show a password
+        raise TypeError("program must be a function, not a dict: pass the configs after it")
     function("program", program, "shout")
     name: str = getattr(getattr(program, "func", program), "__name__", "")
     return name if name.isidentifier() else "program"

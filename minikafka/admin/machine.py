@@ -237,17 +237,20 @@ class AdminNode(ClientNode):
         any_broker = self.any_ready(now)
         if any_broker is not None:
             task.is_in_flight = True
-            then = partial(self._found_coordinator, task)
+            then = partial(self._found_coordinator, task, key.id)
             body = FindCoordinatorRequest(key.id, key_type=int(isinstance(key, TransactionalId)))
             self.send(now, any_broker, body, then, LAST_WITH_ONE_KEY)
         return None
 
-    def _found_coordinator(self, task: _Task, now: int, response: Any) -> None:
+    def _found_coordinator(self, task: _Task, key: str, now: int, response: Any) -> None:
         task.is_in_flight = False
         if task.result.done:
             return
         if isinstance(response, KafkaError):
             self._on_error(now, task, response)
+        elif response.error_code == ErrorCode.GROUP_AUTHORIZATION_FAILED:
+            why = f"group {key}: {ErrorCode.GROUP_AUTHORIZATION_FAILED.description}"
+            self._finish(task, KafkaError(response.error_code, why))
         elif response.error_code != ErrorCode.NONE:
             self._on_error(now, task, KafkaError(response.error_code, response.error_message))
         else:

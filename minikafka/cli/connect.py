@@ -11,7 +11,15 @@ from typing import Any
 
 import click
 
-from minikafka.cli.common import FILE, Addresses, Server, bootstrap, overridden, read_settings, settings
+from minikafka.cli.common import (
+    FILE,
+    Addresses,
+    Server,
+    bootstrap,
+    overridden,
+    read_settings,
+    settings,
+)
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
 from minikafka.config import ConfigError

@@ -40,9 +40,11 @@ def listen_option(port: int) -> Callable[[Any], Any]:
 
 
 def _credentials(ctx: click.Context, option: click.Parameter, file: Path | None) -> Credentials:
-    passwords = None if file is None else read_settings(file)
-    if passwords == {}:
-        raise click.BadParameter("the file has no line USER=PASSWORD")
+    passwords = None
+    if file is not None:  # as in a client's file, a space at the end of a line does not count
+        passwords = {user: str(word or "").strip() for user, word in read_settings(file).items()}
+        if not (passwords and all(passwords.values())):
+            raise click.BadParameter("the file must have a line USER=PASSWORD for each user")
     found = Credentials(passwords)
     found.require_for(ctx.params["listen"].rpartition(":")[0], ", or use --credentials FILE")
     return found

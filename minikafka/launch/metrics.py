@@ -19,7 +19,7 @@ ISR changes that it has proposed. A replica that the controller removes, because
 broker, is not counted as a shrink. Each controller reports the alarms of the whole cluster.
 
 With MINIKAFKA_HTTP_CREDENTIALS, a scrape needs that password. The metrics name all topics and
-groups, so a broker with an authorizer serves them beyond loopback only with a password.
+groups, so a broker with TLS, SASL or ACLs serves them beyond loopback only with a password.
 
 Differs: Kafka's brokers do not report consumer lag. Here a group's coordinator does, for the
 partitions of which it has an in-sync replica.
@@ -70,7 +70,9 @@ def serve_metrics(
     or ConfigError.
     """
     credentials = Credentials()
-    if broker.config.authorizer_class_name:
+    config = broker.config
+    listeners = [config.of_listener(each.name) for each in config.every_listener]
+    if config.authorizer_class_name or any(it.uses_sasl or it.uses_tls for it in listeners):
         credentials.require_for(host)
     registry = CollectorRegistry(auto_describe=True)  # for /metrics?name[]=…
     server_socket(host, port).close()  # on Windows, the HTTP server would share a busy port

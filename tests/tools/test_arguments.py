@@ -22,6 +22,7 @@ ACL = mk.Acl("User:a", "read", "topic", "t")
         (lambda admin: admin.describe_acls(7), "must be a str"),
         (lambda admin: admin.alter_user_scram_credentials([("a", "s3cret")]), "must be a dict"),
         (lambda admin: admin.alter_user_scram_credentials({"a": b"s3cret"}), "password of a"),
+        (lambda admin: mk.run({"sasl.password": "s3cret"}, print), "must be a function"),
         (lambda admin: admin.alter_user_scram_credentials({"a": ""}), "not empty"),
         (lambda admin: admin.alter_user_scram_credentials({}, mechanism="PLAIN"), "SCRAM-SHA-256"),
         (lambda admin: admin.alter_user_scram_credentials({}, iterations=1), "iterations"),
@@ -98,11 +99,13 @@ def test_a_server_beyond_loopback_needs_credentials(command, call, monkeypatch, 
     assert done.code == 2 and "--credentials FILE" in done.errors
     (file := tmp_path / "users.txt").write_text("# nobody\n")
     assert call(command, "--credentials", str(file), "--listen", "0.0.0.0:0").code == 2
+    file.write_text("ann=\\ \n")
+    assert "USER=PASSWORD" in call(command, "--credentials", str(file)).errors
     file.write_text("ann=one\n")
     assert "passed" in call(command, "--credentials", str(file), "--listen", "0.0.0.0:0").errors
 
 
-def test_metrics_beyond_loopback_need_credentials_only_with_an_authorizer(monkeypatch):
+def test_metrics_beyond_loopback_need_credentials_only_on_a_secured_broker(monkeypatch):
     def stop(*_):
         raise OSError("the guard has passed")
 
@@ -111,6 +114,7 @@ def test_metrics_beyond_loopback_need_credentials_only_with_an_authorizer(monkey
     with pytest.raises(OSError, match="passed"):
         metrics.serve_metrics(None, mk.Simulator().broker().node, "0.0.0.0", 0)
     authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-    broker = mk.Simulator().broker(authorizer_class_name=authorizer).node
-    with pytest.raises(mk.ConfigError, match=VARIABLE):
-        metrics.serve_metrics(None, broker, "0.0.0.0", 0)
+    sasl = {"listeners": "SASL_PLAINTEXT://:9092", "sasl_enabled_mechanisms": "SCRAM-SHA-256"}
+    for configs in {"authorizer_class_name": authorizer}, sasl:
+        with pytest.raises(mk.ConfigError, match=VARIABLE):
+            metrics.serve_metrics(None, mk.Simulator().broker(**configs).node, "0.0.0.0", 0)

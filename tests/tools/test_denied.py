@@ -30,6 +30,13 @@ def cluster_that_denies(operation, topic):
     return sim
 
 
+def test_the_admin_client_names_a_forbidden_group():
+    sim = cluster_that_denies("all", "out")
+    sim.admin(**ADMIN).create_acls(mk.Acl("User:ann", "all", "group", "b", permission="deny"))
+    with pytest.raises(mk.KafkaError, match="GROUP_AUTHORIZATION_FAILED: group b"):
+        sim.admin(**login("ann")).list_consumer_group_offsets("b")
+
+
 class Nowhere(Sink):
     async def put(self, records):
         pass
