@@ -37,7 +37,7 @@
 # ## A password on the wire
 #
 # A broker's *listener* is a port with a protocol. With `SASL_PLAINTEXT`, each connection begins
-# with a login. SASL is the frame for that login, and the *mechanism* says how it works. The
+# with a login. SASL is the standard for such logins, and a *mechanism* is one way to log in. The
 # simplest mechanism is PLAIN. Its users and their passwords are in the broker's config.
 
 # %%
@@ -305,8 +305,8 @@ if has_trustme():
 # ## ACLs: what a user may do
 #
 # After the login, the connection has a *principal*, such as `User:alice`. She could still delete
-# every topic, because our broker has no *authorizer*. The next one has. Only root, its *super
-# user*, is exempt from the checks.
+# every topic, because our broker has no *authorizer*. The next broker has one. Only root, its
+# *super user*, is exempt from the checks.
 
 # %%
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
@@ -466,11 +466,12 @@ check("21.3", for_ann)
 # ## What real Kafka does differently
 #
 # - **The logins and the ACLs are the same.** Kafka's clients and tools use them unchanged.
-# - **More mechanisms.** Kafka also has Kerberos, OAuth and delegation tokens. Both can take the
-#   principal from a client's certificate instead of a password.
+# - **More mechanisms.** Kafka also has Kerberos, OAuth and delegation tokens. Kafka and minikafka
+#   can also take the principal from a client's certificate, without a password.
 # - **Java's files.** Kafka reads certificates from Java keystores by default. minikafka reads only
 #   PEM, which Kafka accepts too. Kafka's Java clients take the user and the password from
-#   `sasl.jaas.config`; `sasl.username` and `sasl.password` are librdkafka's names.
+#   `sasl.jaas.config`; `sasl.username` and `sasl.password` are librdkafka's names. Kafka needs the
+#   full class name of `PlainLoginModule`, and a `sasl.jaas.config` for a SCRAM listener too.
 # - **Logins can expire.** With `connections.max.reauth.ms`, Kafka makes a connection log in again.
 #   Here, and in Kafka by default, an open connection outlives a change of its password.
 # - **Plug-ins.** Kafka can load another authorizer, or check passwords against another system.
@@ -478,8 +479,8 @@ check("21.3", for_ann)
 # ## Summary
 #
 # Authentication gives a connection a principal. PLAIN sends the password as it is. SCRAM sends only
-# a proof, but an eavesdropper can still read the records, and test guesses. TLS hides both, if the
-# client checks the broker's name. ACLs say what a principal may do: nothing without an ALLOW, and
-# nothing against a DENY.
+# a proof, but an eavesdropper can still read the records, and test guesses. TLS hides the login and
+# the records, if the client checks the broker's name. ACLs say what a principal may do: nothing
+# without an ALLOW, and nothing against a DENY.
 #
 # **That was the last chapter.** [Contents and your progress](index.ipynb)

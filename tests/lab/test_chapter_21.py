@@ -1,6 +1,7 @@
 """Chapter 21's checks name what is wrong, and its SCRAM cells give the same result in a browser."""
 
 import hashlib
+from dataclasses import replace
 
 import pytest
 from kernel.standins import pbkdf2_hmac
@@ -11,6 +12,7 @@ from minikafka.lab import check
 TOPIC = Acl("User:kitchen", "read", "topic", "orders")
 GROUP = Acl("User:kitchen", "read", "group", "cooks")
 PREFIX = Acl("User:ann", "all", "topic", "ann-", "prefixed")
+AUDIT = Acl("User:ann", "delete", "topic", "ann-audit", permission="deny")
 
 
 @pytest.mark.parametrize(
@@ -24,6 +26,10 @@ PREFIX = Acl("User:ann", "all", "topic", "ann-", "prefixed")
         ("21.2", [GROUP, Acl("User:*", "read", "topic", "orders")], "ann can also read"),
         ("21.2", [TOPIC, Acl("User:kitchen", "read", "group", "*")], "also use the group cooks-2"),
         ("21.2", [TOPIC, Acl("User:kitchen", "all", "group", "cooks")], "also delete the group"),
+        ("21.2", [TOPIC, GROUP, Acl("User:kitchen", "alter", "cluster")], "not need the"),
+        ("21.2", [TOPIC, GROUP, replace(TOPIC, operation="alter_configs")], "ALTER_CONFIGS on"),
+        ("21.3", [PREFIX, AUDIT, Acl("User:ann", "read", "topic", "*")], "READ on the topic *"),
+        ("21.3", [PREFIX, replace(AUDIT, pattern="prefixed")], "cannot delete ann-audit-draft"),
         ("21.3", [PREFIX], "also delete ann-audit"),
         (
             "21.3",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from minikafka.admin import Acl, NewTopic
@@ -13,6 +14,7 @@ from minikafka.wire.errors import KafkaError
 
 USERS = "root", "kitchen", "ann", "anna"
 TOPICS = "orders", "orders-old", "ann-audit", "ann-notes", "anna-notes"
+READING = "read", "describe"
 
 Attempt = tuple[bool, str, str, str]
 """Whether it should succeed, the user, a verb of `_succeeds`, and a topic or a group."""
@@ -41,7 +43,12 @@ def _just_enough(answer: Any) -> Verdict:
         (False, "ann", "read", "orders"),
         (False, "ann", "use the group", "cooks"),
     ]
-    return _judge(answer, attempts, "kitchen reads orders in its group, and can do no harm.")
+
+    def is_needed(acl: Acl) -> bool:
+        is_its_own = (acl.resource_type, acl.name) in (("topic", "orders"), ("group", "cooks"))
+        return is_its_own and acl.principal == "User:kitchen" and acl.operation in READING
+
+    return _judge(answer, attempts, is_needed, "kitchen reads orders in its group, and no more.")
 
 
 def _own_corner(answer: Any) -> Verdict:
@@ -56,12 +63,24 @@ def _own_corner(answer: Any) -> Verdict:
         (False, "anna", "write to", "ann-notes"),
         (True, "ann", "delete", "ann-notes"),
         (False, "ann", "delete", "ann-audit"),
+        (True, "ann", "create", "ann-audit-draft"),
+        (True, "ann", "delete", "ann-audit-draft"),
+        (False, "ann", "create", "annual-report"),
     ]
-    return _judge(answer, attempts, "ann owns her prefix, and the DENY protects ann-audit.")
+
+    def is_needed(acl: Acl) -> bool:
+        return (acl.principal, acl.resource_type, acl.name[:4]) == ("User:ann", "topic", "ann-")
+
+    return _judge(answer, attempts, is_needed, "ann owns her prefix, and a DENY guards ann-audit.")
 
 
-def _judge(acls: Any, attempts: list[Attempt], praise: str) -> Verdict:
-    """Give these ACLs to a new broker, and make the attempts in order."""
+def _judge(
+    acls: Any, attempts: list[Attempt], is_needed: Callable[[Acl], bool], praise: str
+) -> Verdict:
+    """Give these ACLs to a new broker, and make the attempts in order.
+
+    Attempts cannot find every needless permission, so each ALLOW must also pass `is_needed`.
+    """
     if not (isinstance(acls, list | tuple) and all(isinstance(acl, Acl) for acl in acls)):
         return not_yet("pass a list of Acl objects.")
     sim, passwords = Simulator(seed=21), {f"user_{user}": user for user in USERS}
@@ -77,6 +96,10 @@ def _judge(acls: Any, attempts: list[Attempt], praise: str) -> Verdict:
     for is_wanted, user, verb, name in attempts:
         if _succeeds(sim, user, verb, name) != is_wanted:
             return not_yet(f"{user} {'cannot' if is_wanted else 'can also'} {verb} {name}.")
+    for acl in acls:
+        if acl.permission == "allow" and not is_needed(acl):
+            what = f"{acl.operation.upper()} on the {acl.resource_type} {acl.name}"
+            return not_yet(f"{acl.principal} does not need the permission {what}.")
     return accepted(praise)
 
 
