@@ -171,6 +171,7 @@ def cluster(
                 click.echo(each.line)
         if room and not signals:
             room.enrol()
+        if room and not signals:  # Ctrl-C does not interrupt `enrol`
             introduce(room, host)
         if not signals:
             click.echo(f"cluster ready, data in {data}")

@@ -20,11 +20,13 @@ change it can take over a connection.
 from __future__ import annotations
 
 import os
+import re
 import secrets
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from minikafka.config import ConfigError
 from minikafka.launch.node_config import HOST
 from minikafka.properties import properties_text, read_properties
 from minikafka.security.config import SASL_PLAINTEXT, jaas_text
@@ -32,12 +34,15 @@ from minikafka.security.config import SASL_PLAINTEXT, jaas_text
 SHARED = "class"
 """The name of the topic and of the group that everybody may use."""
 NODE, TEACHER, STUDENT = "node", "teacher", "student"
+PARTICIPANT = re.compile(f"{STUDENT}[0-9]+")
 MECHANISM = "SCRAM-SHA-256"
 NODE_LOGIN = "listener.name.internal.plain.sasl.jaas.config"
 """A node's config file that has this key belongs to a class."""
 
 LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 """No shell treats these specially, and no two look alike. Twelve of them make 59 bits."""
+PASSWORD = re.compile("[A-Za-z0-9_-]+")
+"""A password that the teacher has chosen must not need quotes either."""
 
 QUOTAS = {
     "producer_byte_rate": 100_000,
@@ -49,11 +54,13 @@ QUOTAS = {
 HANDOUT = """\
 {user}: your own topics, groups and transactional ids begin with {user}-
 In a terminal:
-minikafka consume {shared} --group {shared} -b "{servers}" {options}
+minikafka consume {shared} --group {shared} --set max.poll.interval.ms=15000 -b "{servers}" {login}
 In Python:
 import minikafka as mk; me = {configs}
 
 """
+"""A rebalance waits for every member, by default for five minutes. Without the shorter interval,
+one paused terminal would stop the whole class for that long."""
 
 
 class Classroom:
@@ -74,7 +81,7 @@ class Classroom:
         users = [NODE, TEACHER, *(f"{STUDENT}{number}" for number in range(1, size + 1))]
         self._passwords = {user: new_password() for user in users}
         with suppress(FileNotFoundError):
-            self._passwords |= read_properties(self._passwords_file.read_bytes())
+            self._passwords |= read_passwords(self._passwords_file)
         self.participants = [user for user in self._passwords if user not in (NODE, TEACHER)]
 
     def node_configs(self, node: int) -> dict[str, str]:
@@ -118,7 +125,7 @@ class Classroom:
             user=user,
             shared=SHARED,
             servers=self._servers,
-            options=" ".join(f"--command-property {key}={text}" for key, text in configs.items()),
+            login=" ".join(f"--command-property {key}={text}" for key, text in configs.items()),
             configs={"bootstrap.servers": self._servers, **configs},
         )
 
@@ -144,7 +151,7 @@ class Classroom:
         servers = ",".join(f"{HOST}:{port}" for port in self._inside.values())
         with Admin({"bootstrap.servers": servers, **self._login(NODE, "PLAIN")}) as admin:
             known = admin.describe_user_scram_credentials()
-            former = dict.fromkeys(user for user in known if user.removeprefix(STUDENT).isdigit())
+            former = dict.fromkeys(filter(PARTICIPANT.fullmatch, known))
             current = {user: self._passwords[user] for user in (TEACHER, *self.participants)}
             admin.alter_user_scram_credentials({**former, **current})  # None removes a user
             admin.create_acls(acls)
@@ -157,6 +164,20 @@ class Classroom:
                 admin.create_topics([NewTopic(SHARED, size)])
             elif len(admin.describe_topics([SHARED])[SHARED].partitions) < size:
                 admin.create_partitions({SHARED: size})
+
+
+def read_passwords(file: Path) -> dict[str, str]:
+    """The teacher may have edited the file. Free names could overlap, like `ann-` and `ann-b-`."""
+    passwords = read_properties(file.read_bytes())
+    for number, (user, password) in enumerate(passwords.items(), 1):
+        if user not in (NODE, TEACHER) and not PARTICIPANT.fullmatch(user):
+            raise ConfigError(f"{file}: user {number} needs a name such as {STUDENT}7")
+        if not PASSWORD.fullmatch(password):
+            raise ConfigError(
+                f"{file}: the password of {user} must consist of A-Z, a-z, 0-9, - and _; "
+                "delete its line to get a new one"
+            )
+    return passwords
 
 
 def new_password() -> str:

@@ -18,7 +18,7 @@ from minikafka.properties import read_properties
 from .watching import eventually, shows
 
 TEACHING = (Path(__file__).parents[2] / "docs/teaching.md").read_text(encoding="utf-8")
-FEED, TRESPASS = re.findall(r"```python\n(.*?)```", TEACHING, re.DOTALL)
+FEED, TRESPASS, JOIN = re.findall(r"```python\n(.*?)```", TEACHING, re.DOTALL)
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
 BASE = Random().randrange(10_000, 19_000, 10)
 HOST = "127.0.0.2"
@@ -43,7 +43,7 @@ class Terminal:
     def _read(self):
         try:
             while data := os.read(self._screen, 1 << 16):
-                self.text += data.decode().replace("\r", "")
+                self.text += data.decode(errors="replace").replace("\r", "")
         except OSError:  # the last process has closed the terminal
             pass
 
@@ -134,7 +134,8 @@ def do_the_activity(folder, size, page, look=lambda moment: None):
         members = [run(first)]
         assert list(await_members(1)) == ["student1"]
         look("1-alone")
-        members += map(run, others)
+        (folder / "join.py").write_text(f"{handed_out(folder, 'import minikafka')[1]}\n{JOIN}")
+        members += map(run, ["python join.py", *others[1:]])
         everybody = list(members)
         await_members(size)
         await_orders()

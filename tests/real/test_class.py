@@ -20,6 +20,7 @@ from .classroom import (
     TRESPASS,
     Terminal,
     do_the_activity,
+    handed_out,
     lesson,
     logins,
     needs_linux,
@@ -74,6 +75,7 @@ def test_participants_keep_to_their_own_and_return_for_the_next_lesson(tmp_path,
             assert stat.S_IMODE(path.stat().st_mode) == (0o700 if path.is_dir() else 0o600)
         with mk.Admin(teacher(tmp_path)) as admin:
             admin.alter_quotas({"user": "student1"}, {"producer_byte_rate": 5_000})
+            admin.alter_user_scram_credentials({"20261234": "the teacher's own user"})
 
     again = "cluster", "--data", str(tmp_path / "lesson"), "--base-port", str(BASE), *ONE.split()
     opened = call(*again)
@@ -81,6 +83,7 @@ def test_participants_keep_to_their_own_and_return_for_the_next_lesson(tmp_path,
 
     with lesson(tmp_path, 11, "127.0.0.3", ONE), mk.Admin(teacher(tmp_path)) as admin:
         *_, ten, eleven = logins(tmp_path)
+        assert "20261234" in admin.describe_user_scram_credentials()
         assert before.items() < passwords(tmp_path).items()
         assert ten["bootstrap.servers"] == f"127.0.0.3:{BASE}"
         assert read(ten, "student10-notes") == [b"secret"]
@@ -96,6 +99,41 @@ def test_participants_keep_to_their_own_and_return_for_the_next_lesson(tmp_path,
             with mk.Admin(former) as admin, pytest.raises(mk.AuthenticationError):
                 admin.list_topics()
         assert read(logins(tmp_path)[-1], "student10-notes") == [b"secret"]
+
+
+@needs_linux
+def test_a_paused_terminal_does_not_stop_the_class(tmp_path):
+    options = f"{ONE} --set group.initial.rebalance.delay.ms=0"
+    with lesson(tmp_path, 2, options=options), mk.Producer(teacher(tmp_path)) as producer:
+        lines = handed_out(tmp_path, "minikafka consume")
+        first, second = (
+            line.replace("=15000", "=2000 --set heartbeat.interval.ms=200") for line in lines
+        )
+        with Terminal(first, tmp_path) as paused:
+            paused.wait_for("by the group: 0, 1")
+            paused.type("\x13")  # Ctrl-S; on Windows, selecting text does the same
+            producer.send("class", b"order 1").result()
+            with Terminal(second, tmp_path) as other:
+                other.wait_for("by the group: 0, 1")
+                paused.type("\x11")
+                paused.wait_for("by the group: [01]\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("student1=my $ecret", "the password of student1 must consist of"),
+        ("teacher=", "the password of teacher must consist of"),
+        ("ann=ecret", "user 1 needs a name such as student7"),
+    ],
+)
+def test_an_edited_password_file_is_checked(tmp_path, call, monkeypatch, line, message):  # noqa: F811
+    (tmp_path / "class").mkdir()
+    (tmp_path / "class/passwords.properties").write_text(line)
+    monkeypatch.setattr("minikafka.cli.nodes.start", None)
+    done = call("cluster", "--data", str(tmp_path), "--class", "2", "--base-port", str(BASE))
+    assert done.code == 2 and message in done.errors and "ecret" not in done.errors
+    assert len(list(tmp_path.rglob("*.*"))) == 1
 
 
 def keeps_out_of_student10(me):
