@@ -115,7 +115,8 @@ class Observer(ClientNode):
         self.changes: Counter[alarms.Alarm] = Counter()  # seen between two rounds
         self._eligible: dict[Key, list[int]] = {}  # the ELR of partitions below min.insync.replicas
         self.warn: Callable[[str], None] = lambda text: None
-        self._missing_rights: set[str] = set()
+        self._warnings: set[str] = set()
+        self.connections.on_refused = self._on_refused
         self._report = report
         self._round = 0
         self._asked: list[Connection] = []  # in this round
@@ -179,9 +180,18 @@ class Observer(ClientNode):
 
     def _note_refusal(self, error_code: int, right: str, what: str) -> None:
         """Say once which right is missing."""
-        if error_code in REFUSALS and right not in self._missing_rights:
-            self._missing_rights.add(right)
-            self.warn(f"this user needs the right {right} to see {what}")
+        if error_code in REFUSALS:
+            self._warn_once(f"this user needs the right {right} to see {what}")
+
+    def _on_refused(self, connection: Connection) -> None:
+        """Otherwise, a password that has changed would look like a cluster that is down."""
+        if self.addresses and connection.refusal is not None:
+            self._warn_once(connection.refusal.message)
+
+    def _warn_once(self, text: str) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
+            self.warn(text)
 
     def _ask_offsets(self, now: int, broker: int) -> None:
         led = [key for key, found in self.partitions.items() if found.leader == broker]

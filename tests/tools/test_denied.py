@@ -6,6 +6,7 @@ import minikafka as mk
 from minikafka.connect import Sink, Worker
 from minikafka.connect.settings import Setup
 from minikafka.streams import StreamsBuilder, instance
+from minikafka.watch.watcher import Watcher
 from tests.tools.test_users_and_acls import BROKER
 
 
@@ -14,13 +15,14 @@ def login(user):
     return {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-256", **names}
 
 
+CONFIGS = {name: value for name, value in BROKER.items() if "inter.broker" not in name}
 ADMIN = login("admin") | {"sasl_mechanism": "PLAIN"}
 
 
 def cluster_that_denies(operation, topic):
     """The user ann may do everything else. The topic `in` has a record."""
     sim = mk.Simulator(seed=1)
-    sim.broker(**{name: value for name, value in BROKER.items() if "inter.broker" not in name})
+    sim.broker(**CONFIGS)
     admin = sim.admin(**ADMIN)
     admin.alter_user_scram_credentials({"ann": "ann-secret"})
     admin.create_acls([mk.Acl("User:ann", "all", kind, "*") for kind in ("topic", "group")])
@@ -103,3 +105,15 @@ def test_streams_warns_once_if_it_may_not_purge(caplog):
     assert process.alive
     (warning,) = caplog.messages
     assert "right delete" in warning
+
+
+def test_watch_says_once_that_its_password_has_stopped_working(caplog):
+    sim = mk.Simulator(seed=1)
+    broker, admin = sim.broker(**CONFIGS), sim.admin(**ADMIN)
+    admin.alter_user_scram_credentials({"ann": "ann-secret"})
+    Watcher(broker.address, world=sim, **login("ann")).view()
+    admin.alter_user_scram_credentials({"ann": "another"})
+    broker.crash()
+    broker.restart()
+    sim.run(10_000)
+    assert caplog.text.count("cannot log in as ann") == 1
