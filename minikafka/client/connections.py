@@ -512,7 +512,8 @@ class Connections:
         if connection.versions is None and self._trouble is not None:
             is_cut_off = all(other.versions is None for other in self._by_channel.values())
             self._trouble.refusal = refusal if is_cut_off else None
-            self._trouble.cannot_reach(now, connection.address, reason)
+            will_probe = reason == HANDSHAKE_CLOSED and not self._has_worked
+            self._trouble.cannot_reach(now, connection.address, reason, is_quiet=will_probe)
         calls, connection.in_flight = connection.in_flight, deque()
         connection.channel = connection.versions = None
         delay_us = self._reconnect.delay_us(connection.attempts, self.node.random)

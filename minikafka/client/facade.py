@@ -16,7 +16,7 @@ simulator.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
@@ -214,8 +214,10 @@ def given_configs(servers: object, configs: Mapping[str, object]) -> dict[str, A
         return {**servers, **configs}
     is_list = isinstance(servers, list | tuple) and all(isinstance(each, str) for each in servers)
     if not isinstance(servers, str) and not is_list:
+        # A container may hold configs, and so a password.
+        shown = f"a {type(servers).__name__}" if isinstance(servers, Iterable) else repr(servers)
         raise ConfigError(
-            f"bootstrap.servers must be a string such as 'localhost:9092', not {servers!r}"
+            f"bootstrap.servers must be a string such as 'localhost:9092', not {shown}"
         )
     return {"bootstrap.servers": servers, **configs}
 

@@ -67,10 +67,10 @@ class Trouble:
         reasons |= {address: issue.why for address, issue in list(self.unreachable.items())}
         return "".join(f"; {address}: {why}" for address, why in reasons.items())
 
-    def cannot_reach(self, now: int, address: str, reason: str) -> None:
+    def cannot_reach(self, now: int, address: str, reason: str, is_quiet: bool = False) -> None:
         issue = self.unreachable.setdefault(address, _Issue(now, self.calls))
         issue.why = reason.removeprefix(f"cannot connect to {address}: ")
-        if self.refusal is None or self._node.has_work():
+        if not is_quiet and (self.refusal is None or self._node.has_work()):
             self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
 
     def waits(self, now: int, since: int, address: str) -> None:

@@ -13,7 +13,9 @@ The proof is the client key, masked with a signature of this conversation. The n
 conversation different, so a recorded proof is useless. An eavesdropper can still try out guesses of
 the password, and read the rest of the connection: only TLS prevents that.
 
-As in Kafka, names and passwords are UTF-8 and are not normalised, and there is no channel binding.
+As in Kafka, passwords are UTF-8 and are not normalised, and there is no channel binding.
+
+Differs: a user name may have any characters. Kafka's SCRAM accepts only ASCII names.
 """
 
 from __future__ import annotations

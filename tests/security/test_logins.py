@@ -68,12 +68,13 @@ def test_a_wrong_password_or_user_is_refused(listeners, pem, protocol, mechanism
 
 
 @pytest.mark.parametrize(("used", "needed"), list(itertools.permutations(PROTOCOLS, 2)))
-def test_a_wrong_protocol_is_named(listeners, pem, used, needed):
+def test_a_wrong_protocol_is_named(listeners, pem, used, needed, caplog):
     configs = client_configs(pem, used)
     if "SSL" in used:
         configs["ssl_keystore_location"] = pem.alice
     error = refusal(listeners[needed], **configs)
     assert "security.protocol" in str(error)
+    assert not [each for each in caplog.records if each.name == "minikafka.client"]
     assert ("TLS" if ("SSL" in used) != ("SSL" in needed) else "SASL") in error.message
 
 

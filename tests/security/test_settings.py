@@ -75,6 +75,11 @@ def test_jaas_options_keep_any_text():
     assert jaas_options('m required user_a="1"user_b="2";') == {"user_a": "1", "user_b": "2"}
 
 
+def test_configs_in_the_wrong_place_are_not_echoed():
+    with pytest.raises(mk.ConfigError, match=r"not a list$"):
+        mk.Admin([{"sasl.password": "hidden"}])
+
+
 def test_certificate_names_and_their_rules():
     subject = subject_text([[("organizationName", "Tea, Inc.")], [("commonName", "Alice")]])
     assert subject == r"CN=Alice,O=Tea\, Inc."
