@@ -15,6 +15,7 @@ import kafka as kafka_python
 import pytest
 
 import minikafka as mk
+from minikafka import testing
 from minikafka.testing import RunningBroker, run_broker, run_cluster
 
 TIMEOUT_S = 120
@@ -236,5 +237,5 @@ def test_a_mistake_is_explained(broker: RunningBroker, message: str) -> None:
 
 
 def test_the_result_of_an_interrupted_command_is_skipped(broker: RunningBroker) -> None:
-    broker._write('[-1, "end_session", ["missing", null]]')
+    testing._write(broker._process, '[-1, "end_session", ["missing", null]]')
     assert broker.break_connections(client_id="missing") == 0

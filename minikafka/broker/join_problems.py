@@ -106,6 +106,8 @@ class JoinProblems:
                 del self._since[subject]
                 self._reported.pop(subject, None)
             return
+        if self.member.is_leaving:  # the others may be stopping too
+            return
         since, before = self._since.get(subject, (now, why))
         if why != before:
             since = now

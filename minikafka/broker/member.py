@@ -518,7 +518,8 @@ class Member(Broker):
         )
         body = CreateTopicsRequest([topic], timeout_ms=FORWARD_TIMEOUT_MS)
         version = CreateTopicsRequest.VERSIONS.max
-        request = Request(client or Channel(self.name, "itself"), body, version, 0, self.name)
+        own = Channel("127.0.0.1:0", "itself")  # Kafka needs an IP address in an envelope
+        request = Request(client or own, body, version, 0, self.name)
         # Without an envelope, the controller checks the permissions of this broker.
         is_own = client is None and self.has_authorizer
         sent = body if is_own else Forwarded(request, self).envelope()

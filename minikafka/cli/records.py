@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -28,6 +29,9 @@ if TYPE_CHECKING:
     from minikafka.client.arguments import TopicPartition
     from minikafka.consumer.consumer import Consumer
     from minikafka.consumer.records import ConsumerRecord
+
+CONTROL = r"[\x00-\x08\x0b-\x1f\x7f-\x9f]"
+"""All control characters except the tab and the line feed."""
 
 
 @click.command()
@@ -90,7 +94,8 @@ def consume(
 ) -> None:
     """Print the records in a topic, one per line.
 
-    Waits for more records until Ctrl-C, unless --count or --until-end is given.
+    Waits for more records until Ctrl-C, unless --count or --until-end is given. A terminal gets
+    control characters as escapes; a pipe or a file gets the exact bytes.
 
     With --group, the offsets of the printed records are committed. A new group starts at the
     beginning.
@@ -104,6 +109,8 @@ def consume(
     check_group_options(group, partitions, start, dict(configs))
     server.override(configs)
     to_line = record_as_json if json_ else record_as_text(key_separator, null_marker.encode())
+    if sys.stdout.isatty():
+        to_line = for_terminal(to_line)
     with administer(server, [topic], [group] if group else []) as admin:
         known = [row.partition for row in admin.describe_topics([topic])[topic].partitions]
         require_partitions(topic, known, partitions)
@@ -220,6 +227,16 @@ def rewind(consumer: Consumer, records: list[ConsumerRecord]) -> None:
         tp = (record.topic, record.partition)
         consumer.seek(tp, record.offset)
         consumer.pause(tp)
+
+
+def for_terminal(to_line: Callable[[Any], bytes]) -> Callable[[Any], bytes]:
+    """Escape control characters as JSON does. Otherwise any producer could steer the terminal."""
+
+    def line(record: Any) -> bytes:
+        text = to_line(record).decode(errors="backslashreplace")
+        return re.sub(CONTROL, lambda found: f"\\u{ord(found[0]):04x}", text).encode()
+
+    return line
 
 
 def record_as_json(record: Any) -> bytes:

@@ -247,3 +247,13 @@ def test_an_envelope_without_a_principal_is_refused():
     body = EnvelopeRequest(**envelope("bob") | {"request_principal": None})
     response = ask(host.node, sim.now, 9093, body).body
     assert response.error_code == ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE
+
+
+def test_a_brokers_own_envelope_has_an_ip_address():
+    """Apache Kafka's controller refuses any other, and the internal topic would never exist."""
+    sim = mk.Simulator(1)
+    sim.cluster(3, 1)
+    sim.producer(transactional_id="till").init_transactions()
+    bodies = [getattr(event.what, "body", None) for event in sim.trace.of("sent")]
+    hosts = {each.client_host_address for each in bodies if type(each) is EnvelopeRequest}
+    assert hosts == {bytes([127, 0, 0, 1])}

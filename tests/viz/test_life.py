@@ -64,6 +64,10 @@ def test_a_closed_widget_can_be_displayed_again_and_a_box_keeps_it_open(run: Run
     run("a", "kept")
     assert kept.comm is not None and kept.layout.comm is not None
     run("b", "import ipywidgets; ipywidgets.VBox([kept])")
+    run("c", "import plotly.graph_objects as go; ipywidgets.VBox([go.FigureWidget()])")
+    other = run("d", "Pipelines()")
+    run("d", "pass")
+    assert other.comm is None
     run("a", "pass")
     assert kept.comm is not None
 

@@ -47,7 +47,11 @@ def _release(_: object) -> None:
     unused = {widget for cell in cells for widget in _used.pop(cell, ())}
     unused.difference_update(*_used.values())
     # Any cell may display a box of ipywidgets, so its children stay open.
-    unused.difference_update(*(getattr(box, "children", ()) for box in [*open_widgets.values()]))
+    # They are compared by identity, because plotly's FigureWidget has no hash.
+    boxed = {
+        id(child) for box in [*open_widgets.values()] for child in getattr(box, "children", ())
+    }
+    unused = {widget for widget in unused if id(widget) not in boxed}
     if not unused:
         return
     results = _shell().user_ns["_oh"]  # IPython keeps each cell's result as Out[n] and as _n
