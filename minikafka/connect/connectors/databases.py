@@ -16,11 +16,8 @@ from threading import Lock
 from typing import Any, TypeVar
 
 from minikafka.connect.connector import Connector, Record, RetriableError, Sink, Source
-from minikafka.connect.connectors.database_configs import (
-    PostgresConfig,
-    SqlSinkConfig,
-    SqlSourceConfig,
-)
+from minikafka.connect.connectors.database_configs import SqlSinkConfig, SqlSourceConfig
+from minikafka.connect.connectors.postgres_config import PostgresConfig
 from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change
 

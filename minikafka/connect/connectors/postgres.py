@@ -34,8 +34,9 @@ from psycopg.sql import SQL, Identifier, Literal
 from minikafka.config import ConfigError
 from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.columns import as_text, column
-from minikafka.connect.connectors.database_configs import SESSION, PostgresConfig, matches
+from minikafka.connect.connectors.database_configs import SESSION
 from minikafka.connect.connectors.pgoutput import YEAR_2000_MS, Message, Row, Table
+from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
 from minikafka.connect.transforms import UNAVAILABLE
 
 log = logging.getLogger("minikafka.connect")
