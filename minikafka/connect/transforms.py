@@ -218,8 +218,20 @@ class RegexRouter(Transform, kind="RegexRouter"):
 
 
 def is_change(value: Any) -> bool:
-    """Whether a value is Debezium's envelope."""
-    return isinstance(value, dict) and value.keys() >= {"before", "after", "source", "op"}
+    """Whether a value is Debezium's envelope, and not a row with the same field names.
+
+    An envelope has fields of its own only if a transform has added them, and its `source` then
+    still names a connector and a database. An audit table's row has an id or the like instead.
+    """
+    if not isinstance(value, dict) or not value.keys() >= {"before", "after", "source", "op"}:
+        return False
+    parts = [value[name] for name in ("before", "after", "source") if value[name] is not None]
+    if not parts or not all(isinstance(each, dict) for each in parts):
+        return False
+    others = value.keys() - {"before", "after", "source", "op", "transaction"}
+    is_bare = others <= {"ts_ms", "ts_us", "ts_ns"}
+    is_signed = (value["source"] or {}).keys() >= {"connector", "db"}
+    return value["op"] in ("r", "c", "u", "d", "t", "m") and (is_bare or is_signed)
 
 
 class ExtractNewRecordState(Transform, kind="ExtractNewRecordState"):
