@@ -64,6 +64,8 @@ class Table:
         self._row = Shape(f"{self.topic}.Value", columns)
         self._key = Shape(f"{self.topic}.Key", {each: columns[each] for each in self.keys})
         self._envelopes: dict[tuple[int, int], Schema] = {}
+        self.found: Any = None
+        """The table in the catalog, if it still exists."""
 
     def record(self, op: str, before: Row | None, after: Row | None, source: Row) -> Record:
         absent = None, self._row.schema()
@@ -84,7 +86,7 @@ class Table:
         return Record(self.topic, value, key, schema, key_schema)
 
     def changes(
-        self, message: Message, source: Row, look_up: Callable[[Table, Row], Row]
+        self, message: Message, source: Row, look_up: Callable[..., Row]
     ) -> Iterator[Record]:
         """The records for the rest of an I, U or D message. A new key is a delete and an insert."""
         rows = {}
@@ -94,10 +96,15 @@ class Table:
         if after and UNAVAILABLE in after.values():
             known = {k: v for k, v in (before or {}).items() if v is not None}
             after = {k: known.get(k, v) if v is UNAVAILABLE else v for k, v in after.items()}
-            after |= look_up(self, after)
+            if names := [name for name, value in after.items() if value is UNAVAILABLE]:
+                after |= look_up(self, after, names, source["txId"])
         is_moved = before and after and any(before[each] != after[each] for each in self.keys)
-        if is_moved or not after:
+        if before and (is_moved or not after):
             yield self.record("d", before, None, source)
+            # Under a deferrable key, another row may have the key that was just deleted.
+            is_shared = self.found and self.found.is_deferrable
+            if other := is_shared and look_up(self, before, self.columns, source["txId"]):
+                yield self.record("c", None, other, source)
         if after:
             is_new = is_moved or message.getbuffer()[0] == ord("I")
             yield self.record("c" if is_new else "u", None if is_new else before, after, source)

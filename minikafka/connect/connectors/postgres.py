@@ -1,34 +1,36 @@
 """Change data capture from PostgreSQL: a copy of each table, and then its changes.
 
-    write-ahead log  ───────┬──────────────────┬──────────────►
-                       the slot            its temporary copy
-                  Kafka has all before     read up to here
+    postgres_catalog.py   which tables, and their publication
+    postgres_drift.py     what has happened to them outside the log
+    postgres_stream.py    the log's messages ─► pgoutput.py ─► records
 
-A replication slot makes the server keep its log. Reading moves a slot, so the task reads from a
-temporary copy, and moves the real slot when the worker has stored an offset. It does so even if
-only other tables have changed, because a slot that stands still fills the disk.
+A replication slot makes the server keep its log. The task moves the slot when the worker has stored
+an offset. It does so even if only other tables have changed, because a slot that stands still fills
+the disk.
 
 A new slot comes with a snapshot of the database at exactly its position. The first copy reads that
-snapshot, so each change is either in the copy or after it. If the copy is interrupted, the slot
-stays and the copy starts again from a newer snapshot. The changes since the slot's position follow
-it, including the deletes of rows that only the first attempt has sent.
+snapshot, so each change is either in the copy or after it. A later copy reads a newer snapshot. The
+changes until then are sent first, because they may have other columns than the table has now.
 
 Differs: Only the chosen tables are published, and never one without a replica identity, because
 PostgreSQL would then refuse the application's updates. Debezium publishes all tables by default.
 Differs: UUIDs, JSON, arrays, intervals and other such types are sent as PostgreSQL's text.
+Differs: A new table is copied. Debezium sends only its changes.
 """
 
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack, suppress
+from functools import cache
 from secrets import token_hex
 from typing import Any
 from zlib import crc32
 
 import psycopg
-from psycopg.rows import namedtuple_row
+from psycopg.errors import DataError, InsufficientPrivilege, UndefinedColumn, UndefinedTable
 from psycopg.sql import SQL, Identifier, Literal
 
 from minikafka.config import ConfigError
@@ -36,191 +38,327 @@ from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.columns import as_text, column
 from minikafka.connect.connectors.database_configs import SESSION
 from minikafka.connect.connectors.pgoutput import YEAR_2000_MS, Message, Row, Table
+from minikafka.connect.connectors.postgres_catalog import Catalog, Relation, lost
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
-from minikafka.connect.transforms import UNAVAILABLE
+from minikafka.connect.connectors.postgres_drift import Drift, Note, filters, note_of
+from minikafka.connect.connectors.postgres_stream import Stream
 
 log = logging.getLogger("minikafka.connect")
 
-CHANGES_PER_QUERY = 20_000
+FAR_BYTES = 1 << 20
+"""So much of the log is too much to read again at each poll."""
 
-TABLES = """
-SELECT c.oid, nspname AS schema, relname AS name, relkind = 'p' AS is_partitioned,
-    array(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
-        AND NOT attisdropped AND attgenerated = '' ORDER BY attnum) AS columns,
-    array(SELECT attname FROM pg_index, pg_attribute WHERE indrelid = c.oid AND attrelid = c.oid
-        AND attnum = ANY(indkey[0:indnkeyatts - 1])
-        AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END) AS keys,
-    NOT EXISTS(SELECT FROM pg_class part WHERE relkind = 'r' AND relreplident <> 'f'
-        AND oid IN (SELECT c.oid UNION SELECT relid FROM pg_partition_tree(c.oid))
-        AND NOT EXISTS(SELECT FROM pg_index WHERE indrelid = part.oid AND indimmediate
-            AND (indisreplident OR indisprimary AND part.relreplident = 'd'))) AS has_identity,
-    (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables
-        WHERE pubname = %s) AS is_published
-FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-WHERE relkind IN ('r', 'p') AND relpersistence = 'p' AND NOT relispartition
-    AND nspname NOT IN ('pg_catalog', 'information_schema')
-ORDER BY 2, 3"""
-POSITION = """SELECT (confirmed_flush_lsn - '0/0')::bigint FROM pg_replication_slots
-WHERE slot_name = %s"""
-CHANGES = """SELECT data FROM pg_logical_slot_get_binary_changes(
-    %s, NULL, %s, 'proto_version', '1', 'publication_names', quote_ident(%s))"""
+OPTIONS = (
+    "statement_timeout=0", "idle_in_transaction_session_timeout=0", "synchronous_commit=local",
+    "default_transaction_read_only=off", "row_security=off", "jit=off",
+)  # fmt: skip
+"""They replace the server's settings. Without row security, a query fails rather than miss rows."""
+
+SLOT = """SELECT (confirmed_flush_lsn - '0/0')::bigint, (restart_lsn - '0/0')::bigint
+FROM pg_replication_slots WHERE slot_name = %s"""
+FLUSHED = """SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+    ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint"""
+AWAIT_FLUSH = """SELECT pg_sleep(0.01) FROM pg_settings, generate_series(0, setting::int * 3 / 10)
+WHERE name = 'wal_writer_delay' AND NOT pg_is_in_recovery()
+    AND pg_current_wal_flush_lsn() < (SELECT pg_current_wal_insert_lsn())"""
+"""An asynchronous commit is visible at once, but takes up to three such delays to be flushed."""
+IS_VISIBLE = """SELECT txid_visible_in_snapshot(
+    next + (%s::bigint - next << 32 >> 32), txid_current_snapshot())
+FROM txid_snapshot_xmax(txid_current_snapshot()) next"""
+"""The log has only the lower 32 bits of a transaction's id."""
 
 
 class Capture:
     def __init__(self, config: PostgresConfig, context: Context) -> None:
-        self.config, self.partition = config, {"server": config.topic_prefix}
+        self.config, self.context = config, context
+        self.partition = {"server": config.topic_prefix}
         self.slot = config.slot_name.lower() or f"minikafka_{crc32(context.name.encode()):08x}"
-        self.publication = config.publication_name or self.slot
         self.offset = dict(context.offset(self.partition) or {"lsn": None, "copied": []})
+        self.notes: dict[str, Note] = {}
+        """By `schema.table`, for each table whose copy has begun."""
         self.source: Row = {"connector": "postgresql", "name": config.topic_prefix}
         self.source["db"] = config.database_dbname
-        self._copy_of_slot: str | None = None
-        self._keys: dict[int, list[str]] = {}
+        self.warn = cache(lambda text: log.warning("connector %s: %s", context.name, text))
+        self._compared: str | None = None  # the server's snapshot at the last comparison
+        self._stream: Stream | None = None
+        self._pinned_by: int | None = None  # the oldest open transaction, when the slot was moved
+        self._visible: int | None = None  # a transaction that `_await` has seen
+        self._tables: dict[int, Table | None] = {}  # of the open stream
+        self._domains: dict[int, str] = {}
+        self._options = [*OPTIONS, f"wal_sender_timeout={60_000 + 2 * config.poll_interval_ms}"]
         with ExitStack() as stack:
-            # Any error drops a session's temporary slot, so reading has a connection of its own.
             self.control = stack.enter_context(self._connect())
-            self.reader = stack.enter_context(self._connect())
+            if self._one("SHOW IntervalStyle") == "sql_standard":  # others misread its signs
+                self._options.append("IntervalStyle=postgres")
+                self.control.execute("SET IntervalStyle = postgres")
+            if self._one("SHOW wal_level") != "logical":
+                raise ConfigError("PostgreSQL needs wal_level = logical, and then a restart")
             stack.pop_all()
+        self.catalog = Catalog(
+            self.control, config, config.publication_name or self.slot, self.warn
+        )
 
     def _connect(self, **more: Any) -> Any:
         names = {"host": "hostname", **{each: each for each in ("port", "user", "password")}}
         names |= {"dbname": "dbname", "sslmode": "sslmode"}
         login = {key: getattr(self.config, f"database_{name}") for key, name in names.items()}
-        return psycopg.connect(autocommit=True, **SESSION, **login, **more)
+        session = SESSION | {"options": " -c ".join([SESSION["options"], *self._options])}
+        return psycopg.connect(autocommit=True, **session, **login, **more)
 
     def close(self) -> None:
         with suppress(psycopg.Error):  # the server would release it only a moment after `close`
             self.control.execute("SELECT pg_advisory_unlock_all()")
-        self.reader.close()
+        if self._stream:
+            self._stream.connection.close()
         self.control.close()
 
+    def _finish_stream(self) -> None:
+        if self._stream:
+            self._stream.finish()
+            self._stream, self._tables = None, {}
+
     def confirm(self, lsn: int) -> None:
-        """Let the server discard its log up to here."""
-        if lsn > self._one(POSITION, self.slot):
+        """Let the server discard its log up to here.
+
+        The server reads the log from the slot's restart for this. That is of no use while the same
+        open transaction holds the restart back.
+        """
+        position, restart = self._slot()
+        oldest = self._one("SELECT txid_snapshot_xmin(txid_current_snapshot())")
+        is_open = oldest < self._one("SELECT txid_snapshot_xmax(txid_current_snapshot())")
+        is_pinned = is_open and oldest == self._pinned_by and position - restart > FAR_BYTES
+        if lsn > position and not is_pinned:
             self._one("SELECT pg_replication_slot_advance(%s, '0/0'::pg_lsn + %s)", self.slot, lsn)
+            self._pinned_by = oldest
 
     def _one(self, query: str, *values: Any) -> Any:
         return (self.control.execute(query, values).fetchone() or [None])[0]
 
+    def _slot(self) -> tuple[int, int]:
+        """The slot's position, and where decoding must restart for it."""
+        position, restart = self.control.execute(SLOT, (self.slot,)).fetchone() or (None, None)
+        if restart is None or position > (self.offset["lsn"] or position):
+            raise ConfigError(
+                f"the replication slot {self.slot} was dropped or moved, or has lost its log, so "
+                "changes are missing; empty the targets, drop the slot and delete the connector's "
+                "offsets to copy again"
+            )
+        return position, restart
+
     def records(self, now_ms: float) -> Generator[Record, None, None]:
         """Yield what has happened since the last call. The first call includes the copy."""
-        if self._copy_of_slot is None:
-            yield from self._start(now_ms)
-            self._copy_of_slot = f"minikafka_{token_hex(8)}"
-            query = "SELECT pg_copy_logical_replication_slot(%s, %s, true)"
-            self.reader.execute(query, (self.slot, self._copy_of_slot))
-        count = CHANGES_PER_QUERY
-        while count >= CHANGES_PER_QUERY:
-            with self.reader.transaction(), self.reader.cursor("changes", binary=True) as cursor:
-                cursor.execute(CHANGES, (self._copy_of_slot, CHANGES_PER_QUERY, self.publication))
-                yield from self._decode(Message(data) for (data,) in cursor)
-                count = cursor.rownumber
-            if (lsn := self._one(POSITION, self._copy_of_slot)) and lsn > self.offset["lsn"]:
-                yield self._moved(lsn=lsn)
+        if self._compared is None:
+            yield from self._start()
+        if (snapshot := self._one("SELECT txid_current_snapshot()::text")) != self._compared:
+            try:
+                yield from self._compare(now_ms)
+            except (UndefinedTable, UndefinedColumn) as error:
+                raise RetriableError(f"a table has changed while it was read: {error}") from None
+            self._compared = snapshot
+        yield from self._follow()
 
     def _moved(self, **changes: Any) -> Record:
         self.offset = self.offset | changes
         return Record(None, None, source_partition=self.partition, source_offset=self.offset)
 
-    def _start(self, now_ms: float) -> Iterator[Record]:
-        if self._one("SHOW wal_level") != "logical":
-            raise ConfigError("PostgreSQL needs wal_level = logical, and then a restart")
+    def _noted(self, title: str, note: Note) -> Record:
+        """Each note has a source partition of its own, so it is written only when it changes."""
+        self.notes[title], partition = note, self.partition | {"table": title}
+        offset = note | {"lsn": self.offset["lsn"]}
+        return Record(None, None, source_partition=partition, source_offset=offset)
+
+    def _start(self) -> Iterator[Record]:
         if not self._one("SELECT pg_try_advisory_lock(hashtext('slot'), hashtext(%s))", self.slot):
             raise RetriableError(f"another task is using the replication slot {self.slot}")
-        position, stored = self._one(POSITION, self.slot), self.offset["lsn"]
-        if stored is not None:
-            if position is None or position > stored:
-                raise ConfigError(
-                    f"the replication slot {self.slot} was dropped or moved, so changes are "
-                    "missing; empty the targets and delete the connector's offsets to copy again"
-                )
-            self.confirm(stored)
-        tables = {f"{each.oid} {each.schema}.{each.name}": each for each in self._publish()}
-        copied = [label for label in self.offset["copied"] if label in tables]
-        if position is not None and len(copied) == len(tables):
-            yield self._moved(lsn=stored or position, copied=copied)
-            return
-        # A slot also waits for running transactions, which may not know of the publication yet.
-        slot = self.slot if position is None else f"minikafka_{token_hex(8)} TEMPORARY"
-        with self.reader.transaction():
-            with self._connect(replication="database") as connection:
-                command = f"CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput EXPORT_SNAPSHOT"
-                snapshot = Literal(connection.execute(command).fetchone()[2])
-                self.reader.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-                self.reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(snapshot))
-            self.reader.execute("SET LOCAL row_security = off")  # fail rather than miss rows
-            # A table that ALTER TABLE has rewritten would look empty in the snapshot.
-            names = SQL(", ").join(Identifier(each.schema, each.name) for each in tables.values())
-            self.reader.execute(SQL("LOCK {} IN ACCESS SHARE MODE").format(names))
-            yield self._moved(lsn=self._one(POSITION, self.slot), copied=copied)
-            source = {"snapshot": "true", "ts_ms": int(now_ms), "txId": None}
-            for label, table in tables.items():
-                if label not in copied:
-                    if self.config.snapshot_mode == "initial":
-                        yield from self._copy(table, {**source, "lsn": self.offset["lsn"]})
-                    yield self._moved(copied=[*self.offset["copied"], label])
+        labels = {
+            kind: [each for each in self.offset.get(kind, ()) if self._is_wanted(each)]
+            for kind in ("copied", "begun")
+        }
+        lsn = self.offset["lsn"]
+        for label in labels["copied"] + labels["begun"]:
+            oid, _, title = label.partition(" ")
+            note = dict(self.context.offset(self.partition | {"table": title}) or {})
+            lsn = max(lsn, note.pop("lsn", 0))  # a crash may have stored only one of the two
+            self.notes[title] = note if note.get("oid") in (0, int(oid)) else {"oid": int(oid)}
+        if lsn is not None:
+            self.offset["lsn"] = lsn
+            self.confirm(lsn)
+        if lsn := lsn or self._one(SLOT, self.slot):
+            yield self._moved(lsn=lsn, **labels)
 
-    def _wants(self, schema: str, table: str) -> bool:
-        config, name = self.config, f"{schema}.{table}"
-        return (
-            matches(config.schema_include_list or (".*",), schema)
-            and not matches(config.schema_exclude_list, schema)
-            and matches(config.table_include_list or (".*",), name)
-            and not matches(config.table_exclude_list, name)
-        )
+    def _is_wanted(self, label: str) -> bool:
+        return self.catalog.wants(*_title(label).split(".", 1))
 
-    def _catalog(self) -> list[Any]:
-        cursor = self.control.cursor(row_factory=namedtuple_row)
-        tables: list[Any] = cursor.execute(TABLES, (self.publication,)).fetchall()
-        self._keys |= {each.oid: each.keys for each in tables}
-        return tables
+    def _is_known(self, table: Relation) -> bool:
+        return bool(self.notes.get(table.title, {}).get("oid") == table.oid)
 
-    def _publish(self) -> list[Any]:
-        """Add the chosen tables to the publication, and return them."""
-        tables, adds = [], self.config.publication_autocreate_mode == "filtered"
-        for each in self._catalog():
-            if self._wants(each.schema, each.name) and (adds or each.is_published):
-                if each.is_published or each.has_identity:
-                    tables.append(each)
-                    continue
-                need = f"{each.schema}.{each.name} needs a primary key or REPLICA IDENTITY FULL"
-                if self.config.table_include_list:
-                    raise ConfigError(need)
-                log.warning("%s, so it is left out", need)
-        if not tables:
+    def _refuse(self, reason: str | None, is_removal: bool = False) -> None:
+        """Fail, unless the settings say that the topic is not a copy in this respect."""
+        is_copy = self.config.snapshot_mode == "initial"
+        if reason and is_copy and not (is_removal and "t" in self.config.skipped_operations):
+            hint = ConfigError(f"{lost(reason)}; to keep the old rows, set skipped.operations=t")
+            raise hint if is_removal else lost(reason)
+        if reason:
+            self.warn(reason)
+
+    def _compare(self, now_ms: float) -> Iterator[Record]:
+        """Publish and copy what is new, and fail if the tables have lost what the log lacks."""
+        catalog = self.catalog
+        catalog.read()
+        catalog.withdraw(self._is_known)
+        published = {oid for oid, each in catalog.tables.items() if catalog.is_published(each)}
+        tables = catalog.publish(self._is_known, is_start=self._compared is None)
+        for table in tables:
+            for reason in filters(table, catalog, self.config.skipped_operations):
+                self._refuse(reason)
+        changed = self._changed(tables)
+        if self.offset["lsn"] and published & changed.keys():
+            self._one(AWAIT_FLUSH)
+            yield from self._follow()
+            catalog.read()  # a table that has changed once more waits for the next comparison
+            again = self._changed([catalog.tables[oid] for oid in changed if oid in catalog.tables])
+            changed = {oid: note for oid, note in again.items() if note == changed[oid]}
+        yield from self._notice_missing()
+        if not tables and not self.notes:
             raise RetriableError("no table matches the settings, or none can be published")
-        name = Identifier(self.publication)
-        if not self._one("SELECT 1 FROM pg_publication WHERE pubname = %s", self.publication):
-            create = SQL("CREATE PUBLICATION {} WITH (publish_via_partition_root)")
-            self.control.execute(create.format(name))
-        for each in tables:
-            if not each.is_published:
-                add = SQL("ALTER PUBLICATION {} ADD TABLE ONLY {}")
-                self.control.execute(add.format(name, Identifier(each.schema, each.name)))
-        return tables
+        if self._compared is None:
+            for pattern in self.config.table_include_list:
+                if not any(matches((pattern,), each.title) for each in catalog.tables.values()):
+                    self.warn(f"no table matches {pattern} in table.include.list")
+        if changed:
+            self._finish_stream()
+            plans = [(catalog.tables[oid], note) for oid, note in changed.items()]
+            yield from self._copy([(*each, self._stale(each[0])) for each in plans], now_ms)
+
+    def _changed(self, tables: list[Relation]) -> dict[int, Note]:
+        """The new notes of the tables that need one."""
+        changed, copied = {}, set(self.offset["copied"])
+        for table in tables:
+            self._warn_of_limits(table)
+            old = self.notes.get(table.title, {})
+            if (new := note_of(table, self.catalog, old)) != old or table.label not in copied:
+                changed[table.oid] = new
+        return changed
+
+    def _warn_of_limits(self, table: Relation) -> None:
+        limits = {
+            "is partitioned: PostgreSQL's log does not show that a partition is truncated, "
+            "attached, detached or dropped, so the task compares the catalog": table.is_partitioned,
+            "has a deferrable key: two rows can share it within a transaction, so a row that has "
+            "the key of a deleted one is read from the table and sent again": table.is_deferrable,
+            "has generated columns, which are left out": table.generated,
+            "is in a publication without truncate": not self.catalog.publication.pubtruncate,
+        }
+        for text in (text for text, applies in limits.items() if applies):
+            self.warn(f"{table.title} {text}")
+
+    def _notice_missing(self) -> Iterator[Record]:
+        """A table that is gone keeps an empty note, so that a successor is noticed."""
+        titles = {each.title for each in self.catalog.tables.values()}
+        for title, note in list(self.notes.items()):
+            if title not in titles and note["oid"]:
+                now = self.catalog.relations.get(note["oid"])
+                if now and now.oid not in self.catalog.tables:
+                    reason = f"{title} was renamed or attached, and {now.title} is not captured"
+                    self._refuse(reason, is_removal=True)
+                self.warn(f"{title} was dropped or renamed, so its topic gets no more changes")
+                yield from self._follow()
+                yield self._noted(title, {"oid": 0})
+
+    def _stale(self, table: Relation) -> list[Relation]:
+        """What to copy: the table, some of its partitions, or nothing."""
+        old, stale = self.notes.get(table.title, {}), []
+        if old and not self._is_known(table):
+            self._refuse(f"{table.title} was replaced, or was missing for a while", is_removal=True)
+            return [table]
+        if "parts" in old:  # the offsets of earlier releases have no notes
+            drift = Drift(old, table, self.catalog)
+            self._refuse(drift.gap())
+            self._refuse(drift.removal(), is_removal=True)
+            if (stale := drift.stale()) and self.config.snapshot_mode == "initial":
+                self.warn(f"rows of {table.title} have changed outside the log, and are sent again")
+        return stale if table.label in self.offset["copied"] else [table]
+
+    def _copy(self, plans: list[tuple[Any, Note, list[Any]]], now_ms: float) -> Iterator[Record]:
+        """Send the rows of each plan's relations, and then store its table's note."""
+        with ExitStack() as stack:
+            if relations := [each for _, _, stale in plans for each in stale]:
+                reader = stack.enter_context(self._connect())
+                stack.enter_context(reader.transaction())
+                self._take_snapshot(reader, relations)
+            first = {
+                t.title: (t, note) for t, note, _ in plans if t.label not in self.offset["copied"]
+            }
+            self.offset = self.offset | {"lsn": self.offset["lsn"] or self._slot()[0]}
+            for title, (_, note) in first.items():
+                yield self._noted(title, note)
+            begun = [each for each in self.offset.get("begun", ()) if _title(each) not in first]
+            yield self._moved(
+                copied=[each for each in self.offset["copied"] if _title(each) not in first],
+                begun=begun + [table.label for table, _ in first.values()],
+            )
+            source = self.source | {"snapshot": "true", "ts_ms": int(now_ms), "txId": None}
+            source["lsn"] = self.offset["lsn"]
+            for table, note, stale in plans:
+                for each in stale if self.config.snapshot_mode == "initial" else ():
+                    yield from self._rows(reader, table, each, source)
+                if table.title in first:
+                    begun = [each for each in self.offset["begun"] if each != table.label]
+                    yield self._moved(copied=[*self.offset["copied"], table.label], begun=begun)
+                else:
+                    yield self._noted(table.title, note)
+
+    def _take_snapshot(self, reader: Any, relations: list[Relation]) -> None:
+        # A slot also waits for running transactions, which may not know of the publication yet.
+        slot = f"minikafka_{token_hex(8)} TEMPORARY" if self.offset["lsn"] else self.slot
+        command = f"CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput EXPORT_SNAPSHOT"
+        with self._connect(replication="database") as connection:
+            snapshot = Literal(connection.execute(command).fetchone()[2])
+            reader.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(snapshot))
+            if slot != self.slot:  # the server would drop it only a moment after `close`
+                connection.execute(f"DROP_REPLICATION_SLOT {slot.split()[0]}")
+        if self.config.snapshot_mode == "initial":
+            # A table that ALTER TABLE has rewritten would look empty in the snapshot.
+            names = SQL(", ").join(Identifier(each.schema, each.name) for each in relations)
+            reader.execute(SQL("LOCK {} IN ACCESS SHARE MODE").format(names))
+            files = {part.oid: part.file for each in relations for part in each.parts}
+            query = "SELECT oid, pg_relation_filenode(oid) FROM unnest(%s::oid[]) oid"
+            if dict(reader.execute(query, (list(files),))) != files:
+                raise RetriableError("a table was rewritten just before its copy")
 
     def _table(self, schema: str, name: str, types: dict[str, str], keys: list[str]) -> Table:
         mode = self.config.decimal_handling_mode
         columns = {each: column(declared, decimals=mode) for each, declared in types.items()}
         return Table(self.config.topic_prefix, schema, name, columns, keys)
 
-    def _copy(self, found: Any, source: Row) -> Iterator[Record]:
-        query = SQL("SELECT {} FROM {} {}").format(
-            SQL(", ").join(map(Identifier, found.columns)),
-            SQL("" if found.is_partitioned else "ONLY"),
-            Identifier(found.schema, found.name),
-        )
-        with self.reader.cursor("copy") as cursor:
+    def _rows(self, reader: Any, found: Relation, part: Relation, source: Row) -> Iterator[Record]:
+        with reader.cursor("copy") as cursor:
             as_text(cursor.adapters)
-            types = {each.name: each.type_display for each in cursor.execute(query).description}
+            cursor.execute(_select(found.columns, part))
+            types = {each.name: each.type_display for each in cursor.description}
             table = self._table(found.schema, found.name, types, found.keys)
             for values in cursor:
-                row = dict(zip(types, values, strict=True))
-                yield table.record("r", None, row, self.source | source)
+                yield table.record("r", None, dict(zip(types, values, strict=True)), source)
+
+    def _follow(self) -> Iterator[Record]:
+        """Yield the changes up to the end of the flushed log."""
+        restart, end = self._slot()[1], self._one(FLUSHED)
+        if self._stream and self._stream.restart != restart:  # its copy would hold back the log
+            self._finish_stream()
+        if not self._stream:
+            if end <= self.offset["lsn"]:
+                return
+            self._stream = Stream(self._connect(replication="database"), self.control, restart)
+            self._stream.start(self.slot, self.catalog.name, self.offset["lsn"])
+        yield from self._decode(self._stream.messages(end))
+        if self._stream.position > self.offset["lsn"]:
+            yield self._moved(lsn=self._stream.position)
+        if end - restart < FAR_BYTES:
+            self._finish_stream()
 
     def _decode(self, messages: Iterator[Message]) -> Iterator[Record]:
-        tables: dict[int, Table | None] = {}
-        domains: dict[int, str] = {}
+        tables = self._tables
         for message in messages:
             records: list[Record] = []
             match message.read(1):
@@ -230,15 +368,14 @@ class Capture:
                     source["ts_ms"] = YEAR_2000_MS + time_us // 1000
                 case b"Y":  # a type that is not built in; a domain has its base type's name
                     (oid,), namespace, name = message.take(">I"), message.text(), message.text()
-                    domains[oid] = "text" if namespace else name
+                    self._domains[oid] = "text" if namespace else name
                 case b"R":
-                    (oid,) = message.take(">I")
-                    tables[oid] = self._relation(oid, message, domains)
+                    yield from self._relation(message)
                 case b"I" | b"U" | b"D" if table := tables[message.take(">I")[0]]:
                     records += table.changes(message, source, self._look_up)
                 case b"T":
-                    emptied = [tables[oid] for oid in message.take(f">{message.take('>IB')[0]}I")]
-                    records += [each.record("t", None, None, source) for each in emptied if each]
+                    oids = set(message.take(f">{message.take('>IB')[0]}I"))
+                    yield from self._truncate(oids, source)
                 case b"C":
                     yield self._moved(lsn=message.take(">BQQ")[2])
             for record in records:
@@ -247,31 +384,87 @@ class Capture:
                     if op == "d" and record.key and self.config.tombstones_on_delete:
                         yield record._replace(value=None, value_schema=None)
 
-    def _relation(self, oid: int, message: Message, domains: dict[int, str]) -> Table | None:
-        schema, name, (identity, count) = message.text(), message.text(), message.take(">cH")
-        types, keys = {}, []
+    def _truncate(self, oids: set[int], source: Row) -> Iterator[Record]:
+        """A message may name a table's partitions instead of the table. It must then name all."""
+        tables = {each.topic: each for oid in sorted(oids) if (each := self._tables[oid])}
+        for table in tables.values():
+            title = f"{table.schema}.{table.name}"
+            if table.found and table.found.is_partitioned and (note := self.notes.get(title)):
+                parts = {int(each.split()[0]) for each in note.get("parts", ())}
+                if table.found.oid not in oids and not parts <= oids:
+                    self._refuse(f"a partition of {title} was truncated", is_removal=True)
+                    continue
+                self._await(source["txId"])
+                yield self._noted(title, note | {"truncated": 1})
+            if "t" not in self.config.skipped_operations:
+                yield table.record("t", None, None, source)
+
+    def _relation(self, message: Message) -> Iterator[Record]:
+        """Learn the columns that a table had at this point of the log."""
+        (oid,), schema, name = message.take(">I"), message.text(), message.text()
+        (identity, count), types, keys = message.take(">cH"), {}, []
         for _ in range(count):
             flags, each, (kind, modifier) = message.read(1), message.text(), message.take(">Ii")
             info = psycopg.postgres.types.get(kind)
-            types[each] = info.get_type_display(kind, modifier) if info else domains.get(kind, "")
+            declared = info and info.get_type_display(kind, modifier)
+            types[each] = declared or self._domains.get(kind, "")
             keys += [each] if flags[0] & 1 else []
-        if identity == b"f":  # all columns are marked, so only the catalog knows the key
-            if oid not in self._keys:
-                self._catalog()
-            keys = self._keys.get(oid, [])
-        return self._table(schema, name, types, keys) if self._wants(schema, name) else None
+        catalog = self.catalog
+        if oid not in catalog.relations and identity == b"f":
+            catalog.read()
+        found = catalog.relations.get(oid)
+        line = catalog.line(found) if found else []
+        found = next((each for each in line if each.oid in catalog.tables), found)
+        note = self.notes.get(found.title, {}) if found and self._is_known(found) else {}
+        if note:  # it may have had another name for a while
+            schema, name = found.schema, found.name
+        if identity == b"f" or (note and not keys) or (note and oid != found.oid):
+            keys = note.get("keys") or (found.keys if found else [])  # the log does not have them
+        self._tables[oid] = None
+        if catalog.wants(schema, name):
+            self._tables[oid] = table = self._table(schema, name, types, keys)
+            table.found = found
+        if note.get("keys") and {*keys} != {*note["keys"]} and not line[0].is_partitioned:
+            self._refuse(f"the key of {found.title} has changed")
+        if "columns" in note and not {*types} <= {*note["columns"], *found.columns}:
+            yield self._noted(found.title, note | {"stale": True})
 
-    def _look_up(self, table: Table, row: Row) -> Row:
-        """The current values of the columns that the log left out. A newer change will follow."""
-        names = [name for name, value in row.items() if value is UNAVAILABLE]
+    def _await(self, xid: int) -> None:
+        """A commit that waits for a synchronous standby is in the log, but not visible yet."""
+        for _ in range(50):
+            if xid == self._visible or self._one(IS_VISIBLE, xid):
+                self._visible = xid
+                return
+            time.sleep(0.01)
+        raise RetriableError(f"transaction {xid} is still waiting for a synchronous standby")
+
+    def _look_up(self, table: Table, row: Row, names: list[str], xid: int) -> Row:
+        """These columns of the row with this key, as they are now. A newer change will follow."""
+        if not table.keys or not table.found:
+            return {}
+        self._await(xid)
         where = [SQL("{} = {}").format(Identifier(each), row[each]) for each in table.keys]
-        query = SQL("SELECT {} FROM {} WHERE {}").format(
-            SQL(", ").join(map(Identifier, names)),
-            Identifier(table.schema, table.name),
-            SQL(" AND ").join(where),
-        )
-        if names and where:  # the table or a column may be gone by now
-            with suppress(psycopg.ProgrammingError), self.control.cursor() as cursor:
+        query = _select(names, table.found) + SQL(" WHERE ") + SQL(" AND ").join(where)
+        try:
+            with self.control.cursor() as cursor:
                 as_text(cursor.adapters)
-                return dict(zip(names, cursor.execute(query).fetchone() or (), strict=False))
+                values = cursor.execute(query, prepare=False).fetchone()
+                return dict(zip(names, values or (), strict=False))
+        except InsufficientPrivilege as error:
+            self._refuse(f"a value that the log lacks cannot be read: {error}")
+        except (UndefinedTable, UndefinedColumn, DataError):
+            pass  # the table has changed, so the next comparison copies it or fails
         return {}
+
+
+def _title(label: str) -> str:
+    """The offset lists the tables whose copy is `begun` or `copied` as `oid schema.table`."""
+    return label.partition(" ")[2]
+
+
+def _select(names: Any, relation: Relation) -> Any:
+    return SQL("SELECT {} FROM {} {}").format(
+        SQL(", ").join(map(Identifier, names)),
+        SQL("" if relation.is_partitioned else "ONLY"),
+        Identifier(relation.schema, relation.name),
+    )

@@ -1,0 +1,216 @@
+"""Chooses the tables to capture, and keeps the publication in step with them.
+
+PostgreSQL refuses to update a published table that has no replica identity. Such a table is
+therefore never added, and is taken out when it loses its identity. A new partition inherits a
+primary key, but not REPLICA IDENTITY FULL. A partitioned table without a key is therefore published
+one partition at a time, each when it has an identity.
+
+A publication that lacks `publish_via_partition_root` names a partition in each change. If the
+settings choose that partition, it counts as a table of its own, as in Debezium.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import cache
+from types import SimpleNamespace
+from typing import Any
+
+from psycopg.rows import kwargs_row
+from psycopg.sql import SQL, Identifier
+
+from minikafka.config import ConfigError
+from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
+
+Relation = Any
+"""A row of RELATIONS. A chosen table also has `parts`: its partitions with rows, or else itself."""
+
+PUBLICATION = "SELECT *, oid || ' ' || xmin AS version FROM pg_publication WHERE pubname = %s"
+RELATIONS = """
+WITH published AS MATERIALIZED (
+    SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
+    WHERE pubname = %(name)s)
+SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS title,
+    c.oid || ' ' || nspname || '.' || relname AS label, relkind = 'p' AS is_partitioned,
+    relpersistence = 'p' AND relkind <> 'f' AS is_logged, relreplident = 'f' AS is_full,
+    relfilenode AS file, c.xmin::text AS writer, relnatts AS width, terms,
+    -- TRUNCATE forgets the statistics, and gives the next number to an index's file.
+    -- VACUUM FULL and CLUSTER do neither.
+    reltuples < 0 OR EXISTS(SELECT FROM pg_class next WHERE next.reltablespace = c.reltablespace
+        AND next.relfilenode = ((c.relfilenode::bigint + 1) %% 4294967296)::oid) AS looks_truncated,
+    inhparent AS parent, link.xmin::text AS attached,
+    -- ATTACH PARTITION rewrites the entries of the columns, but not those of the system columns.
+    (SELECT count(DISTINCT xmin || ' ' || cmin) = 1 FROM pg_attribute
+        WHERE attrelid = c.oid AND relispartition) AS began_empty,
+    a.columns, a.filled, a.generated, a.labels,
+    coalesce(k.names, '{}') AS keys, k.constraint, k.indimmediate IS FALSE AS is_deferrable,
+    relreplident = 'f' OR relreplident <> 'n' AND k.indimmediate IS TRUE AS has_identity,
+    (SELECT oid FROM pg_publication_rel WHERE prrelid = c.oid AND prpubid = %(oid)s) AS entry,
+    array(SELECT d.objid FROM pg_depend d JOIN pg_depend e USING (classid, objid)
+        WHERE (e.refclassid, e.refobjid) = ('pg_publication'::regclass, %(oid)s)
+        AND (d.refclassid, d.refobjid) = ('pg_namespace'::regclass, n.oid)) AS schema_entries
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+LEFT JOIN pg_inherits link ON inhrelid = c.oid AND relispartition
+LEFT JOIN published ON (schemaname, tablename) = (nspname, relname)
+LEFT JOIN LATERAL (
+    SELECT indimmediate, array(SELECT attname FROM pg_attribute WHERE attrelid = c.oid
+            AND attnum = ANY(indkey[0:indnkeyatts - 1]) ORDER BY attnum) AS names,
+        (SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS constraint
+    FROM pg_index WHERE indrelid = c.oid
+        AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END) k ON true,
+LATERAL (
+    SELECT coalesce(json_object_agg(attname, ARRAY[attnum, xmin::text::bigint] ORDER BY attnum)
+            FILTER (WHERE attgenerated = ''), '{}') AS columns,
+        coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
+        array_agg(attname) FILTER (WHERE attgenerated <> '') AS generated,
+        array(SELECT e.oid || enumlabel FROM pg_attribute, pg_type t, pg_enum e
+            WHERE attrelid = c.oid AND t.oid = atttypid
+            AND enumtypid IN (t.oid, typelem, typbasetype) ORDER BY 1) AS labels
+    FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) a
+WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't'
+    AND nspname NOT IN ('pg_catalog', 'information_schema')
+ORDER BY 2, 3"""
+
+
+class Catalog:
+    """What the server's catalog said at the last `read`."""
+
+    def __init__(
+        self, connection: Any, config: PostgresConfig, name: str, warn: Callable[[str], None]
+    ) -> None:
+        self.config, self.name, self.warn = config, name, warn
+        self.cursor = connection.cursor(row_factory=kwargs_row(SimpleNamespace))
+        self.adds = config.publication_autocreate_mode == "filtered"
+        self.wants = cache(self._wants)
+        self.relations: dict[int, Relation] = {}
+        self.tables: dict[int, Relation] = {}
+        """The relations that the settings choose."""
+        self.publication: Any = None
+
+    def _wants(self, schema: str, table: str) -> bool:
+        config, name = self.config, f"{schema}.{table}"
+        return (
+            matches(config.schema_include_list or (".*",), schema)
+            and not matches(config.schema_exclude_list, schema)
+            and matches(config.table_include_list or (".*",), name)
+            and not matches(config.table_exclude_list, name)
+        )
+
+    def is_named(self, table: Relation) -> bool:
+        """Whether table.include.list names the table without a wildcard."""
+        plain = [each for each in self.config.table_include_list if not {*each} & {"*", "+"}]
+        return matches(tuple(plain), table.title)
+
+    def read(self) -> None:
+        self.publication = found = self.cursor.execute(PUBLICATION, (self.name,)).fetchone()
+        values = {"name": self.name, "oid": found.oid if found else 0}
+        self.relations = {each.oid: each for each in self.cursor.execute(RELATIONS, values)}
+        children: dict[int | None, list[Relation]] = {}
+        for each in self.relations.values():
+            children.setdefault(each.parent, []).append(each)
+
+        def parts(table: Relation) -> Iterator[Relation]:
+            if not table.is_partitioned:
+                yield table
+            for child in children.get(table.oid, ()):
+                yield from parts(child)
+
+        def choose(table: Relation) -> Iterator[Relation]:
+            table.parts = list(parts(table))
+            below = [each for child in children.get(table.oid, ()) for each in choose(child)]
+            is_split = found and not found.pubviaroot and any(each.terms for each in below)
+            if not self.wants(table.schema, table.name):
+                yield from below
+            elif is_split and not self.is_named(table):
+                self.warn(
+                    f"the publication {self.name} lacks publish_via_partition_root, so each "
+                    f"partition of {table.title} has a topic of its own"
+                )
+                yield from below
+            else:
+                yield table
+
+        self.tables = {each.oid: each for root in children.get(None, ()) for each in choose(root)}
+
+    def line(self, relation: Relation) -> list[Relation]:
+        """The relation, its parent, and so on."""
+        parent = self.relations.get(relation.parent)
+        return [relation, *(self.line(parent) if parent else ())]
+
+    def is_published(self, table: Relation) -> bool:
+        if table.parts and all(each.terms for each in table.parts):
+            return True
+        return bool(table.terms or table.entry)
+
+    def obstacle(self, table: Relation) -> str | None:
+        """Why the log cannot carry the table's changes."""
+        for part in table.parts:
+            if not part.is_logged:
+                return f"{part.title} is unlogged or foreign, so its changes are not in the log"
+            if not part.has_identity and not self.is_published(table):
+                return f"{part.title} needs a primary key or REPLICA IDENTITY FULL"
+            if part.has_identity and not part.is_full and not {*table.keys} <= {*part.keys}:
+                return f"the replica identity of {part.title} lacks the key of {table.title}"
+        if not (self.is_published(table) or table.parts or _passes_on_identity(table)):
+            return f"{table.title} needs a primary key, or partitions with REPLICA IDENTITY FULL"
+        return None
+
+    def withdraw(self, had_identity: Callable[[Relation], bool]) -> None:
+        """Take out each table whose updates the publication would block, if it is ours to take."""
+        blocks = self.publication and (self.publication.pubupdate or self.publication.pubdelete)
+        harmed = [each for each in self.relations.values() if each.entry and self.adds and blocks]
+        harmed = [each for each in harmed if not all(part.has_identity for part in each.parts)]
+        for each in harmed:
+            if not self.config.publication_name or had_identity(each):
+                self._alter("DROP", each)
+                self.warn(f"{each.title} has lost its replica identity, and is not published now")
+        if harmed:
+            self.read()
+
+    def publish(self, is_known: Callable[[Relation], bool], is_start: bool) -> list[Relation]:
+        """Add the chosen tables to the publication, and return those that are captured."""
+        missing: list[Relation] = []
+        for table in self.tables.values():
+            if self.adds and not self.is_published(table) and not self.obstacle(table):
+                unpublished = [each for each in table.parts if not each.terms]
+                if len(unpublished) < len(table.parts):
+                    missing += unpublished
+                elif not is_known(table):  # otherwise somebody took it out, and changes are lost
+                    missing += [table] if _passes_on_identity(table) else unpublished
+        if missing and not self.publication:
+            create = SQL("CREATE PUBLICATION {} WITH (publish_via_partition_root)")
+            self.cursor.execute(create.format(Identifier(self.name)))
+        for each in missing:
+            self._alter("ADD", each)
+        if missing:
+            self.read()
+        return [each for each in self.tables.values() if self._admits(each, is_known, is_start)]
+
+    def _admits(self, table: Relation, is_known: Callable[[Any], bool], is_start: bool) -> bool:
+        if not (reason := self.obstacle(table)) and self.is_published(table):
+            return True
+        is_listed = is_start and self.adds and self.config.table_include_list
+        is_refused = is_listed and all(each.is_logged for each in table.parts) and table.parts
+        reason = reason or f"the publication {self.name} does not have {table.title}"
+        if is_known(table):
+            raise lost(reason)
+        if is_refused or self.is_named(table):
+            raise ConfigError(reason)
+        self.warn(f"{reason}, so it is left out")
+        return False
+
+    def _alter(self, verb: str, table: Relation) -> None:
+        names = Identifier(self.name), SQL(verb), Identifier(table.schema, table.name)
+        self.cursor.execute(SQL("ALTER PUBLICATION {} {} TABLE ONLY {}").format(*names))
+
+
+def _passes_on_identity(table: Relation) -> bool:
+    """Whether each future partition will have a replica identity."""
+    return bool(table.constraint and not table.is_deferrable)
+
+
+def lost(reason: str) -> ConfigError:
+    return ConfigError(
+        f"{reason}, so a copy would differ; to copy again, empty the targets, drop the "
+        "replication slot and delete the connector's offsets"
+    )

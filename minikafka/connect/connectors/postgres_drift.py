@@ -1,0 +1,142 @@
+"""Finds what has happened to a table without a trace in PostgreSQL's logical log.
+
+The log has no DDL. The task therefore keeps a note of each table's entries in the catalog among its
+offsets, and compares it with the catalog:
+
+    rows have appeared or changed     a filled partition is attached; a column    copy them again
+                                      is renamed, rewritten or added with values
+    rows have gone                    a partition is truncated, detached or       fail
+                                      dropped; the table is replaced
+    changes may be missing or         the publication or the key has changed      fail
+    have another key
+
+A new copy cannot mend the last two, because it does not remove a row from a target.
+
+Differs: Debezium notices none of these, and sends no record for them.
+Not done: What is done and undone between two comparisons can go unnoticed, such as a partition that
+is created, filled and dropped, or truncated and then rewritten, or a table that was unlogged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from minikafka.connect.connectors.postgres_catalog import Catalog, Relation
+
+Note = dict[str, Any]
+
+
+def note_of(table: Relation, catalog: Catalog, old: Note) -> Note:
+    """What to remember of a table. A target keeps a dropped column, so its name is kept too."""
+    parts = {}
+    for part in table.parts:
+        line = catalog.line(part)
+        entries = [each for up in line for each in (up.entry, *up.schema_entries) if each]
+        parts[_place(part, table, catalog)] = [part.file, entries]
+    return {
+        "oid": table.oid,
+        "publication": catalog.publication.version,
+        "keys": table.keys,
+        "constraint": table.constraint,
+        "is_full": table.is_full,
+        "width": table.width,
+        "columns": dict.fromkeys(old.get("columns", ())) | table.columns,
+        "labels": table.labels,
+        "parts": parts,
+    }
+
+
+def _links(part: Relation, table: Relation, catalog: Catalog) -> list[Relation]:
+    """The partition and its parents, below the table."""
+    return catalog.line(part)[: -len(catalog.line(table))]
+
+
+def _place(part: Relation, table: Relation, catalog: Catalog) -> str:
+    """A partition's name in a note. It changes if the partition is detached and attached."""
+    return " ".join([str(part.oid), *(each.attached for each in _links(part, table, catalog))])
+
+
+def filters(table: Relation, catalog: Catalog, skipped: tuple[str, ...]) -> Iterator[str]:
+    """Each way in which the publication holds back a part of the table's changes."""
+    start = f"the publication {catalog.name}"
+    for op, verb in (("c", "insert"), ("u", "update"), ("d", "delete")):
+        if op not in skipped and not getattr(catalog.publication, f"pub{verb}"):
+            yield f"{start} does not publish {verb}, and skipped.operations does not have {op}"
+    for each in [table] if table.terms or not table.parts else table.parts:
+        terms = each.terms or {}
+        if terms.get("rowfilter"):
+            yield f"{start} has a row filter for {each.title}"
+        if not {*each.columns} <= {*(terms.get("attnames") or each.columns)}:
+            yield f"{start} has a column list for {each.title}"
+
+
+class Drift:
+    """The difference between the note of a table and the catalog."""
+
+    def __init__(self, old: Note, table: Relation, catalog: Catalog) -> None:
+        self.old, self.new = old, note_of(table, catalog, old)
+        self.table, self.catalog = table, catalog
+        parts = {_place(each, table, catalog): each for each in table.parts}
+        self.added = [part for place, part in parts.items() if place not in old["parts"]]
+        kept = {place: part for place, part in parts.items() if place in old["parts"]}
+        self.kept = list(kept)
+        self.refiled = [part for place, part in kept.items() if part.file != old["parts"][place][0]]
+        self.altered = {k for k, v in table.columns.items() if v != old["columns"].get(k)}
+
+    def gap(self) -> str | None:
+        """Why changes may be missing, or have another key."""
+        old, new, title = self.old, self.new, self.table.title
+        entries = [({*old["parts"][each][1]}, {*new["parts"][each][1]}) for each in self.kept]
+        was_out = any(before and before.isdisjoint(now) for before, now in entries)
+        if was_out or old["publication"] != new["publication"]:
+            return f"the publication {self.catalog.name} has changed for {title}"
+        # With REPLICA IDENTITY FULL, the log does not show that the key was missing for a while.
+        is_remade = old["constraint"] != new["constraint"] and old["is_full"] and new["is_full"]
+        is_rewritten = self.refiled and self.altered & {*old["keys"]}
+        if old["keys"] and (old["keys"] != new["keys"] or is_remade or is_rewritten):
+            return f"the key of {title} has changed"
+        return None
+
+    def removal(self) -> str | None:
+        """How rows have left the table."""
+        table = self.table
+        if len(self.kept) < len(self.old["parts"]):
+            return f"a partition of {table.title} was detached or dropped"
+        if not table.is_partitioned and self.catalog.publication.pubtruncate:
+            return None
+        emptied = [] if self.altered & {*self.old["columns"]} else [*self.refiled]
+        emptied += [each for each in self._born() if each.file != each.oid]
+        emptied = [each for each in emptied if each.looks_truncated]
+        # One TRUNCATE of the whole table was sent, and has written all these entries.
+        if len({each.writer for each in emptied}) > self.old.get("truncated", 0):
+            return f"the partition or table {emptied[0].title} was truncated, but not in the log"
+        return None
+
+    def _born(self) -> list[Relation]:
+        """The new partitions whose rows have all come through the log."""
+        links = [_links(part, self.table, self.catalog) for part in self.added]
+        return [line[0] for line in links if all(each.began_empty for each in line)]
+
+    def stale(self) -> list[Relation]:
+        """The table or the partitions whose rows must be copied again."""
+        old, table = self.old, self.table
+        filled = {name for part in table.parts for name in part.filled}
+        fresh = {name for name in self.altered if name not in old["columns"]}
+        is_appended = len(fresh) == table.width - old["width"] and not fresh & filled
+        is_appended &= all(table.columns[name][0] > old["width"] for name in fresh)
+        is_moved = any(
+            table.columns[name][0] != (old["columns"][name] or [0])[0]
+            for name in self.altered - fresh
+        )
+        if (
+            (fresh and not is_appended)
+            or (self.altered and self.refiled)
+            or not {*old["labels"]} <= {*table.labels}
+            or is_moved
+            or old.get("stale")
+            or old["keys"] != table.keys
+        ):
+            return [table]
+        born = self._born() if table.terms else []
+        return [each for each in self.added if each not in born]
