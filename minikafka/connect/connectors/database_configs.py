@@ -26,6 +26,11 @@ URL_OPTIONS = ("user", "password", "sslmode", "sslrootcert", "ssl", "currentSche
 """Other options are refused, because some of libpq's read files on the worker's machine."""
 URL_IGNORED = ("stringtype", "ApplicationName", "reWriteBatchedInserts", "tcpKeepAlive")
 
+GRANULARITIES = (
+    "connect_logical", "micros_long", "micros_string", "micros_iso_datetime_string",
+    "nanos_long", "nanos_string", "nanos_iso_datetime_string",
+)  # fmt: skip
+
 SESSION: dict[str, Any] = {
     "options": "-c TimeZone=UTC -c DateStyle=ISO -c bytea_output=hex -c extra_float_digits=3",
     "client_encoding": "utf8",
@@ -71,6 +76,12 @@ def zone_of(name: str) -> tzinfo:
         raise ConfigError(f"db.timezone = {name}: must be a name such as Asia/Seoul") from None
 
 
+def table_of(name_format: str, topic: str) -> tuple[str | None, str]:
+    """A sink's schema and table. Only a dot in the format separates them, none in the topic."""
+    schema, _, table = name_format.rpartition(".")
+    return schema.replace("${topic}", topic) or None, table.replace("${topic}", topic)
+
+
 def _require(values: dict[str, Any], name: str, when: str = "") -> None:
     if not values[name]:
         raise ConfigError(f"{name.replace('_', '.')} must have a value {when}".strip())
@@ -100,13 +111,16 @@ class SqlSourceConfig(SqlConfig, kind="JdbcSourceConnector"):
     validate_non_null: bool = boolean(True, "Whether a NULL in these columns stops the task.")
     table_whitelist: tuple[str, ...] = list_((), "The tables to read. By default, all.")
     table_blacklist: tuple[str, ...] = list_((), "The tables to leave out.")
-    schema_pattern: str | None = string(None, "The schema that has the tables.")
+    schema_pattern: str | None = string(None, "The schemas to read, as a pattern for LIKE.")
     query: str = string("", "A SELECT to read instead of tables.")
     topic_prefix: str = string("", "The table's name follows it. A query's topic is this alone.")
     poll_interval_ms: int = int_(5000, "The pause between two readings.", at_least(1))
     batch_max_rows: int = int_(100, "The most rows in one batch.", at_least(1))
     numeric_mapping: str = string(
         "none", "best_fit sends short decimals as plain numbers.", one_of("none", "best_fit")
+    )
+    timestamp_granularity: str | None = string(
+        None, "How to send timestamps. By default, as Debezium's types.", one_of(*GRANULARITIES)
     )
 
     @classmethod
@@ -134,6 +148,9 @@ class SqlSinkConfig(SqlConfig, kind="JdbcSinkConnector"):
     auto_create: bool = boolean(False, "Whether to create a missing table.")
     auto_evolve: bool = boolean(False, "Whether to add a missing column.")
     table_name_format: str = string("${topic}", "The table. A dot here ends the schema's name.")
+    quote_sql_identifiers: str = string(
+        "always", "never uses lower case names in PostgreSQL.", one_of("always", "never")
+    )
     batch_size: int = int_(3000, "The most records in one transaction.", at_least(1))
 
     @classmethod

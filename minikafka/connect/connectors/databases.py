@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 from minikafka.connect.connector import Connector, Record, RetriableError, Sink, Source
 from minikafka.connect.connectors.database_configs import SqlSinkConfig, SqlSourceConfig
 from minikafka.connect.connectors.postgres_config import PostgresConfig
+from minikafka.connect.connectors.truncates import objection
 from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change
 
@@ -26,7 +27,7 @@ T = TypeVar("T")
 SQL_IGNORED = (
     "dialect.name", "connection.attempts", "connection.backoff.ms", "quote.sql.identifiers",
     "table.poll.interval.ms", "max.retries", "retry.backoff.ms", "query.retry.attempts",
-    "table.types=table", "timestamp.granularity=connect_logical", "numeric.precision.mapping=false",
+    "table.types=table", "numeric.precision.mapping=false",
     "transaction.isolation.mode=default", "transaction.isolation.mode=read_committed",
 )  # fmt: skip
 
@@ -162,7 +163,7 @@ class SqlSink(_Database, Sink):
         "io.confluent.connect.jdbc.JdbcSinkConnector",
         "io.aiven.connect.jdbc.JdbcSinkConnector",
     )
-    ignored = SQL_IGNORED
+    ignored = (*SQL_IGNORED, "timestamp.granularity=connect_logical")
 
     def open(self) -> Any:
         from minikafka.connect.connectors.sql_sink import Writer
@@ -175,14 +176,13 @@ class SqlSink(_Database, Sink):
             await self.call(self.database.write, accepted[start : start + self.config.batch_size])
 
     async def _allows(self, truncate: Record) -> bool:
-        """Partitions have no common order, so a TRUNCATE could remove another one's newer rows."""
-        async with self.app.admin() as admin:
-            name = truncate.original_topic or truncate.topic or ""
-            (topic,) = (await admin.describe_topics([name])).values()
-        if len(topic.partitions) > 1:
-            reason = "a TRUNCATE can only be applied from a topic with one partition"
+        store: Any = self.context.all_offsets.__self__  # type: ignore[attr-defined]
+        configs = [store.get(f"connector-{name}") for name in store.names()]
+        own = {"connection.url": self.config.connection_url}
+        own["table.name.format"] = self.config.table_name_format
+        if reason := await objection(truncate, self.app, own, configs):
             self.context.reject(truncate, DataError(reason))
-        return len(topic.partitions) == 1
+        return not reason
 
 
 def _truncates(record: Record) -> bool:

@@ -9,6 +9,7 @@ import sqlalchemy as sa
 
 from minikafka.connect.connector import Context, RetriableError
 from minikafka.connect.connectors.database_configs import SESSION, SqlConfig, address_of, zone_of
+from minikafka.connect.plugins import log
 
 
 def quoted(name: str) -> sa.quoted_name:
@@ -36,13 +37,21 @@ class Database:
                 address["sslrootcert"] = str(context.path(address["sslrootcert"]))
             engine = create("postgresql+psycopg://", connect_args=SESSION | address)
         self.connection = engine.connect()
+        self._warnings: set[str] = set()
+
+    def warn_once(self, message: str) -> None:
+        if message not in self._warnings:
+            self._warnings.add(message)
+            log.warning("%s: %s", self.context.name, message)
 
     def declared_types(self, schema: str | None, table: str) -> dict[str, str]:
-        """The columns of a table. There are none if it does not exist."""
+        """The columns of a table, or none if it does not exist. A domain has its base type."""
         if self.is_sqlite:
             query = "SELECT name, type FROM pragma_table_xinfo(:table, :schema) WHERE hidden != 1"
         else:
-            query = """SELECT attname, format_type(atttypid, NULL) FROM pg_attribute
+            query = """SELECT attname, format_type(coalesce(nullif(typbasetype, 0), atttypid),
+                    nullif(greatest(atttypmod, typtypmod), -1))
+                FROM pg_attribute JOIN pg_type ON pg_type.oid = atttypid
                 WHERE attnum > 0 AND NOT attisdropped AND attrelid =
                     to_regclass(concat_ws('.', quote_ident(:schema), quote_ident(:table)))"""
         rows = self.connection.execute(sa.text(query), {"table": table, "schema": schema})

@@ -3,15 +3,16 @@
 A batch is one transaction, and neighbours that need the same statement share one call. If the
 database refuses the batch, each half is tried on its own, until the bad record is found.
 
-Names are always quoted, and values are always parameters. PostgreSQL gets values as text, so it
-parses them for the column's type, and refuses 1.5 for an integer instead of rounding it.
+Names are always quoted, and values are always parameters (sql_values.py).
+
+Differs: Confluent's sink takes a dot in a topic's name for the end of a schema's name, and stores
+a routed topic's new name with `pk.mode=kafka`. Its upsert in SQLite resets the columns that a
+record lacks. Its new tables have defaults, NOT NULL and PostgreSQL's arrays.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
-from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -21,10 +22,9 @@ from sqlalchemy.dialects import postgresql, sqlite
 
 from minikafka.connect import schema as names
 from minikafka.connect.connector import Context, Record, RetriableError
-from minikafka.connect.connectors.columns import instant
-from minikafka.connect.connectors.database_configs import SqlSinkConfig
+from minikafka.connect.connectors.database_configs import SqlSinkConfig, table_of
 from minikafka.connect.connectors.sql import Database, quoted
-from minikafka.connect.converters import json_text
+from minikafka.connect.connectors.sql_values import parameter
 from minikafka.connect.schema import DataError, Schema, per_schema
 from minikafka.connect.transforms import UNAVAILABLE, is_change
 
@@ -84,6 +84,10 @@ class Writer(Database):
     def __init__(self, config: SqlSinkConfig, context: Context) -> None:
         super().__init__(config, context, creates_file=True)
         self.config = config
+        self._folds = config.quote_sql_identifiers == "never" and not self.is_sqlite
+        if not self.is_sqlite:  # for text without a zone, in a column that has one
+            self.connection.scalar(sa.select(sa.func.set_config("TimeZone", str(self.zone), False)))
+            self.connection.commit()
 
     def write(self, records: Sequence[Record]) -> None:
         try:
@@ -129,6 +133,8 @@ class Writer(Database):
             case "none":
                 return {}, None
             case "kafka":
+                if record.original_topic not in (None, record.topic):
+                    self.warn_once("the key has a topic's name before routing, unlike Confluent's")
                 place = record.original_topic or record.topic, record.partition, record.offset
                 return dict(zip(wanted or COORDINATES, place, strict=True)), None
             case "record_value":
@@ -148,10 +154,7 @@ class Writer(Database):
             types, statements = plans.get(kind) or self._plan(run)
             if len(types) == len(run[0].row):  # otherwise a later row may need a new column
                 plans[kind] = types, statements
-            rows = [
-                {f"p{i}": self._value(row[name], types[name]) for i, name in enumerate(types)}
-                for row in (each.row for each in run)
-            ]
+            rows = [self._parameters(each.row, types) for each in run]
             if len(statements) == 1:
                 self.connection.execute(statements[0], rows)
             elif statements:
@@ -160,21 +163,34 @@ class Writer(Database):
                     if not self.connection.execute(update, row).rowcount:
                         self.connection.execute(insert, row)
 
+    def _parameters(self, row: dict[str, Any], types: dict[str, str]) -> dict[str, Any]:
+        found = {}
+        for number, (name, declared) in enumerate(types.items()):
+            try:
+                found[f"p{number}"] = parameter(row[name], declared, self.zone, self.is_sqlite)
+            except DataError as error:
+                raise DataError(f"field {name}: {error}") from None
+        return found
+
     def _plan(self, run: list[Change]) -> tuple[dict[str, str], list[Any]]:
         """Each field's column type, and the statements. A second one runs if no row matched."""
         first = run[0]
-        schema, _, name = self.config.table_name_format.rpartition(".")
-        name = name.replace("${topic}", first.record.topic or "")
+        schema, name = table_of(self.config.table_name_format, first.record.topic or "")
+        if "." in name:
+            self.warn_once(f"the table is named {name}; Confluent's sink would split it at a dot")
         for each in (name, *first.row):
             if not isinstance(each, str) or not each or "\0" in each:
                 raise DataError(f"{each!r} cannot be the name of a table or a column")
             if not self.is_sqlite and len(each.encode()) > 63:
                 raise DataError(f"the name {each} is longer than PostgreSQL's 63 bytes")
-        if (types := self._columns(schema or None, name, run)) is None:
+        if self._folds and not self.declared_types(schema, name):
+            schema, name = schema and schema.lower(), name.lower()
+        if (found := self._columns(schema, name, run)) is None:
             return {}, []
+        types = {field: declared for field, (_, declared) in found.items()}
         columns: dict[str, Any]
-        columns = {each: sa.Column(quoted(each), key=f"c{i}") for i, each in enumerate(types)}
-        table = sa.Table(name, sa.MetaData(), *columns.values(), schema=schema or None, quote=True)
+        columns = {k: sa.Column(quoted(found[k][0]), key=f"c{i}") for i, k in enumerate(found)}
+        table = sa.Table(name, sa.MetaData(), *columns.values(), schema=schema, quote=True)
         values: dict[Any, Any] = {
             columns[each]: sa.bindparam(f"p{i}") for i, each in enumerate(types)
         }
@@ -189,13 +205,23 @@ class Writer(Database):
             return types, [insert.on_conflict_do_update(index_elements=keys, set_=changed)]
         return types, {"update": [update], "patch": [update, insert]}.get(first.action, [insert])
 
-    def _columns(self, schema: str | None, table: str, run: list[Change]) -> dict[str, str] | None:
-        """Create or extend the table if that is allowed. Returns None if there is nothing to do."""
-        first, config = run[0], self.config
-        fold = str.lower if self.is_sqlite else str  # SQLite ignores the case of names
-        if len(set(map(fold, first.row))) < len(first.row):
-            raise DataError("two fields differ only in case, so SQLite has one column for them")
-        known = {fold(k): v for k, v in self.declared_types(schema, table).items()}
+    def _columns(
+        self, schema: str | None, table: str, run: list[Change]
+    ) -> dict[str, tuple[str, str]] | None:
+        """Each field's column and its type, after creating what is missing if that is allowed.
+
+        Returns None if there is nothing to do.
+        """
+        first, config, known = run[0], self.config, self.declared_types(schema, table)
+        by_lower = {name.lower(): name for name in known}
+
+        def fold(name: str) -> str:
+            if self.is_sqlite:  # it ignores the case of names
+                return by_lower.get(name.lower(), name)
+            return name.lower() if self._folds and name not in known else name
+
+        if len(set(map(str.lower if self.is_sqlite else fold, first.row))) < len(first.row):
+            raise DataError("two fields differ only in case, so the table has one column for them")
         if not known and not config.auto_create:
             raise RetriableError(f"the table {table} does not exist, and auto.create is false")
         if not known and not first.schemas:
@@ -208,9 +234,10 @@ class Writer(Database):
             reason = "a key cannot be added" if config.auto_evolve else "auto.evolve is false"
             raise DataError(f"the table {table} has no column {', '.join(new)}, and {reason}")
         if new:
-            self._define(schema, table, new, None if known else first.keys)
-            known = {fold(k): v for k, v in self.declared_types(schema, table).items()}
-        return {name: known[fold(name)] for name in first.row if fold(name) in known}
+            keys = None if known else [*map(fold, first.keys)]
+            self._define(schema, table, {fold(name): new[name] for name in new}, keys)
+            known = self.declared_types(schema, table)
+        return {name: (it, known[it]) for name in first.row if (it := fold(name)) in known}
 
     def _define(
         self, schema: str | None, table: str, new: dict[str, Any], keys: Sequence[str] | None
@@ -242,36 +269,6 @@ class Writer(Database):
             if schema and (field := _fields(schema).get(name)):
                 kinds = [field.name, field.type]
         return next((TYPES[each][self.is_sqlite] for each in kinds if each in TYPES), None)
-
-    def _value(self, value: Any, declared: str) -> Any:
-        if isinstance(value, str) and declared == "timestamp without time zone":
-            with suppress(ValueError):  # PostgreSQL would ignore an offset in the text
-                value = instant(value, self.zone)
-        match value:
-            case None | str() | bytes():
-                return value
-            case datetime():
-                moment = instant(value, UTC).astimezone(self.zone)
-                has_zone = declared in ("timestamptz", "timestamp with time zone")
-                if has_zone or (value.tzinfo and (self.is_sqlite or "timestamp" not in declared)):
-                    return str(instant(value, UTC))
-                return str(moment.replace(tzinfo=None))
-            case date() | time():
-                return str(value)
-            case list() if declared.endswith("[]"):
-                return value
-            case dict() | list():
-                return json_text(value)
-            case float() if value.is_integer() and declared in ("smallint", "integer", "bigint"):
-                return str(int(value))
-        if not self.is_sqlite or value != value:  # SQLite would store NaN as NULL
-            return json_text(value).strip('"')
-        if isinstance(value, float) or (isinstance(value, int) and -(1 << 63) <= value < 1 << 63):
-            return value
-        keeps_text = not declared or any(word in declared for word in ("text", "char", "clob"))
-        if not keeps_text and Decimal(repr(float(value))) != value:
-            raise DataError(f"SQLite would round a number in a column of type {declared}; use TEXT")
-        return str(value)
 
 
 def _is_refusal(error: Any) -> bool:

@@ -7,25 +7,78 @@ shifts it. It moves only with the last of several equal rows, so a restart among
 
 A row that commits after a later one has been read is never seen. `timestamp.delay.interval.ms`
 makes that less likely, and change data capture (postgres.py) rules it out.
+
+Differs: Times have microseconds and Debezium's types, unless `timestamp.granularity` is set.
+Differs: Every field is optional, a `real` is a double, and a type that Confluent's connector leaves
+out or sends as bits is text. A decimal without a size keeps its own scale, and `best_fit` never
+rounds one.
+Differs: Without `schema.pattern` and `table.whitelist`, only the search path is read. The default
+incrementing column is the primary key, and the first reading includes negative ids and times.
 """
 
 from __future__ import annotations
 
 import pickle
+import re
 from collections.abc import Generator, Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from itertools import chain, pairwise, takewhile
 from tempfile import SpooledTemporaryFile
-from typing import Any
+from typing import Any, NamedTuple
 from zlib import crc32
 
 import sqlalchemy as sa
 
 from minikafka.config import ConfigError, most_similar
+from minikafka.connect import schema as types
 from minikafka.connect.connector import Context, Record, RetriableError
-from minikafka.connect.connectors.columns import Shape, as_text, column, instant, topic_of
+from minikafka.connect.connectors.columns import (
+    INT64,
+    Column,
+    Shape,
+    as_text,
+    column,
+    instant,
+    topic_of,
+)
 from minikafka.connect.connectors.database_configs import SqlSourceConfig
 from minikafka.connect.connectors.sql import Database, quoted
+from minikafka.connect.converters import EPOCH, MICROSECOND, STRING
+from minikafka.connect.schema import Schema
+
+POSTGRES_CATALOG = """SELECT current_database(), nspname, relname,
+        relkind IN ('r', 'p') AND nspname NOT IN ('pg_catalog', 'information_schema'),
+        coalesce(nspname = :pattern OR nspname LIKE :pattern, pg_table_is_visible(pg_class.oid))
+    FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+    WHERE relkind IN ('r', 'p', 'v', 'm', 'f') AND relpersistence <> 't' ORDER BY 3, 2"""
+SQLITE_CATALOG = """SELECT '', 'main', name, type = 'table' AND name NOT GLOB 'sqlite_*', 1
+    FROM sqlite_master WHERE type IN ('table', 'view') ORDER BY 3"""
+
+POSTGRES_COUNTER = """SELECT pg_sequence_last_value(name)
+    FROM pg_get_serial_sequence(quote_ident(:schema) || '.' || quote_ident(:table), :column) name
+    WHERE has_sequence_privilege(name, 'SELECT, USAGE')"""
+SQLITE_COUNTER = "SELECT seq FROM sqlite_sequence WHERE name = :table"
+SQLITE_KEY = """SELECT max(sql LIKE '%autoincrement%') FROM sqlite_master WHERE :table = '' OR
+    name = :table AND :column || ' integer' =
+        (SELECT group_concat(name || ' ' || lower(type)) FROM pragma_table_info(:table) WHERE pk)"""
+"""Whether the column has AUTOINCREMENT, or NULL unless SQLite chooses its values. For a query,
+whether any table has it."""
+
+Place = tuple[str, str | None, str]
+"""A topic without its prefix, and the schema and the table that feed it."""
+
+
+class Entry(NamedTuple):
+    """A table or a view. It is wanted if schema.pattern, or else the search path, has it."""
+
+    database: str
+    schema: str
+    name: str
+    is_table: bool
+    is_wanted: bool
+
+    def spellings(self) -> list[str]:
+        return [self.name, (full := f"{self.schema}.{self.name}"), f"{self.database}.{full}"]
 
 
 class Poller(Database):
@@ -43,36 +96,74 @@ class Poller(Database):
             now = self.connection.execute(sa.select(sa.func.now())).scalar_one()
         # A column may hold whole seconds, and the current second can still get more rows.
         end = now - timedelta(milliseconds=self.config.timestamp_delay_interval_ms)
-        for name in [""] if self.config.query else self._tables():
+        for name, place in ({"": ("", None, "")} if self.config.query else self._tables()).items():
             if crc32(name.encode()) % self.context.task_count == self.context.task:
-                yield from self._read(name, end.replace(microsecond=0))
+                yield from self._read(name, place, end.replace(microsecond=0))
         self.connection.rollback()
 
-    def _tables(self) -> list[str]:
-        config, inspector = self.config, sa.inspect(self.connection)
-        for name in config.table_whitelist:
-            if not self.declared_types(*self._split(name)):
-                near = most_similar(name, inspector.get_table_names(config.schema_pattern))
-                hint = f"; did you mean {near}?" if near else ""
-                raise RetriableError(f"the table {name} does not exist{hint}")
-        tables = config.table_whitelist or sorted(inspector.get_table_names(config.schema_pattern))
-        return [name for name in tables if name not in config.table_blacklist]
+    def _tables(self) -> dict[str, Place]:
+        """The tables to read, by the names that their offsets have."""
+        config, pattern = self.config, {"pattern": self.config.schema_pattern or None}
+        query = SQLITE_CATALOG if self.is_sqlite else POSTGRES_CATALOG
+        catalog = [Entry(*row) for row in self.connection.execute(sa.text(query), pattern)]
+        banned = set()
+        for name in config.table_blacklist:
+            banned |= (found := self._find(name, catalog) or self._find(name, catalog, True))
+            if not found:
+                self.warn_once(f"table.blacklist names {name}, but there is no such table")
+        chosen = [(name, it) for name in config.table_whitelist for it in self._need(name, catalog)]
+        if not config.table_whitelist:
+            chosen = [(it.name, it) for it in catalog if it.is_table and it.is_wanted]
+            others = {it.schema for it in catalog if it.is_table and not it.is_wanted}
+            if others and not config.schema_pattern:
+                why = "Unlike Confluent's connector, this one needs schema.pattern for them"
+                self.warn_once(f"the tables in {', '.join(sorted(others))} are not read. {why}")
+            elif not chosen:
+                self.warn_once("there is no table to read")
+        by_topic: dict[str, tuple[str, Entry]] = {}
+        for name, entry in [pair for pair in chosen if pair[1] not in banned]:
+            # A topic is spelt as in table.whitelist, because sinks name it so.
+            spelt = name[-len(entry.name) :]
+            table = spelt if spelt.lower() == entry.name.lower() else entry.name
+            first = by_topic.setdefault(topic_of(table), (name, entry))[1]
+            if first != entry:
+                raise ConfigError(
+                    f"{first.schema}.{first.name} and {entry.schema}.{entry.name} would share a "
+                    "topic; read them with two connectors, each with its own topic.prefix"
+                )
+        return {name: (topic, it.schema, it.name) for topic, (name, it) in by_topic.items()}
 
-    def _split(self, name: str) -> tuple[str | None, str]:
-        """Separate the schema from the table, unless a table has the dot in its name."""
-        if "." not in name or self.declared_types(self.config.schema_pattern, name):
-            return self.config.schema_pattern, name
-        schema, _, table = name.partition(".")
-        return schema, table
+    def _find(self, name: str, catalog: list[Entry], any_case: bool = False) -> set[Entry]:
+        """The tables that a name can mean: as it is written, or else as SQL would read it."""
+        fold = str.lower if any_case or self.is_sqlite else str
+        for spelling in (name, re.sub(r'"((?:[^"]|"")*)"|[^"]+', _as_sql_reads, name)):
+            near = [it for it in catalog if spelling.lower().endswith(it.name.lower())]
+            if found := {it for it in near if fold(spelling) in map(fold, it.spellings())}:
+                return found
+        return set()
 
-    def _read(self, name: str, end: datetime) -> Iterator[Record]:
-        schema, table = self._split(name)
+    def _need(self, name: str, catalog: list[Entry]) -> list[Entry]:
+        """Like `_find`, but a name without a schema prefers the wanted schemas."""
+        found = sorted(self._find(name, catalog))
+        if "." not in name:
+            is_free = not self.config.schema_pattern
+            found = [it for it in found if it.is_wanted or (is_free and it.is_table)]
+        if not found:
+            names = {it.name.lower().replace("_", "."): it.name for it in catalog}
+            hint = f"; did you mean {names[near]}?" if (near := most_similar(name, names)) else ""
+            raise RetriableError(f"the table {name} does not exist{hint}")
+        return [it for it in found if it.is_wanted] or found
+
+    def _read(self, name: str, place: Place, end: datetime) -> Iterator[Record]:
+        topic, schema, table = place
         source, shape = self._describe(schema, table)
         order = self._order(source, schema, table)
         partition = {"table": name} if name else {"query": "query"}
+        self._check_nulls(source, order)
         if name not in self._offsets:
-            self._check_nulls(source, order)
             self._offsets[name] = self.context.offset(partition)
+        if self.config.mode == "incrementing":
+            self._check_counter(place, order["incrementing"], self._offsets[name])
         query = sa.select(source, *(each.label(None) for each in order.values()))
         query = query.where(*(each.is_not(None) for each in order.values()))
         if order and (last := self._offsets[name]):
@@ -83,14 +174,14 @@ class Poller(Database):
         rows, width = self._rows(query.order_by(*order.values())), len(shape.columns)
         if "timestamp" in order:
             rows = takewhile(lambda row: self._time_of(row[width]) < end, rows)
-        topic = self.config.topic_prefix + topic_of(table)
+        topic = self.config.topic_prefix + topic
         for row, following in pairwise(chain(rows, [()])):
             value, value_schema = shape.read(row)
             offset = None
             if order and row[width:] != following[width:]:
                 offset = self._offsets[name] = dict(zip(order, row[width:], strict=True))
                 if "incrementing" in offset:
-                    offset["incrementing"] = int(str(offset["incrementing"]))
+                    offset["incrementing"] = self._id_of(offset["incrementing"])
             yield Record(
                 topic, value, None, value_schema, source_partition=partition, source_offset=offset
             )
@@ -112,16 +203,51 @@ class Poller(Database):
             run(sa.text(f"CREATE TEMP VIEW IF NOT EXISTS minikafka_query AS {query}"))
             declared = self.declared_types("temp", "minikafka_query")
         names: list[Any] = [sa.column(quoted(name)) for name in declared]
-        mapping = self.config.numeric_mapping
-        columns = {name: column(kind, self.zone, mapping) for name, kind in declared.items()}
+        columns = {name: self._column(kind) for name, kind in declared.items()}
+        for name, (its, _) in columns.items():
+            if difference := self._difference(its, declared[name]):
+                self.warn_once(f"{table or 'the query'}.{name} is sent {difference}")
         return sa.select(*names).select_from(source).subquery(), Shape(table or None, columns)
+
+    def _column(self, declared: str) -> Column:
+        """A column's schema and parser, as numeric.mapping and timestamp.granularity ask."""
+        mapping, granularity = self.config.numeric_mapping, self.config.timestamp_granularity
+        schema, parse = column(declared, self.zone, mapping)
+        size = not self.is_sqlite and re.match(r"numeric\((\d+)", declared)  # SQLite ignores it
+        if schema == INT64 and size:
+            bits = next(
+                n for most, n in ((2, 8), (4, 16), (9, 32), (18, 64)) if int(size[1]) <= most
+            )
+            return Schema(f"int{bits}"), parse
+        if granularity and schema.name == types.MICRO_TIME:
+            return Schema("int32", name=types.TIME, version=1), parse
+        if granularity and schema.name in (types.MICRO_TIMESTAMP, types.ZONED_TIMESTAMP):
+            return _timestamp(granularity, self.zone)
+        return schema, parse
+
+    def _difference(self, schema: Schema, declared: str) -> str | None:
+        """How a column's values differ from those of Confluent's connector."""
+        if schema.name in (types.MICRO_TIME, types.MICRO_TIMESTAMP, types.ZONED_TIMESTAMP):
+            unit = "as ISO 8601 text" if schema.type == "string" else "in microseconds"
+            return f"{unit}; timestamp.granularity=connect_logical gives Confluent's milliseconds"
+        if schema.name == types.TIME and self.zone is not UTC:
+            return "as the local time of day; Confluent's connector shifts it by db.timezone"
+        if schema.name == types.VARIABLE_DECIMAL:
+            return "with each value's own scale; Confluent's connector uses one scale for all"
+        if schema.name == types.DECIMAL and self.config.numeric_mapping == "best_fit":
+            return "as a decimal; best_fit takes only 15 digits, or 18 without decimal places"
+        is_text = re.fullmatch(r"(text|\w*char|name|uuid|jsonb?|xml)(\(\d+\))?", declared)
+        if schema == STRING and not (self.is_sqlite or is_text or "timestamp" in declared):
+            return f"as text; Confluent's connector leaves the type {declared} out, or converts it"
+        return None
 
     def _order(self, source: Any, schema: str | None, table: str) -> dict[str, Any]:
         """The expressions that order the rows, by their names in the offset."""
 
         def find(name: str) -> Any:
             for each in (name, *source.c.keys()):
-                if each in source.c and each.lower() == name.lower():
+                # The method of SQLAlchemy's quoted names would keep their case.
+                if each in source.c and str.lower(each) == name.lower():
                     return source.c[each]
             known = ", ".join(source.c.keys())
             raise ConfigError(f"{table or 'the query'} has no column {name}, only {known}")
@@ -148,6 +274,35 @@ class Poller(Database):
                     "validate.non.null=false skips such rows"
                 )
 
+    def _check_counter(self, place: Place, ids: Any, offset: Any) -> None:
+        """An id that is given out again is below the offset, so its row would never be read."""
+        scalar, table = self.connection.scalar, place[2] or "the query"
+        values = {"schema": place[1], "table": place[2], "column": ids.name}
+        counts = scalar(sa.text(SQLITE_KEY), values) if self.is_sqlite else bool(place[2])
+        if self.is_sqlite and counts == 0:
+            self.warn_once(
+                f"{table}.{ids.name} lacks AUTOINCREMENT. After the newest row is deleted, "
+                "SQLite gives its id to the next row, which is then never read"
+            )
+        last = (offset or {}).get("incrementing")
+        if last is None or not place[2]:  # a query may well leave out the rows that it has sent
+            return
+        query = SQLITE_COUNTER if self.is_sqlite else POSTGRES_COUNTER
+        counter = scalar(sa.text(query), values) if counts else None
+        if (counter or 0) >= last or (raw := scalar(sa.select(sa.func.max(ids)))) is None:
+            return
+        why = f"Rows with ids up to {last}, the stored offset, are never read"
+        if counter is not None and self._id_of(raw) <= counter:
+            how = "To read the table again, stop the connector and delete its offsets"
+            raise ConfigError(f"the ids of {table} have started again. {why}. {how}")
+        if counter is not None or self._id_of(raw) < last:
+            self.warn_once(f"the next id of {table} may be below those that were read. {why}")
+
+    def _id_of(self, raw: Any) -> int:
+        if type(raw) is int or (not self.is_sqlite and re.fullmatch(r"-?\d+", str(raw))):
+            return int(raw)
+        raise ConfigError(f"the incrementing column holds {raw!r:.50}, which is no integer")
+
     def _time_of(self, raw: Any) -> datetime:
         try:
             return instant(raw if isinstance(raw, str) else "", self.zone)
@@ -172,6 +327,28 @@ class Poller(Database):
             file.seek(0)
             while file.tell() < size:
                 yield from pickle.load(file)
+
+
+def _as_sql_reads(part: re.Match[str]) -> str:
+    """A name keeps its case only between quotes."""
+    return part[0].lower() if part[1] is None else part[1].replace('""', '"')
+
+
+def _timestamp(granularity: str, zone: tzinfo) -> Column:
+    """A timestamp's schema and parser. The text formats are in `zone`, and do not name it."""
+    unit, _, form = granularity.partition("_")
+    zeros = "000" if unit == "nanos" else ""
+
+    def parse(raw: Any) -> Any:
+        moment = instant(raw, zone)
+        if form == "iso_datetime_string":
+            local = moment.astimezone(zone).replace(tzinfo=None)
+            return local.isoformat(timespec="microseconds") + zeros
+        count = (moment.replace(tzinfo=None) - EPOCH) // MICROSECOND * int("1" + zeros)
+        return {"long": count, "string": str(count)}.get(form, moment.replace(tzinfo=None))
+
+    logical = Schema("int64", name=types.TIMESTAMP, version=1)
+    return {"logical": logical, "long": INT64}.get(form, STRING), parse
 
 
 def _read_text(connection: Any, cursor: Any, *_: Any) -> None:

@@ -1,0 +1,143 @@
+"""A value as the sink hands it to the database, or the reason why the column would change it.
+
+    value                    column                         the database alone would store
+    "12345678901234567.89"   DECIMAL(20,2) in SQLite        12345678901234568
+    1.239                    numeric(9,2) in PostgreSQL     1.24
+    "2024-01-02 03:04"       date in PostgreSQL             2024-01-02
+
+Neither database reports such a change, so the sink refuses these records itself. PostgreSQL gets
+values as text, so it parses them for the column's type, and refuses 1.5 for an integer. SQLite
+gets numbers as numbers, because it reads text through a float.
+
+Differs: Confluent's sink lets the database round and cut. It stores dates and times in SQLite as
+the driver's numbers, where this one stores ISO 8601 text. It also shifts a date or a time of day
+by `db.timezone`, which applies only to timestamps here.
+"""
+
+from __future__ import annotations
+
+import re
+from array import array
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, tzinfo
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any
+
+from minikafka.connect.connectors.columns import instant
+from minikafka.connect.converters import json_text
+from minikafka.connect.schema import DataError
+
+NUMBER = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?\s*", re.ASCII | re.IGNORECASE)
+PADDED = re.compile(r"\s*[+-]?0\d")
+"""Such text is a code, like "007", and would lose its zeros as a number."""
+ZONE = re.compile(r":[\d.]+\s*([+-]\d|(?!bc|ad|am|pm)[a-z])", re.IGNORECASE)
+INTEGERS = "smallint", "integer", "bigint"
+
+
+def parameter(value: Any, declared: str, zone: tzinfo, is_sqlite: bool) -> Any:
+    """What to bind for a column of the type `declared`. Raises DataError if it would change."""
+    kind, sizes = _parts(declared)
+    if value is None or (isinstance(value, bytes) and (is_sqlite or kind == "bytea")):
+        return value
+    if isinstance(value, list) and kind.endswith("[]") and not is_sqlite:
+        item = declared.removesuffix("[]")
+        return [parameter(v, declared if type(v) is list else item, zone, False) for v in value]
+    try:
+        value = _simple(value, kind, zone, is_sqlite)
+        if is_sqlite:
+            return _for_sqlite(value, declared)
+        if isinstance(value, float) and value.is_integer() and kind in INTEGERS:
+            value = int(value)
+        text = value if isinstance(value, str) else json_text(value).strip('"')
+        items = re.findall(r'[^{},"]+', text) if kind.endswith("[]") else [text]
+        if isinstance(value, bytes) or not all(_fits(each, kind, sizes) for each in items):
+            raise ArithmeticError
+        return text
+    except ArithmeticError:
+        name = "SQLite" if is_sqlite else "PostgreSQL"
+        why = f"{name} would round, cut or change a value in a column of type {declared}"
+        raise DataError(f"{why}; use a wider type, or TEXT") from None
+
+
+@lru_cache(maxsize=256)
+def _parts(declared: str) -> tuple[str, list[int]]:
+    """`time(3) with time zone` has the kind `time with time zone`, and the sizes [3]."""
+    return re.sub(r"\(.*\)", "", declared), [int(n) for n in re.findall(r"-?\d+", declared)]
+
+
+def _simple(value: Any, kind: str, zone: tzinfo, is_sqlite: bool) -> Any:
+    """Times and nested values become text."""
+    has_zone = kind in ("timestamptz", "timestamp with time zone")
+    # PostgreSQL would ignore an offset for a column without a zone. SQLite's session has no zone.
+    needs_zone = has_zone and zone is not UTC if is_sqlite else kind.startswith("timestamp witho")
+    if isinstance(value, str) and needs_zone and not _has_more_places(value, 6):
+        with suppress(ValueError):
+            moment = datetime.fromisoformat(value)
+            if is_sqlite or moment.tzinfo:
+                value = instant(moment, zone)
+    match value:
+        case datetime():
+            is_local = "timestamp" in kind or kind == "date"
+            if has_zone or (value.tzinfo and (is_sqlite or not is_local)):
+                return str(instant(value, UTC))
+            return str(instant(value, UTC).astimezone(zone).replace(tzinfo=None))
+        case date() | time():
+            return str(value)
+        case dict() | list():
+            return json_text(value)
+    return value
+
+
+def _has_more_places(text: str, places: int) -> bool:
+    """Whether a time's seconds have more decimal places than this."""
+    return re.search(rf"\d\d[.,]\d{{{places}}}0*[1-9]", text) is not None
+
+
+def _fits(text: str, kind: str, sizes: list[int]) -> bool:
+    """Whether PostgreSQL stores this text as it is, unless it raises an error."""
+    word = kind.removesuffix("[]").partition(" ")[0]
+    if word in (*INTEGERS, "numeric", "money", "real", "double") and NUMBER.fullmatch(text):
+        number = Decimal(text)
+        digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
+        if word in ("real", "double"):
+            nearest = array("f" if word == "real" else "d", [float(text)])[0]
+            is_kept = Decimal(f"{nearest:.{len(digits)}g}") == number or text == repr(nearest)
+        else:
+            scale = 2 if word == "money" else [*sizes, 0][1] if sizes else None
+            is_kept = scale is None or not digits or len(digits) - 1 - number.adjusted() <= scale
+        return is_kept and not PADDED.match(text)
+    if word in ("date", "time", "timestamp", "interval"):
+        is_cut = _has_more_places(text, [*sizes, 6][0])
+        is_cut |= word == "date" and bool(re.search(r"[1-9]\d?:|:[\d.]*[1-9]", text))
+        is_cut |= word == "time" and bool(re.search(r"\d-\d+-\d", text))
+        is_cut |= "without time zone" in kind and bool(ZONE.search(text))
+        # It would read 20100, which counts days since 1970, as the 100th day of 2020.
+        return not is_cut and (word == "interval" or not NUMBER.fullmatch(text))
+    if word == "character" and sizes:  # it cuts spaces, which only `character varying` counts
+        return len(text) <= sizes[0] or "varying" not in kind
+    return word != "name" or len(text.encode()) <= 63
+
+
+def _for_sqlite(value: Any, declared: str) -> Any:
+    """Follows "Determination Of Column Affinity" in SQLite's "Datatypes In SQLite"."""
+    is_text = "int" not in declared and re.search("char|clob|text", declared)
+    is_untyped = "int" not in declared and (not declared or "blob" in declared)
+    is_real = "int" not in declared and re.search("real|floa|doub", declared)
+    if isinstance(value, float):  # SQLite would store NaN as NULL, and print only 15 digits
+        return json_text(value).strip('"') if is_text or value != value else value
+    if isinstance(value, int) and -(1 << 63) <= value < 1 << 63 and not is_real:
+        return value
+    text = str(int(value) if isinstance(value, bool) else value)
+    if is_text or is_untyped or not NUMBER.fullmatch(text):
+        return text
+    number = Decimal(text)
+    is_whole = not is_real and -(1 << 63) <= number < 1 << 63 and number == int(number)
+    stored = int(number) if is_whole else float(text)
+    if isinstance(value, str) and not re.search("int|dec|num|real|floa|doub|money", declared):
+        if str(stored) != text:  # a column of type STRING or JSON turns "1e3" into 1000
+            raise ArithmeticError
+        return text
+    if number not in (stored, Decimal(str(stored))) or PADDED.match(text):
+        raise ArithmeticError
+    return stored
