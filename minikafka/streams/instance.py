@@ -29,6 +29,7 @@ from minikafka.producer.future import DeliveryFuture
 from minikafka.producer.producer import Producer
 from minikafka.program import App, AsyncProducer
 from minikafka.streams.config import StreamsConfig
+from minikafka.streams.placement import Placement
 from minikafka.streams.processor import ReadOnlyStore
 from minikafka.streams.restoring import Restorer, Restoring, metadata_of
 from minikafka.streams.stores import MemoryRows, SqliteRows, Store
@@ -43,6 +44,8 @@ functions do not let the transaction or max.poll.interval.ms expire."""
 MAX_CHANGES = 20_000
 """A commit comes early when this many rows have changed, which bounds the memory for them."""
 PURGE_INTERVAL_MS = 30_000
+CHECK_INTERVAL_MS = 5_000
+"""How often an instance that commits nothing looks whether its topics still exist."""
 
 OTHER_TOPOLOGY = (
     "an instance with this application_id has other inputs or stores. Stop it first; if it was "
@@ -135,6 +138,7 @@ class Instance:
             partition_assignment_strategy=[self._topics],
         )
         self._restorer = Restorer(app, config, self._topics, self._consumer)
+        self._placement = Placement(topology, app.name)
         self._producer: AsyncProducer | None = None
         self._tasks: dict[tuple[int, int], Task] = {}  # by sub-topology and partition
         self._totals: Counter[str] = Counter()
@@ -223,6 +227,7 @@ class Instance:
         self._is_polling = True
         records = await consumer.poll(0 if self._restorer.waiting else wait_ms)
         self._is_polling = False
+        await self._topics.require_same(self._app, every_ms=CHECK_INTERVAL_MS)
         part_of = self._topics.part_of
         for record in records:
             self._tasks[part_of[record.topic], record.partition].queues[record.topic].append(record)
@@ -266,6 +271,7 @@ class Instance:
     async def _on_assign(self, partitions: Sequence[TopicPartition]) -> None:
         self._add(partitions)
         if not all(map(self._topics.is_known, partitions)):  # an input has grown
+            await self._topics.require_same(self._app)
             await self._topics.prepare(self._app)
 
     def _add(self, partitions: Sequence[TopicPartition]) -> None:
@@ -288,7 +294,9 @@ class Instance:
             is_sqlite = config.default_dsl_store == "sqlite"
             rows = SqliteRows(codec, path, self._app.name) if is_sqlite else MemoryRows(spec)
             stores.append(Store(spec, codec, rows))
-        return Task(self._topology, config, part, number, self._topics.counts, stores, self._totals)
+        task = Task(self._topology, config, part, number, self._topics.counts, stores, self._totals)
+        task.placement = self._placement
+        return task
 
     async def _on_revoke(self, partitions: Sequence[TopicPartition]) -> None:
         self._is_polling = False
@@ -381,6 +389,7 @@ class Instance:
         has_changes = any(store.has_changes for _, store in stores)
         if not (self._has_sent or has_changes or offsets.items() - self._committed.items()):
             return
+        await self._topics.require_same(self._app)  # or a new topic would get the old offsets
         producer = self._begin()
         if not self._config.is_exactly_once:
             await producer.flush()

@@ -7,8 +7,12 @@ none. They use a `Codec`: JSON, with a tag for each type that JSON would change.
     {"n": (1, 2)}     {"n":{"$tuple":[1,2]}}
     {7: "a"}          {"$dict":[[7,"a"]]}
 
-A value therefore has the same type after its store was restored. Unlike pickle, this runs no code
-from a topic.
+A value therefore comes back as it was put in, also after its store was restored. Any other type is
+refused, and so is a subclass. Unlike pickle, this runs no code from a topic.
+
+A dataclass is stored with all its attributes, and is rebuilt without `__init__`, which might
+compute them again. A key is stored more briefly, because its text is its identity: a dataclass has
+only the arguments of `__init__`, and a datetime has its offset instead of its zone.
 
 Differs: Kafka Streams needs serdes for stores and internal topics, and has other formats there.
 """
@@ -20,10 +24,12 @@ import json
 from base64 import b64decode, b64encode
 from collections import Counter
 from collections.abc import Callable, Iterable
-from datetime import date, datetime
+from datetime import date, datetime, timezone
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from typing import Any, NamedTuple
+from zoneinfo import ZoneInfo
 
 
 class Serde(NamedTuple):
@@ -82,6 +88,56 @@ SCALARS = frozenset({int, float, str, bool, type(None)})
 Tag = tuple[Callable[[Any], Any], Callable[[Any], Any]]
 """Converts a value to simpler ones, and back."""
 
+
+def _write_datetime(moment: datetime) -> Any:
+    zone = moment.tzinfo
+    if zone is None or type(zone) is timezone:
+        return [moment.isoformat(), None, 1] if moment.fold else moment.isoformat()
+    if type(zone) is not ZoneInfo or zone.key is None:
+        raise TypeError(f"a store cannot hold the zone {zone!r}; use ZoneInfo(name) or timezone")
+    return [moment.isoformat(), zone.key, moment.fold]
+
+
+def _read_datetime(stored: Any) -> datetime:
+    text, zone, fold = (stored, None, 0) if isinstance(stored, str) else stored
+    moment = datetime.fromisoformat(text)
+    return moment.replace(tzinfo=ZoneInfo(zone) if zone else moment.tzinfo, fold=fold)
+
+
+def _write_object(value: Any) -> list[dict[str, Any]]:
+    """All attributes, also those in slots. The list tells them from the arguments of a key."""
+    state: Any = object.__getstate__(value) or {}
+    return [{**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state]
+
+
+def _read_object(kind: Any, stored: Any) -> Any:
+    if isinstance(stored, dict):
+        return kind(**stored)
+    [state], fields, value = stored, dataclasses.fields(kind), object.__new__(kind)
+    if not all(it.name in state or hasattr(value, it.name) for it in fields):  # a field is new
+        value = kind(**{it.name: state[it.name] for it in fields if it.init and it.name in state})
+    for name, item in state.items():
+        object.__setattr__(value, name, item)
+    return value
+
+
+def _write_key_object(key: Any) -> dict[str, Any]:
+    fields = dataclasses.fields(key)
+    arguments = {field.name: getattr(key, field.name) for field in fields if field.init}
+    rebuilt = type(key)(**arguments)
+    for name in [field.name for field in fields if field.compare]:
+        old, new = getattr(key, name, None), getattr(rebuilt, name, None)
+        if old is not new and old != new:
+            raise TypeError(f"{key!r:.100} cannot be a key, because __init__ changes its {name}")
+    return arguments
+
+
+def _write_named_tuple(value: Any) -> list[Any]:
+    if getattr(value, "__dict__", None):
+        raise TypeError(f"a store cannot hold the attributes of {value!r:.100}; use a dataclass")
+    return list(value)
+
+
 _TAGS: dict[type, Tag] = {
     tuple: (list, tuple),
     set: (lambda items: sorted(items, key=repr), set),
@@ -90,16 +146,17 @@ _TAGS: dict[type, Tag] = {
     bytes: (lambda data: b64encode(data).decode(), b64decode),
     Decimal: (str, Decimal),
     date: (date.isoformat, date.fromisoformat),
-    datetime: (datetime.isoformat, datetime.fromisoformat),
+    datetime: (_write_datetime, _read_datetime),
 }
 
 
 def _tag_of(kind: Any) -> Tag:
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
-        names = [field.name for field in dataclasses.fields(kind) if field.init]
-        return lambda it: {name: getattr(it, name) for name in names}, lambda it: kind(**it)
+        if any(base.__module__ == "builtins" for base in kind.__mro__[:-1]):
+            raise TypeError(f"{kind.__name__} extends a built-in type, whose content would be lost")
+        return _write_object, partial(_read_object, kind)
     if hasattr(kind, "_make"):
-        return list, kind._make
+        return _write_named_tuple, kind._make
     if isinstance(kind, type) and issubclass(kind, Enum):
         return lambda member: member.value, kind
     raise TypeError(f"types must be dataclasses, named tuples or enums, not {kind!r}")
@@ -111,11 +168,16 @@ class Codec:
     def __init__(self, types: Iterable[type] = ()) -> None:
         self._tags = _TAGS | {kind: _tag_of(kind) for kind in (Windowed, *types)}
         self._readers = {f"${kind.__name__}": tag[1] for kind, tag in self._tags.items()}
+        self._writers = {kind: tag[0] for kind, tag in self._tags.items()}
+        self._key_writers = {
+            kind: _write_key_object if write is _write_object else write
+            for kind, write in self._writers.items()
+        } | {datetime: datetime.isoformat}
         if len(self._readers) < len(self._tags):
             raise ValueError("each of the types needs a name of its own")
 
     def dumps(self, value: Any) -> bytes:
-        return _to_json(self._plain(value)).encode("utf-8", "surrogatepass")
+        return _to_json(self._plain(value, self._writers)).encode("utf-8", "surrogatepass")
 
     def loads(self, data: bytes | str) -> Any:
         if type(data) is bytes and b'{"$' not in data:
@@ -123,30 +185,30 @@ class Codec:
         return json.loads(data, object_hook=self._untagged)
 
     def key_text(self, key: Any) -> str:
-        """A key as text. Equal keys get equal text, also those that Python cannot hash."""
+        """A key as text. Keys need not be hashable, and their types count: 1 is not 1.0."""
         if type(key) is str and key[:1] != "$":
             return key
         if type(key) is bytes:
             return "$b" + key.decode("latin-1")
-        return "$" + _to_sorted_json(self._plain(key))
+        return "$" + _to_sorted_json(self._plain(key, self._key_writers))
 
     def key_of(self, text: str) -> Any:
         if text[:1] != "$":
             return text
         return text[2:].encode("latin-1") if text[1] == "b" else self.loads(text[1:])
 
-    def _plain(self, value: Any) -> Any:
+    def _plain(self, value: Any, writers: dict[type, Any]) -> Any:
         kind = type(value)
         if kind in SCALARS:
             return value
         if kind is list:
-            return [self._plain(item) for item in value]
+            return [self._plain(item, writers) for item in value]
         if kind is dict and all(type(key) is str and key[:1] != "$" for key in value):
-            return {key: self._plain(item) for key, item in value.items()}
+            return {key: self._plain(item, writers) for key, item in value.items()}
         if kind not in self._tags:
             how = f"a dataclass, named tuple or enum needs StreamsBuilder(types=[{kind.__name__}])"
             raise TypeError(f"a store or internal topic cannot hold a {kind.__name__}; {how}")
-        return {f"${kind.__name__}": self._plain(self._tags[kind][0](value))}
+        return {f"${kind.__name__}": self._plain(writers[kind](value), writers)}
 
     def _untagged(self, fields: dict[str, Any]) -> Any:
         name = next(iter(fields), "")

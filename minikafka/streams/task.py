@@ -16,12 +16,12 @@ import sqlite3
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any
 
 from minikafka.consumer.records import ConsumerRecord
-from minikafka.rules.batching import partition_of_key
 from minikafka.streams.config import StreamsConfig
+from minikafka.streams.placement import Placement, PlacementError, partition_of
+from minikafka.streams.serdes import SERDES
 from minikafka.streams.stores import LAST, Store, bytes_of, text_of
 from minikafka.streams.topology import Forward, Node, StreamsError, Topic, Topology
 
@@ -72,6 +72,8 @@ class Task:
         self.by_stream_time: list[Punctuation] = []
         self.by_wall_clock: list[Punctuation] = []
         self.is_running = False
+        self.placement = Placement(topology, config.application_id)
+        """An instance gives all its tasks the same one."""
         self._counts = counts
         self._sources: dict[str, tuple[Callable[[ConsumerRecord], Decoded], Forward, bool]] = {}
         self._heads: dict[str, Decoded | Exception] = {}  # the first record of each queue
@@ -160,11 +162,14 @@ class Task:
         codec, extract = self.topology.codec, topic.timestamp
         read_key = topic.key_serde.deserialize if topic.key_serde else None
         read_value = topic.value_serde.deserialize if topic.value_serde else codec.loads
+        is_watched = not topic.is_internal and self.placement.watches(topic, self._counts)
 
         def decode(record: ConsumerRecord) -> Decoded:
             key: Any = record.key
             if key is not None:
                 key = read_key(key) if read_key else codec.key_of(text_of(key))
+            if is_watched and key is not None:
+                self.placement.on_read(topic, key, record, self._counts[topic.name])
             value = None if record.value is None else read_value(record.value)
             timestamp_ms = record.timestamp_ms if extract is None else extract(key, value)
             if type(timestamp_ms) is not int or not 0 <= timestamp_ms < LAST:
@@ -177,7 +182,7 @@ class Task:
     def _reject(self, record: ConsumerRecord, error: Exception) -> None:
         """Send a bad record to the dead letter topic (KIP-1034), or stop the program."""
         topic = self.config.errors_dead_letter_queue_topic_name
-        if topic is None or isinstance(error, sqlite3.Error | MemoryError):
+        if topic is None or isinstance(error, sqlite3.Error | MemoryError | PlacementError):
             place = f"topic {record.topic}, partition {record.partition}, offset {record.offset}"
             raise StreamsError(f"the record at {place} has failed: {error!r}") from error
         facts = {"exception": type(error).__name__, "message": str(error)[:1_000]}
@@ -204,14 +209,26 @@ class Task:
         write_key = topic.key_serde.serialize if topic.key_serde else None
         hashed_as = self.topology.hashed_as(topic.name) if topic.is_internal else None
         count = self._counts[topic.name] if topic.is_internal else 0
+        is_joined = hashed_as is not None and topic.name in self.topology.joined_topics()
+        is_built_in = hashed_as in SERDES.values()
+
+        def place(key: Any, text: str) -> int:
+            data = hashed_as.serialize(key) if hashed_as else bytes_of(text)
+            if hashed_as and is_joined and not (is_built_in and type(key) in (str, bytes, int)):
+                if codec.key_text(read := hashed_as.deserialize(data)) != text:
+                    why = f"the other input's key serde reads it as {read!r:.100}"
+                    raise TypeError(f"the key {key!r:.100} can never join, because {why}")
+                # Equal dicts have other bytes if their fields are in another order.
+                self.placement.on_placed(topic, key, partition_of(data, count), count)
+            return partition_of(data, count)
 
         def write(key: Any, value: Any, timestamp_ms: int) -> None:
             data = partition = None
             if key is not None and write_key is not None:
                 data = write_key(key)
             elif key is not None:
-                data = bytes_of(codec.key_text(key))
-                partition = _partition(hashed_as.serialize(key) if hashed_as else data, count)
+                text = codec.key_text(key)
+                data, partition = bytes_of(text), place(key, text)
             if value is not None:
                 value = write_value(value)
             if type(data or b"") is not bytes or type(value or b"") is not bytes:
@@ -227,9 +244,6 @@ class Task:
         self.is_running = False
         for store in self.stores.values():
             store.rows.close()
-
-
-_partition = lru_cache(4_096)(partition_of_key)
 
 
 def _to_all(functions: Sequence[Forward]) -> Forward:

@@ -17,6 +17,8 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 NEW_TOPIC_MS = 3_000
 """How long a topic may be unknown, because it has only just been created."""
+CHECK_TIMEOUT_MS = 1_000
+"""A broker that does not answer a check in this time must not hold up a commit."""
 TOMBSTONE_MS = 86_400_000
 """How long a changelog keeps a tombstone. An older checkpoint may have missed one."""
 
@@ -41,6 +43,8 @@ class Topics:
         self.counts: dict[str, int] = {}
         """The partition count of each input, by its name in the topology."""
         self.found: dict[str, TopicDescription] = {}
+        self._checker: AsyncAdmin | None = None
+        self._checked_ms = 0.0
         self.repartitions = [
             config.topic_name(t) for t in topology.inputs.values() if t.is_internal
         ]
@@ -90,6 +94,31 @@ class Topics:
                     f"{count}. Keys have moved, so start again with a new application_id"
                 )
         self.counts, self.found = counts, found
+
+    async def require_same(self, app: App, every_ms: float = 0) -> None:
+        """Raises StreamsError if an input or an internal topic was deleted, even if it is back.
+
+        Kafka Streams also stops, with a MissingSourceTopicException.
+        """
+        if not self.found or app.now_ms < self._checked_ms + every_ms:
+            return
+        if self._checker is None:
+            limits = dict.fromkeys(
+                ("default_api_timeout_ms", "request_timeout_ms"), CHECK_TIMEOUT_MS
+            )
+            self._checker = app.admin(**{**self._config.client_configs["admin"], **limits})
+        advice = "Start the program again when its inputs exist"
+        try:
+            now = await _described(app, self._checker, self.found)
+        except KafkaError as error:
+            if error.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise StreamsError(f"a topic was deleted: {error}. {advice}") from None
+            if not error.code.retriable:
+                raise
+            now = self.found
+        self._checked_ms = app.now_ms
+        if names := [name for name, it in self.found.items() if now[name].topic_id != it.topic_id]:
+            raise StreamsError(f"{', '.join(names)} was deleted and created again. {advice}")
 
     async def require_output(self, app: App, topic: str) -> None:
         """After a send has timed out: trying again would not create a missing topic."""

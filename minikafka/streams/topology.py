@@ -133,6 +133,12 @@ class Topology:
         group = next(group for group in self._copartitioned if self.inputs[name] in group)
         return next((topic.key_serde for topic in group if topic.key_serde), None)
 
+    def joined_topics(self) -> dict[str, list[Topic]]:
+        """For each input of a join, the topics with which it must be co-partitioned."""
+        joins = [n for part in self.parts for n in part if n.is_keyed and len(n.parents) > 1]
+        names = {topic.name for node in joins for topic in node.inputs()}
+        return {t.name: group for group in self._copartitioned for t in group if t.name in names}
+
     def task_count(self, part: int, counts: Mapping[str, int]) -> int:
         return max(counts[name] for name, number in self.part_of.items() if number == part)
 
