@@ -51,7 +51,7 @@ class Instance:
         self.lock = asyncio.Lock()
         self.used_at_s = now_s()
         self.is_deleted = False
-        self._format = given.get("format") or "binary"
+        self._format = (given.get("format") or "binary").lower()
         self._timeout_ms = min(int(given.get("consumer.request.timeout.ms") or 1_000), 60_000)
         self._speaks_strimzi = "enable.auto.commit" in given
         self._is_joining = False

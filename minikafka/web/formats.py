@@ -70,7 +70,7 @@ def check(value: Any, schema: dict[str, Any], where: str) -> None:
     kind = "null" if value is None else _TYPES.get(type(value), "number")
     if kind not in schema.get("type", kind):
         raise HttpError(422, f"{where} must have the type {schema['type']}, not {kind}")
-    if value not in schema.get("enum", [value]):
+    if "enum" in schema and (value.lower() if kind == "string" else value) not in schema["enum"]:
         raise HttpError(422, f"{where} must be one of {_dumps(schema['enum'])}")
     least, most = schema.get("minimum", -inf), schema.get("maximum", inf)
     if kind == "integer" and not least <= value <= most:
@@ -82,7 +82,12 @@ def check(value: Any, schema: dict[str, Any], where: str) -> None:
             check(item, schema["items"], f"{where}[{index}]")
     if kind == "object" and (fields := schema.get("properties")):
         for name, each in value.items():
-            if name not in fields and not schema.get("additionalProperties", True):
+            if name.endswith(("_schema", "_schema_id")) and each is not None:
+                raise HttpError(
+                    422, f"{where}.{name:.50} must be null: there is no schema registry"
+                )
+            is_known = name in fields or each is None  # many clients write a null for each field
+            if not is_known and not schema.get("additionalProperties", True):
                 raise HttpError(422, f"{where} has no field {name:.50}, only {', '.join(fields)}")
             check(each, fields.get(name, {}), f"{where}.{name}")
         if missing := [name for name in schema.get("required", ()) if name not in value]:
@@ -155,16 +160,21 @@ def _from_bytes(data: bytes | None, encoding: str) -> str | None:
     return text
 
 
-def page(records: Sequence[ConsumerRecord], form: str, max_bytes: int) -> tuple[Response, int]:
+def page(
+    records: Sequence[ConsumerRecord], form: str, max_bytes: int, is_merged: bool = False
+) -> tuple[Response, int]:
     """A response with as many of these records as possible, and their number.
 
     It ends before a record that does not have this format. If that is the first one, the error says
-    so. As in a fetch, the first record may be larger than `max_bytes`.
+    so. As in a fetch, the first record may be larger than `max_bytes`. If the records are merged
+    by offset, those with the same offset count as one.
     """
     of_key, of_value, of_header = FORMATS[form]
     rows: list[bytes] = []
-    size_bytes = 1
+    size_bytes, cut = 1, 0  # `cut` is the last place where the page can end
     for record in records:
+        if rows and not (is_merged and record.offset == records[len(rows) - 1].offset):
+            cut = len(rows)
         place = {"topic": record.topic, "partition": record.partition, "offset": record.offset}
         try:
             row = place | {
@@ -177,7 +187,8 @@ def page(records: Sequence[ConsumerRecord], form: str, max_bytes: int) -> tuple[
                 ],
             }
         except ValueError as error:
-            if rows:
+            if cut:
+                del rows[cut:]
                 break
             raise HttpError(
                 406,
@@ -186,7 +197,8 @@ def page(records: Sequence[ConsumerRecord], form: str, max_bytes: int) -> tuple[
             ) from None
         encoded = _to_json(row).encode(errors="backslashreplace")
         size_bytes += len(encoded) + 1
-        if rows and size_bytes > min(max_bytes, MAX_BODY_BYTES):
+        if cut and size_bytes > min(max_bytes, MAX_BODY_BYTES):
+            del rows[cut:]
             break
         rows.append(encoded)
     media_type = "application/json" if form == "plain" else f"application/vnd.kafka.{form}.v2+json"

@@ -16,7 +16,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from functools import partial
-from itertools import chain
+from itertools import accumulate, chain
+from math import inf
 from typing import Any
 from urllib.parse import quote
 from uuid import uuid4
@@ -47,6 +48,7 @@ CLOSE_MS = 3_000
 
 INSTANCE = "/consumers/{group}/instances/{name}"
 PARTITION = "/topics/{topic}/partitions/{partition}"
+V3_STARTS, VERBS = ("", "/kafka"), ("GET", "POST", "PUT", "PATCH", "DELETE")
 CONSUMER_CONFIGS = ("auto.offset.reset", "enable.auto.commit", "fetch.min.bytes", "isolation.level")
 ERROR_CODES = {
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION: 40401,
@@ -79,10 +81,15 @@ async def proxy(
     await running.admin.describe_cluster()
     expiry = asyncio.create_task(running.end_idle_consumers())
     try:
-        await serve(running.routes(), listen, on_ready, hosts, credentials)
+        others = [Route(f"{start}/v3{{rest:path}}", _only_v2, methods=VERBS) for start in V3_STARTS]
+        await serve([*running.routes(), *others], listen, on_ready, hosts, credentials)
     finally:
         expiry.cancel()
         await asyncio.gather(*map(running.end, list(running.instances)), return_exceptions=True)
+
+
+def _only_v2(request: Request) -> Response:
+    raise HttpError(404, "this proxy serves only version 2 of the API; see /openapi.json")
 
 
 def error_code(error: KafkaError) -> int:
@@ -231,17 +238,20 @@ class Proxy:
         await self._describe(topic, partition)
 
     async def read(self, request: Request) -> Response:
-        """Read committed records from an offset on, without a group and without state."""
+        """Read committed records from an offset on, without a group and without state.
+
+        The partitions are merged by offset, and a page has all records of its last offset. So the
+        next page can begin at that offset plus one in every partition.
+        """
         form = next(iter(formats.accepted_formats(request)), "plain")
         if form not in formats.FORMATS:
             raise HttpError(40601, f"the formats are {', '.join(formats.FORMATS)}, not {form}")
         offset, count = parameter(request, "offset", 0), parameter(request, "count", 100)
-        left_bytes = max_bytes = min(
-            parameter(request, "max_bytes", MAX_BODY_BYTES), MAX_BODY_BYTES
-        )
+        max_bytes = min(parameter(request, "max_bytes", MAX_BODY_BYTES), MAX_BODY_BYTES)
         until_s = now_s() + parameter(request, "timeout", 0) / 1_000
         chosen = await self._chosen(request)
         records: list[ConsumerRecord] = []
+        page_end = inf
         reader = partial(self._consumer, auto_offset_reset="none", isolation_level="read_committed")
         async with self._readers, reader() as consumer:
             firsts, ends = (
@@ -252,16 +262,17 @@ class Proxy:
             for each, end in ends.items():
                 wanted = min(offset, end) if offset >= 0 else end + offset
                 consumer.seek(each, max(wanted, firsts[each]))
-            while len(records) < count and left_bytes > 0 and not await request.is_disconnected():
-                is_behind = any([await consumer.position(each) < ends[each] for each in chosen])
+            while not await request.is_disconnected():
+                records, page_end = _lowest(records, count, max_bytes, page_end)
+                positions = {each: await consumer.position(each) for each in chosen}
+                consumer.pause(*[each for each in chosen if positions[each] >= page_end])
+                is_behind = any(positions[each] < min(ends[each], page_end) for each in chosen)
                 if not is_behind and (records or now_s() >= until_s):
                     break
                 if now_s() > until_s + JOIN_S:
                     raise HttpError(50003, f"the records did not arrive within {JOIN_S} s")
-                new = [each for each in await consumer.poll(POLL_MS) if each.offset >= offset]
-                left_bytes -= sum(map(_size_bytes, new))
-                records += new
-        return formats.page(records[:count], form, max_bytes)[0]
+                records += [each for each in await consumer.poll(POLL_MS) if each.offset >= offset]
+        return formats.page(records, form, max_bytes, is_merged=True)[0]
 
     # --- consumers ---
     def _consumer(self, **configs: Any) -> AsyncConsumer:
@@ -287,7 +298,8 @@ class Proxy:
                 raise HttpError(429, f"the limit of {MAX_CONSUMERS} consumers is reached")
             named = {"enable.auto.commit": given.get("auto.commit.enable"), **given}
             configs = {key: named[key] for key in CONSUMER_CONFIGS if named.get(key) is not None}
-            consumer = self._consumer(group_id=group, **configs)
+            lower = {key: str(value).lower() for key, value in configs.items()}
+            consumer = self._consumer(group_id=group, **lower)
         except (HttpError, ValueError) as error:
             code = getattr(error, "code", 422)
             raise HttpError(42204 if code == 422 else code, str(error)) from error
@@ -328,6 +340,21 @@ class Proxy:
                 each = self.instances.get(key)
                 if each and not each.lock.locked() and now_s() > each.used_at_s + IDLE_S:
                     await self.end(key)
+
+
+def _lowest(
+    records: list[ConsumerRecord], count: int, max_bytes: int, end: float
+) -> tuple[list[ConsumerRecord], float]:
+    """The records with the lowest offsets that fill a page, and the offset before which it ends.
+
+    `end` is the end so far. The first offset is kept even if its records do not fit.
+    """
+    records = sorted(records, key=lambda each: (each.offset, each.partition))
+    for index, size_bytes in enumerate(accumulate(map(_size_bytes, records))):
+        if index >= count or size_bytes > max_bytes:
+            end = min(end, max(records[index].offset, records[0].offset + 1))
+            break
+    return [each for each in records if each.offset < end], end
 
 
 def _size_bytes(record: ConsumerRecord) -> int:

@@ -1,6 +1,7 @@
 """The REST proxy, judged by confluent-kafka and kafka-bridge-client."""
 
 import asyncio
+import re
 import signal
 import socket
 import subprocess
@@ -9,6 +10,7 @@ import time
 from base64 import b64decode, b64encode
 from functools import partial
 from itertools import count
+from pathlib import Path
 
 import confluent_kafka
 import pytest
@@ -226,6 +228,88 @@ def test_a_read_without_state(url, broker, topic):
     described = requests.get(f"{url}/topics/{topic}").json()
     assert described["partitions"] == [{"partition": 0, "leader": 1, "replicas": replicas}]
     assert topic in requests.get(f"{url}/topics").json()
+
+
+def page_through_all_partitions(url, topic, **limits):
+    records, offset = [], 0
+    while page := requests.get(
+        f"{url}/topics/{topic}/records", {"offset": offset, **limits}
+    ).json():
+        records += page
+        offset = page[-1]["offset"] + 1
+    return records
+
+
+def paging_of_the_manual():
+    page = (Path(__file__).parents[2] / "docs" / "rest.md").read_text(encoding="utf-8")
+    names = {}
+    exec(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1], names)
+    return names["read_all"]
+
+
+@pytest.fixture(scope="module")
+def uneven(broker):
+    """A topic with gaps, sizes that vary and an empty partition, and its committed values."""
+    with mk.Admin(broker) as admin:
+        admin.create_topics(mk.NewTopic("uneven", 4))
+    values = []
+    with mk.Producer(broker, transactional_id="uneven") as producer:
+        producer.init_transactions()
+        for round in range(6):
+            producer.begin_transaction()
+            new = [f"{round}-{n}-" + "x" * (n % 7 * 100) for n in range(75)]
+            for n, value in enumerate(new):
+                producer.send("uneven", value.encode(), partition=(n + round) % 5 % 3)
+            producer.flush()
+            if round in (1, 5):
+                producer.abort_transaction()
+            else:
+                producer.commit_transaction()
+                values += new
+    return values
+
+
+@pytest.mark.parametrize("read", [paging_of_the_manual(), page_through_all_partitions])
+@pytest.mark.parametrize("limits", [{}, {"count": 40}, {"max_bytes": 20_000}])
+def test_paging_reads_every_record_once(url, uneven, read, limits):
+    assert sorted(each["value"] for each in read(url, "uneven", **limits)) == sorted(uneven)
+
+
+@pytest.mark.parametrize("read", [paging_of_the_manual(), page_through_all_partitions])
+@pytest.mark.parametrize("limits", [{"count": 1}, {"max_bytes": 1}])
+def test_the_smallest_pages_skip_nothing(url, broker, topic, read, limits):
+    with mk.Admin(broker) as admin:
+        admin.create_topics(mk.NewTopic(topic, 2))
+    write(url, topic, [{"value": n, "partition": n % 2} for n in range(5)])
+    assert sorted(each["value"] for each in read(url, topic, **limits)) == [0, 1, 2, 3, 4]
+
+
+def test_paging_reads_a_compacted_topic(start):
+    configs = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0}
+    with mk.local_broker(log_cleaner_backoff_ms=20) as broker, start(broker.address) as url:
+        with mk.Admin(broker.address) as admin:
+            admin.create_topics(mk.NewTopic("t", 2, configs=configs))
+        write(url, "t", [{"key": str(n % 8), "value": n, "partition": n % 2} for n in range(300)])
+        time.sleep(0.01)  # the next record begins a new segment
+        write(url, "t", [{"key": "last", "value": 300 + n, "partition": n} for n in range(2)])
+        deadline = time.monotonic() + 60
+        while len(offsets(f"{url}/topics/t")) > 10:
+            assert time.monotonic() < deadline
+        for read in paging_of_the_manual(), page_through_all_partitions:
+            assert sorted(each["value"] for each in read(url, "t", count=3)) == [*range(292, 302)]
+
+
+def test_what_confluents_clients_send_is_accepted_or_explained(url, topic):
+    post = partial(requests.post, f"{url}/topics/{topic}", headers={"Content-Type": media("json")})
+    body = {"key_schema": None, "value_schema_id": None, "records": [{"value": 1}]}
+    assert post(json=body).status_code == 200
+    assert "no schema registry" in post(json=body | {"value_schema_id": 1}).json()["message"]
+    base = consumer(url, topic, "JSON", **{"auto.offset.reset": "EARLIEST"})
+    read = requests.get(f"{base}/records", headers={"Accept": media("json")})
+    assert [each["value"] for each in read.json()] == [1]
+    for path in "/v3", "/v3/clusters", "/kafka/v3/clusters/a/topics/t/records":
+        for response in requests.get(url + path), requests.post(url + path, json={}):
+            assert code(response) == 404 and "only version 2" in response.json()["message"]
 
 
 def test_patterns_and_assignments(url, broker, topic):
