@@ -8,6 +8,7 @@ import socket
 import sys
 from pathlib import Path
 from typing import Any
+from zlib import crc32
 
 import click
 
@@ -39,7 +40,7 @@ from minikafka.launch.credentials import Credentials, is_loopback
     metavar="MODULE:CLASS",
     help="Your own connector class; can be repeated.",
 )
-@click.argument("files", nargs=-1, type=FILE, metavar="[CONNECTOR_FILE]...")
+@click.argument("files", nargs=-1, type=FILE, metavar="[WORKER_FILE] [CONNECTOR_FILE]...")
 def connect(
     server: Server,
     listen: str,
@@ -52,13 +53,26 @@ def connect(
 ) -> None:
     """Run a Kafka Connect worker, until SIGTERM or Ctrl-C.
 
-    It creates or updates the connectors in the files, which are .properties or JSON.
+    It creates or updates the connectors in the files, which are .properties or JSON. As with
+    Kafka's connect-standalone, the first file may hold the worker's settings instead. The worker
+    then runs only the connectors that follow.
     """
     with needs('pip install ".[connect]"'):
         from minikafka.connect import Worker
         from minikafka.web.connect import worker_with_api
 
+    has_worker_file = bool(files) and file is None and _is_for_worker(read_settings(files[0]))
+    if has_worker_file:
+        file, files = files[0], files[1:]
     given = overridden(read_settings(file) if file else {}, configs)
+    connectors = _read_connectors(files)
+    has_offset_file, has_group = "offset.storage.file.filename" in given, "group.id" in given
+    if has_worker_file:
+        is_standalone = has_offset_file or not has_group
+    else:
+        is_standalone = has_offset_file and not has_group and bool(connectors)
+    if is_standalone:
+        given = _alone(given, connectors)
     configured = given.pop("bootstrap.servers", server.address)
     if click.get_current_context().params["address"] is None:
         server.address = Addresses().convert(str(configured), None, None)
@@ -67,18 +81,10 @@ def connect(
     given.setdefault("group.instance.id", "" if listen.endswith(":0") else instance_id)
     if not is_loopback(listen.rpartition(":")[0]):
         given.setdefault("allowed.paths", "")
-    connectors: dict[str, Any] = {}
-    for path in files:
-        found = read_settings(path)
-        if "clusters" in found:
-            raise ConfigError(f"{path} is for connect-mirror-maker; use `minikafka mirror FROM TO`")
-        config = found["config"] if isinstance(found.get("config"), dict) else found
-        name = str(found.get("name") or config.get("name") or path.stem)
-        if connectors.setdefault(name, config) is not config:
-            raise ConfigError(f"{path}: an earlier file also has the name {name}")
     if plugins:
         sys.path.append(str(Path.cwd()))
     worker = Worker(connectors, plugins=plugins, **given)
+    worker.is_standalone = is_standalone
 
     def on_ready(url: str) -> None:
         paths = ", ".join(worker.settings.config.allowed_paths) or "no directory"
@@ -91,3 +97,43 @@ def connect(
     run_until_stopped(
         lambda app: worker_with_api(app, worker, listen, on_ready, hosts, credentials), server
     )
+
+
+def _is_for_worker(found: dict[str, Any]) -> bool:
+    signs = {"bootstrap.servers", "group.id", "offset.storage.file.filename"}
+    return bool(found.keys() & signs) and not found.keys() & {"connector.class", "clusters"}
+
+
+def _read_connectors(files: tuple[Path, ...]) -> dict[str, Any]:
+    connectors: dict[str, Any] = {}
+    for path in files:
+        found = read_settings(path)
+        if "clusters" in found and "connector.class" not in found:
+            raise ConfigError(f"{path} is for connect-mirror-maker; use `minikafka mirror FROM TO`")
+        if _is_for_worker(found):
+            raise ConfigError(f"{path} has a worker's settings; name one such file, and first")
+        config = found["config"] if isinstance(found.get("config"), dict) else found
+        name = str(found.get("name") or config.get("name") or path.stem)
+        if connectors.setdefault(name, config) is not config:
+            raise ConfigError(f"{path}: an earlier file also has the name {name}")
+    return connectors
+
+
+def _alone(given: dict[str, Any], connectors: dict[str, Any]) -> dict[str, Any]:
+    """The settings of a standalone worker. It has its own group, so it cannot affect another one.
+
+    Only the offset topic is the usual one, so a connector continues whichever way it is started.
+    """
+    from minikafka.connect.settings import WorkerConfig
+
+    usual = WorkerConfig.of({k: v for k, v in given.items() if k in WorkerConfig.TABLE})
+    parts = socket.gethostname(), usual.offset_storage_topic, *sorted(connectors)
+    group = f"connect-standalone-{crc32('/'.join(parts).encode(errors='replace')):08x}"
+    return given | {
+        "group.id": group,
+        "group.instance.id": "standalone",
+        "config.storage.topic": f"{group}-configs",
+        "status.storage.topic": f"{group}-status",
+        "status.storage.partitions": 1,
+        "offset.storage.topic": usual.offset_storage_topic,
+    }

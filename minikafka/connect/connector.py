@@ -142,6 +142,9 @@ class Connector:
 class Source(Connector):
     """Reads another system. Task `context.task` of `context.task_count` reads its own share."""
 
+    stamps_records: ClassVar[bool] = False
+    """Whether the worker sets each record's timestamp before the transforms, which can read it."""
+
     async def poll(self) -> Sequence[Record]:
         """Return the next records. If there are none, wait at most a second and return []."""
         raise NotImplementedError

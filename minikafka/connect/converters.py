@@ -10,6 +10,10 @@ Differs: A null stays null, unless `replace.null.with.default` is set. Kafka's d
 Differs: With schemas enabled, plain JSON is read as a value without a schema. Kafka fails.
 Differs: Without schemas, decimals are written as numbers, because base64 needs the scale.
 Differs: A null value is always written as a tombstone, even if it has a schema.
+Differs: `StringConverter` writes a struct, a list, bytes or a time as JSON, not as Java prints it.
+Differs: Without a schema, a number keeps all its digits, and a map the order of its keys.
+Differs: A value that does not fit its schema or its encoding is a bad record. Kafka reads it as 0,
+drops its high bits, or puts in a question mark.
 """
 
 from __future__ import annotations
@@ -21,11 +25,13 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, Inexact, InvalidOperation
 from functools import lru_cache
 from json.encoder import encode_basestring as quoted
-from math import isfinite
+from math import inf, isfinite
+from struct import pack, unpack
 from typing import Any, Protocol, TypeVar
 
-from minikafka.config import Config, ConfigError, boolean, most_similar, one_of, string, text_of
+from minikafka.config import Config, ConfigError, boolean, one_of, string, text_of
 from minikafka.connect import schema as names
+from minikafka.connect.originals import USE_THE_ORIGINAL, meant, notes, require_known, unknown
 from minikafka.connect.schema import DataError, Schema, per_schema
 
 T = TypeVar("T")
@@ -38,6 +44,8 @@ EPOCH = datetime(1970, 1, 1)
 MICROSECOND, MILLISECOND = timedelta(microseconds=1), timedelta(milliseconds=1)
 EXACT = Context(prec=150_000, traps=[Inexact, InvalidOperation])
 """It has room for PostgreSQL's longest number, and raises instead of rounding."""
+
+KEEPS_NULL = "keeps a null whose field has a default; replace.null.with.default chooses"
 
 
 class Converter(Protocol):
@@ -59,31 +67,40 @@ def class_named(name: str, classes: Mapping[str, T], kind: str) -> T:
         short = known.rpartition(".")[2]
         if name.strip() in (known, short, short.removesuffix("Converter")):
             return found
-    shorts = {each.rpartition(".")[2].lower(): each for each in classes}
-    near = most_similar(name.rpartition(".")[2], shorts)
-    hint = f"did you mean {shorts[near]}?" if near else "there are " + ", ".join(classes)
-    raise ConfigError(f"unknown {kind} {name}; {hint}")
+    shorts, short = {each.rpartition(".")[2]: each for each in classes}, name.rpartition(".")[2]
+    if f"{short}$Value" in shorts:
+        raise ConfigError(f"{kind} {name} needs $Key or $Value at the end of its name")
+    near = meant(short, shorts)
+    raise unknown(kind, name, near and shorts[near], "there are " + ", ".join(shorts))
 
 
 class StringConverter:
-    """UTF-8 text. Other values are written as JSON."""
+    """Text in `converter.encoding`. Other values are written as JSON.
+
+    As in Kafka, other settings are ignored. Many connector files leave `schemas.enable` in place.
+    """
 
     def __init__(self, settings: Mapping[str, str]) -> None:
-        pass  # many connector files leave `schemas.enable` in place
+        self._encoding = name = settings.get("converter.encoding", "UTF-8").strip()
+        self._note = notes()
+        try:
+            has_mark = bool("".encode(name))
+        except (LookupError, ValueError):
+            raise ConfigError(f"converter.encoding = {name}: there is no such encoding") from None
+        if has_mark:  # Java and Python write different byte orders
+            raise ConfigError(f"converter.encoding = {name}: name the byte order, as in UTF-16BE")
 
     def to_bytes(self, value: Any, schema: Schema | None) -> bytes | None:
         try:
-            if value is None:
-                return None
-            return (value if isinstance(value, str) else json_text(value)).encode()
+            return None if value is None else as_text(value, self._note).encode(self._encoding)
         except MISTAKES as error:
             raise DataError(f"the value cannot be written as text: {error}") from None
 
     def from_bytes(self, data: bytes | None) -> tuple[Any, Schema | None]:
         try:
-            return None if data is None else data.decode(), STRING
-        except UnicodeDecodeError as error:
-            raise DataError(f"the record is not UTF-8 text: {error}") from None
+            return None if data is None else data.decode(self._encoding), STRING
+        except UnicodeError as error:
+            raise DataError(f"the record is not {self._encoding} text: {error}") from None
 
 
 class ByteArrayConverter:
@@ -102,14 +119,16 @@ class ByteArrayConverter:
 class JsonConfig(Config, kind="JsonConverter"):
     schemas_enable: bool = boolean(True, "Whether each record includes its schema.")
     decimal_format: str | None = string(None, "How to write decimals.", one_of("BASE64", "NUMERIC"))
-    replace_null_with_default: bool = boolean(False, "Whether a null becomes the field's default.")
+    replace_null_with_default: bool | None = boolean(None, "Whether a null becomes the default.")
     schemas_cache_size: str | None = string(None, "It has no effect.")
 
 
 class JsonConverter:
     def __init__(self, settings: Mapping[str, str]) -> None:
         upper = {name: text.upper() for name, text in settings.items() if name == "decimal.format"}
+        require_known(JsonConfig.TABLE, settings)
         self.config = config = JsonConfig.of({**settings, **upper})
+        self._note = notes()
         default = "BASE64" if config.schemas_enable else "NUMERIC"
         self._is_numeric = (config.decimal_format or default) == "NUMERIC"
         self._writer_of = per_schema(lambda each: (self._schema_text(each), self._writer(each)))
@@ -117,6 +136,8 @@ class JsonConverter:
 
     def to_bytes(self, value: Any, schema: Schema | None) -> bytes | None:
         if value is None:
+            if schema is not None:
+                self._note("JsonConverter writes a null that has a schema as a tombstone")
             return None
         try:
             head, write = ("null", json_text) if schema is None else self._writer_of(schema)
@@ -141,12 +162,20 @@ class JsonConverter:
             except MISTAKES:  # it has another layout, or no schema
                 value = parse_json(text)
                 if not isinstance(value, dict) or value.keys() != {"schema", "payload"}:
+                    self._note("JsonConverter reads plain JSON although schemas.enable is true")
                     return value, None
                 schema, read = self._reader_of(json_text({"schema": value["schema"]}))
                 value = value["payload"]
             return read(value), schema
         except MISTAKES as error:
-            raise DataError(f"the record cannot be read as JSON: {error}") from None
+            framed = f"it begins like Avro or Protobuf from a schema registry; {USE_THE_ORIGINAL}"
+            reason = framed if data[0] == 0 else error
+            raise DataError(f"the record cannot be read as JSON: {reason}") from None
+
+    def _keep_null(self, null: T) -> T:
+        if self.config.replace_null_with_default is None:
+            self._note(f"JsonConverter {KEEPS_NULL}")
+        return null
 
     def _writer(self, schema: Schema) -> Function:
         """A function from a value to its JSON text."""
@@ -154,6 +183,8 @@ class JsonConverter:
         if schema.name in DECIMALS:
             needs_struct = schema.type == "struct" and self.config.schemas_enable
             write = json_text if self._is_numeric and not needs_struct else _decimal_writer(schema)
+            if write is json_text and (schema.type == "struct" or not self.config.decimal_format):
+                self._note("JsonConverter writes decimals as numbers if schemas.enable is false")
         elif schema.name in TIMES:
             write = TIMES[schema.name][0]
         elif schema.type == "struct":
@@ -162,11 +193,12 @@ class JsonConverter:
             write = _collection_writer(schema, self._writer)
         else:
             write = _checked(schema.type, WRITERS.get(schema.type, str))
-        default = schema.default
-        if default is None or (schema.optional and not self.config.replace_null_with_default):
+        if schema.default is None:
             null = "null" if schema.optional else None
+        elif schema.optional and not self.config.replace_null_with_default:
+            return lambda value: self._keep_null("null") if value is None else write(value)
         else:
-            null = write(default)
+            null = write(schema.default)
         return lambda value: (null or _refuse_null()) if value is None else write(value)
 
     def _reader(self, schema: Schema) -> Function:
@@ -182,10 +214,11 @@ class JsonConverter:
             read = _collection_reader(schema, self._reader)
         else:
             read = READERS.get(schema.type) or _checked(schema.type, _same)
-        if schema.optional and not self.config.replace_null_with_default:
-            return lambda value: None if value is None else read(value)
         default = schema.default
-        if schema.optional or default is not None:
+        if default is not None and schema.optional and not self.config.replace_null_with_default:
+            return lambda value: self._keep_null(None) if value is None else read(value)
+        may_replace = default is not None and self.config.replace_null_with_default is not False
+        if schema.optional or may_replace:
             return lambda value: default if value is None else read(value)
         return lambda value: _refuse_null() if value is None else read(value)
 
@@ -236,6 +269,30 @@ class JsonConverter:
         if given.get("default") is None:
             return schema
         return schema._replace(default=self._reader(schema)(given["default"]))
+
+
+def as_text(value: Any, note: Callable[[str], None]) -> str:
+    """A string, a number or a boolean as Java prints it, and other values as JSON."""
+    if value is None or isinstance(value, str | int | float):
+        return text_of(value)
+    if not isinstance(value, Decimal):
+        note("a struct, a list, bytes or a time becomes JSON, not Java's text such as Struct{id=1}")
+    return json_text(value)
+
+
+def float32(number: float) -> float:
+    """The nearest number that has 32 bits."""
+    try:
+        return float(unpack("<f", pack("<f", number))[0])
+    except OverflowError:
+        return number * inf
+
+
+def shortest_float32(number: float) -> float:
+    """The same, with the fewest digits that identify it: 0.1, not 0.10000000149011612."""
+    exact = float32(number)
+    candidates = (float(f"{exact:.{digits}g}") for digits in range(2, 10))
+    return next((each for each in candidates if float32(each) == exact), exact)
 
 
 def json_text(value: Any) -> str:
@@ -403,7 +460,7 @@ WRITERS: dict[str, Function] = {
     "string": quoted,
 }
 READERS: dict[str, Function] = {
-    "float": float,
+    "float": lambda given: shortest_float32(float(given)),
     "double": float,
     "bytes": lambda text: b64decode(text, validate=True),
 }

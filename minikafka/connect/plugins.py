@@ -7,21 +7,20 @@ the entry point group `minikafka.connectors`, and those that its caller names. A
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterable
 from functools import cache
 from importlib import import_module
 from importlib.metadata import entry_points
 
-from minikafka.config import ConfigError, most_similar
+from minikafka.config import ConfigError
 from minikafka.connect.connector import Connector, Sink, Source
+from minikafka.connect.originals import log as log
+from minikafka.connect.originals import meant, unknown
 
 BUILT_IN = (
     "files:FileSource", "files:FileSink", "databases:SqlSource", "databases:SqlSink",
     "databases:PostgresSource", "mirror:MirrorSource", "mirror:MirrorCheckpoint",
 )  # fmt: skip
-
-log = logging.getLogger("minikafka.connect")
 
 
 class Plugins:
@@ -40,11 +39,9 @@ class Plugins:
     def find(self, name: str) -> type[Connector]:
         if plugin := self._by_name.get(name.strip()):
             return plugin
-        spellings = {each.lower(): each for each in self._by_name}
-        near = most_similar(name[:200], spellings, 0.85)
-        known = ", ".join(plugin.__name__ for plugin in self.classes)
-        hint = f"did you mean {spellings[near]}?" if near else f"this worker has {known}"
-        raise ConfigError("; ".join([f"unknown connector.class {name}", hint, *self._missing]))
+        have = "this worker has " + ", ".join(plugin.__name__ for plugin in self.classes)
+        error = unknown("connector.class", name, meant(name, self._by_name), have)
+        raise ConfigError("; ".join([str(error), *self._missing]))
 
 
 def names_of(plugin: type[Connector]) -> list[str]:

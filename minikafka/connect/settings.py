@@ -39,6 +39,7 @@ from minikafka.config import (
 )
 from minikafka.connect.connector import Connector, Sink
 from minikafka.connect.converters import Converter, converter
+from minikafka.connect.originals import USE_THE_ORIGINAL, require_known
 from minikafka.connect.passwords import Passwords
 from minikafka.connect.plugins import Plugins
 from minikafka.connect.transforms import transforms
@@ -103,6 +104,10 @@ class WorkerConfig(Config, kind="worker"):
 
     @classmethod
     def settle(cls, values: dict[str, Any], explicit: Set[str]) -> None:
+        if not values["group_id"]:
+            raise ConfigError("group.id must not be empty")
+        if values["heartbeat_interval_ms"] >= values["session_timeout_ms"]:
+            raise ConfigError("heartbeat.interval.ms must be less than session.timeout.ms")
         prefix = values["group_id"].removesuffix("-cluster")
         for kind, word in (("config", "configs"), ("offset", "offsets"), ("status", "status")):
             values[f"{kind}_storage_topic"] = values[f"{kind}_storage_topic"] or f"{prefix}-{word}"
@@ -151,7 +156,9 @@ class WorkerSettings:
         """The worker's own login. It is also the default for the clients of its tasks."""
         SecurityConfig.TABLE.parse_given(self.security)
         prefixes = (*CONVERTERS, *(f"{kind}." for kind in CLIENTS), *self.security)
-        self.config = WorkerConfig.of({k: v for k, v in rest.items() if not k.startswith(prefixes)})
+        own = {name: value for name, value in rest.items() if not name.startswith(prefixes)}
+        require_known(WorkerConfig.TABLE, own)
+        self.config = WorkerConfig.of(own)
 
 
 class Setup:
@@ -185,7 +192,7 @@ class Setup:
         merged = {**self.plugin.defaults, **given}
         for name in merged:
             if not name.startswith(elsewhere):
-                self._try(name, self.table.parse_given, {name: merged[name]})
+                self._try(name, self._check_setting, name, merged[name])
         if self.errors:
             return
         self.common = ConnectorConfig.of(_known(merged, ConnectorConfig))
@@ -204,6 +211,15 @@ class Setup:
         }
         if issubclass(self.plugin, Sink):
             self._try("topics", self._check_topics)
+
+    def _check_setting(self, name: str, text: str) -> None:
+        require_known(self.table, [name])
+        try:
+            self.table[name].parse(text)
+        except ConfigError as error:
+            if not isinstance(self.table[name].allowed, OneOf) or name in ConnectorConfig.TABLE:
+                raise
+            raise ConfigError(f"{error}; {USE_THE_ORIGINAL}") from None  # it may have more choices
 
     def _value(self, name: str, text: str) -> str:
         """Other connectors accept a choice in any case, such as `insert.mode=UPSERT`."""
@@ -236,7 +252,8 @@ class Setup:
     def check(self) -> None:
         """Raise ConfigError with all errors."""
         if self.errors:
-            raise ConfigError("; ".join(self.errors.values()))
+            text, hint = "; ".join(self.errors.values()), f"; {USE_THE_ORIGINAL}"
+            raise ConfigError(text.replace(hint, "") + hint * (hint in text))
 
 
 def texts(config: object) -> dict[str, str]:

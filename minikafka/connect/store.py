@@ -10,17 +10,20 @@
     status     status-connector-N               {"state": "RUNNING", "worker_id": …}
                status-task-N-0                  the same
                status-topic-T:connector-N       {"topic": {…}}
+               switch-N-0                       {"config": 17}
 
 The topics are compacted, and a null value deletes its key. A worker changes its own copy only by
 reading, so it writes a record and then reads to the end. See Kafka's `KafkaBasedLog`.
 
 Differs: Kafka sends each change to a leader among the workers. Here every worker writes, and the
-order in the config topic decides. The keys `restart-task-` and `create-connector-` are minikafka's.
+order in the config topic decides. The keys `restart-task-`, `create-connector-` and `switch-` are
+minikafka's.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -75,6 +78,7 @@ class Store:
         self.app, self.config = app, settings.config
         self.configs: dict[str, Entry] = {}
         self.statuses: dict[str, Entry] = {}
+        self.switches: dict[str, Entry] = {}  # see `has_switched`
         self.offsets: dict[str, dict[bytes, Entry]] = {}  # by connector and source partition
         self.claims: dict[str, ConsumerRecord] = {}  # the first one for each free name
         self.slot_count = 0  # the partitions of the offset topic
@@ -140,7 +144,7 @@ class Store:
                 name, partition = json.loads(key)
                 table, key = self.offsets.setdefault(name, {}), to_json(partition)
             elif record.topic == self.config.status_storage_topic:
-                table = self.statuses
+                table = self.switches if re.fullmatch("switch-.+-[0-9]+", key) else self.statuses
             else:
                 table = self.configs
                 self._apply_claim(key, record)
@@ -213,13 +217,38 @@ class Store:
 
     def get(self, key: str) -> Any:
         """The value of a key in the config or the status topic, or {}."""
-        entry = self.configs.get(key) or self.statuses.get(key)
+        entry = self.configs.get(key) or self.statuses.get(key) or self.switches.get(key)
         return entry.value if entry else {}
 
     def target(self, name: str) -> str:
         """STARTED, PAUSED or STOPPED."""
         value = self.get(f"target-state-{name}")
         return str(value.get("state.v2") or value.get("state", "STARTED"))
+
+    def config_offset(self, name: str) -> int | None:
+        """Where the connector's latest config is in the config topic."""
+        entry = self.configs.get(f"connector-{name}")
+        return entry.record.offset if entry else None
+
+    def switch(self, name: str, number: int) -> dict[str, Any] | None:
+        """What a task's owner writes when it no longer runs the task with an earlier config.
+
+        A connector's only task needs no record, because every later config has a task 0 too.
+        """
+        count = self.task_count(name)
+        return {"config": self.config_offset(name)} if count > 1 and number < count else None
+
+    def switch_numbers(self, name: str) -> set[int]:
+        """The tasks that the connector has, and the former ones that may still run."""
+        found = [key.rpartition("-") for key in self.switches]
+        former = {int(number) for start, _, number in found if start == f"switch-{name}"}
+        return former | set(range(self.task_count(name)))
+
+    def has_switched(self, name: str) -> bool:
+        return all(
+            (self.get(f"switch-{name}-{number}") or None) == self.switch(name, number)
+            for number in self.switch_numbers(name)
+        )
 
     def task_count(self, name: str) -> int:
         return int(self.get(f"commit-{name}").get("tasks", 0))

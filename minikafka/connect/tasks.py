@@ -52,13 +52,19 @@ class Task:
         self.is_stopping = False
         self.retry_ms = FIRST_RETRY_MS
         self.has_lease = has_lease
+        self._config_offset = store.config_offset(name)
+
+    def may_start(self) -> bool:
+        """Whether its config is the latest, and no task of an earlier one can still run."""
+        offset = self.store.config_offset(self.name)
+        return offset == self._config_offset and self.store.has_switched(self.name)
 
     def __str__(self) -> str:
         return f"{self.name}-{self.number}"
 
     async def run(self, app: App) -> None:
         while not self.is_stopping and self.state != "FAILED":
-            await app.until(lambda: self.is_stopping or self.has_lease())
+            await app.until(lambda: self.is_stopping or (self.has_lease() and self.may_start()))
             if self.is_stopping:
                 return
             attempt = app.spawn(self._attempt)  # a child, so that its clients are closed
@@ -76,7 +82,7 @@ class Task:
         try:
             self.setup.check()  # the worker that accepted it may have other plugins
             await self.store.catch_up()
-            if self.is_stopping:
+            if self.is_stopping or not self.may_start():
                 return
             loop = (SourceLoop if issubclass(self.setup.plugin, Source) else SinkLoop)(self, app)
             try:
@@ -191,7 +197,7 @@ class SourceLoop(Loop):
                 if error := (rejected and rejected.get(id(record))) or await self._send(record):
                     if self.setup.common.errors_tolerance != "all":
                         await self._store_offsets()  # a restart begins at the bad record
-                    self.skip(error, f"at {record.source_offset} of {record.source_partition}")
+                    self.skip(error, _place(record))
                 self._note_offset(record)
             self.context.rejected.clear()
             self._take_acknowledged()
@@ -203,6 +209,8 @@ class SourceLoop(Loop):
     async def _send(self, record: Record) -> Exception | None:
         """Returns the error of a bad record."""
         setup = self.setup
+        if self.connector.stamps_records and setup.common.transforms:
+            record = record._replace(timestamp_ms=int(self.app.now_ms))
         try:
             out = None if record.topic is None else setup.transform(record)
             if out is None or out.topic is None:
@@ -251,7 +259,7 @@ class SourceLoop(Loop):
             if (error := future.error()) is None:
                 self.connector.acknowledged(record, future.offset)
             elif error.code in TOO_LARGE:
-                self.skip(error, f"at {record.source_offset} of {record.source_partition}")
+                self.skip(error, _place(record))
             else:
                 raise error
 
@@ -272,6 +280,13 @@ class SourceLoop(Loop):
             await self.connector.commit()
         self._has_news = False
         self.on_commit()
+
+
+def _place(record: Record) -> str:
+    """Where a source's record comes from, as far as it says."""
+    parts = {"at": record.source_offset, "of": record.source_partition}
+    words = [f"{word} {to_json(dict(part)).decode()}" for word, part in parts.items() if part]
+    return " ".join(["a record", *([f"for {record.topic}"] if record.topic else []), *words])
 
 
 class SinkLoop(Loop):

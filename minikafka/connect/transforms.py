@@ -8,21 +8,38 @@
 
 Each transform is its own `Config`, with a method that builds the function.
 
-Not done: predicates, nested field paths, and transforms other than the six in `TRANSFORMS`.
+Differs: A null stays null, unless `replace.null.with.default` is set. Kafka's default is true.
+Differs: `ValueToKey` passes a tombstone whose key already has the fields, or that has no key. Kafka
+fails. `ReplaceField` still obeys `whitelist` and `blacklist`, which Kafka 4 ignores.
+Differs: `TimestampConverter` knows the unit of Debezium's times. Kafka takes it from
+`unix.precision`.
+Not done: predicates, nested field paths, and transforms other than those in `TRANSFORMS`.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from datetime import timedelta
-from functools import lru_cache
+from datetime import date, datetime, time, timedelta
+from functools import cache, lru_cache, partial
 from typing import Any
 
 from minikafka.config import Config, ConfigError, boolean, list_, most_similar, one_of, string
+from minikafka.connect import casts
+from minikafka.connect import schema as names
 from minikafka.connect.connector import Record
-from minikafka.connect.converters import EPOCH, class_named
-from minikafka.connect.schema import TIMESTAMP, DataError, Schema, per_schema
+from minikafka.connect.converters import (
+    DECIMALS,
+    EPOCH,
+    KEEPS_NULL,
+    MILLISECOND,
+    MISTAKES,
+    TIMES,
+    class_named,
+)
+from minikafka.connect.originals import USE_THE_ORIGINAL, log, notes, require_known
+from minikafka.connect.schema import DataError, Schema, per_schema
+from minikafka.connect.timestamps import Pattern, moment_of
 from minikafka.group.regex import Regex
 from minikafka.wire.errors import KafkaError
 
@@ -31,6 +48,15 @@ Fields = dict[str, Schema]
 
 UNAVAILABLE = "__debezium_unavailable_value"
 """In Debezium's envelope, it stands for a large value that an update did not change."""
+
+TIME_TYPES = {
+    "string": Schema("string"),
+    "unix": Schema("int64"),
+    "Date": Schema("int32", name=names.DATE, version=1),
+    "Time": Schema("int32", name=names.TIME, version=1),
+    "Timestamp": Schema("int64", name=names.TIMESTAMP, version=1),
+}
+NANOSECONDS = {"seconds": 10**9, "milliseconds": 10**6, "microseconds": 10**3, "nanoseconds": 1}
 
 
 def transforms(config: Mapping[str, str]) -> Step:
@@ -44,7 +70,8 @@ def transforms(config: Mapping[str, str]) -> Step:
             raise ConfigError(f"{prefix}type must have a value")
         kind, side = class_named(own.pop("type"), TRANSFORMS, "transform")
         try:
-            steps.append(kind.of(own).build(side))
+            require_known(kind.TABLE, own)
+            steps.append((alias, kind.of(own).build(side)))
         except ConfigError as error:
             raise ConfigError(f"transforms.{alias}: {error}") from None
     for name in config:
@@ -56,9 +83,13 @@ def transforms(config: Mapping[str, str]) -> Step:
             raise ConfigError(f"{name} belongs to no name in transforms{hint}")
 
     def apply(record: Record) -> Record | None:
-        for step in steps:
-            if (changed := step(record)) is None:
-                return None
+        for alias, step in steps:
+            try:
+                if (changed := step(record)) is None:
+                    return None
+            except MISTAKES as error:
+                reason = f"there is no field {error}" if isinstance(error, KeyError) else error
+                raise DataError(f"transforms.{alias}: {reason}") from None
             record = changed
         return record
 
@@ -76,60 +107,120 @@ class Transform(Config, kind="transform"):
                 raise ConfigError(f"{name.replace('_', '.')} must have a value")
 
 
-def _step(
-    side: str,
-    change: Callable[[dict[str, Any], Record], Any],
-    change_schema: Callable[[Schema], Schema | None],
-    target: str | None = None,
-) -> Step:
-    """A step that reads the fields of one side and writes `target`. A null passes unchanged."""
-    cached, target = per_schema(change_schema), target or side
+class FieldTransform(Transform, kind="transform"):
+    """A transform that reads the fields of a struct, or of a map without a schema."""
 
-    def step(record: Record) -> Record:
-        value, schema = getattr(record, side), getattr(record, side + "_schema")
-        if value is None:
-            return record
-        if not isinstance(value, dict):
-            raise DataError(f"a transform needs fields, but the {side} is a {type(value).__name__}")
-        is_struct = schema is not None and schema.type == "struct"
-        try:
-            value, schema = change(value, record), cached(schema) if is_struct else None
-        except KeyError as error:
-            raise DataError(f"the {side} has no field {error}") from None
-        return record._replace(**{target: value, target + "_schema": schema})
+    replace_null_with_default: bool | None = boolean(None, "Whether a null becomes the default.")
 
-    return step
+    def step(
+        self,
+        side: str,
+        change: Callable[[dict[str, Any], Record], Any],
+        change_schema: Callable[[Schema], Schema | None],
+        target: str | None = None,
+    ) -> Step:
+        """A step that reads the fields of one side and writes `target`. A null passes unchanged."""
+        cached, target, fill = per_schema(change_schema), target or side, self.filler()
+
+        def step(record: Record) -> Record:
+            value, schema = getattr(record, side), getattr(record, side + "_schema")
+            if value is None:
+                return record
+            if not isinstance(value, dict) or (schema is not None and schema.type != "struct"):
+                kind = type(value).__name__ if schema is None else schema.type
+                raise DataError(f"it needs fields, but the {side} is a {kind}")
+            try:
+                changed = schema and cached(schema)
+                value = change(fill(value, schema), record)
+            except KeyError as error:
+                raise DataError(f"the {side} has no field {error}") from None
+            return _with_side(record, target, value, changed)
+
+        return step
+
+    def filler(self) -> Callable[[dict[str, Any], Schema | None], dict[str, Any]]:
+        """A function that applies `replace.null.with.default` to a struct."""
+        note = notes()
+        defaults = per_schema(lambda s: [(n, f) for n, f in s.fields if f.default is not None])
+
+        def fill(value: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
+            for name, field in defaults(schema) if schema else ():
+                if value.get(name) is None and self.replace_null_with_default:
+                    value = value | {name: field.default}
+                elif value.get(name) is None and self.replace_null_with_default is None:
+                    note(f"{type(self).__name__} {KEEPS_NULL}")
+            return value
+
+        return fill
+
+
+def _with_side(record: Record, side: str, value: Any, schema: Schema | None) -> Record:
+    if side == "key":
+        return record._replace(key=value, key_schema=schema)
+    return record._replace(value=value, value_schema=schema)
+
+
+def _with_fields(schema: Schema, fields: Fields) -> Schema:
+    """As in Kafka, a struct with other fields is required, and has no default."""
+    return schema._replace(fields=tuple(fields.items()), optional=False, default=None)
 
 
 def _extended(schema: Schema, more: Fields) -> Schema:
-    return schema._replace(fields=tuple({**dict(schema.fields), **more}.items()))
+    if both := more.keys() & dict(schema.fields).keys():
+        raise DataError(f"the field {min(both)} exists already")
+    return _with_fields(schema, dict(schema.fields) | more)
 
 
-class ExtractField(Transform, kind="ExtractField"):
+class ExtractField(FieldTransform, kind="ExtractField"):
     field: str = string("", "The field that replaces the whole key or value.")
 
     def build(self, side: str) -> Step:
         self.require("field")
         name = self.field
-        return _step(side, lambda value, _: value[name], lambda schema: dict(schema.fields)[name])
+        return self.step(side, lambda value, _: value.get(name), lambda s: dict(s.fields)[name])
 
 
-class ValueToKey(Transform, kind="ValueToKey"):
+class HoistField(Transform, kind="HoistField"):
+    """As in Kafka, it also wraps a null, which is then no tombstone."""
+
+    field: str = string("", "The only field of the new key or value. It holds the old one.")
+
+    def build(self, side: str) -> Step:
+        self.require("field")
+        wrap = per_schema(lambda schema: Schema("struct", False, fields=((self.field, schema),)))
+
+        def step(record: Record) -> Record:
+            value, schema = getattr(record, side), getattr(record, side + "_schema")
+            return _with_side(record, side, {self.field: value}, schema and wrap(schema))
+
+        return step
+
+
+class ValueToKey(FieldTransform, kind="ValueToKey"):
     fields: tuple[str, ...] = list_((), "The value's fields that form the new key.")
 
     def build(self, side: str) -> Step:
         self.require("fields")
-
-        def pick(fields: Mapping[str, Any], _: object = None) -> dict[str, Any]:
-            return {name: fields[name] for name in self.fields}
+        note = notes()
 
         def key_schema(schema: Schema) -> Schema:
-            return _extended(Schema("struct", False), pick(dict(schema.fields)))
+            known = dict(schema.fields)
+            return _extended(Schema("struct", False), {name: known[name] for name in self.fields})
 
-        return _step(side, pick, key_schema, "key")
+        pick = self.step(side, lambda v, _: {n: v.get(n) for n in self.fields}, key_schema, "key")
+
+        def step(record: Record) -> Record | None:
+            if record.value is None:
+                is_keyed = isinstance(record.key, dict) and record.key.keys() == set(self.fields)
+                if record.key is not None and not is_keyed:  # it would delete another row, or none
+                    raise DataError("a tombstone has no fields for the new key")
+                note("ValueToKey passes a tombstone with its key")
+            return pick(record)
+
+        return step
 
 
-class InsertField(Transform, kind="InsertField"):
+class InsertField(FieldTransform, kind="InsertField"):
     """A name that ends with ! makes the field required, and one that ends with ? optional."""
 
     topic_field: str = string("", "The field for the record's topic.")
@@ -149,21 +240,26 @@ class InsertField(Transform, kind="InsertField"):
             (self.topic_field, Schema("string"), lambda record: record.topic),
             (self.partition_field, Schema("int32"), lambda record: record.partition),
             (self.offset_field, Schema("int64"), lambda record: record.offset),
-            (self.timestamp_field, Schema("int64", name=TIMESTAMP, version=1), moment),
+            (self.timestamp_field, TIME_TYPES["Timestamp"], moment),
             (self.static_field, Schema("string"), lambda _: self.static_value),
         ]
         getters = {name.rstrip("!?"): get for name, _, get in choices if name}
         more = {n.rstrip("!?"): s._replace(optional=n[-1] != "!") for n, s, _ in choices if n}
         if not more or bool(self.static_field) != (self.static_value is not None):
             raise ConfigError("it needs a field, and static.field needs static.value")
-        return _step(
-            side,
-            lambda value, record: value | {name: get(record) for name, get in getters.items()},
-            lambda schema: _extended(schema, more),
-        )
+
+        def change(value: dict[str, Any], record: Record) -> dict[str, Any]:
+            if self.offset_field and record.offset is None:
+                raise DataError("offset.field works only in a sink")
+            found = {name: get(record) for name, get in getters.items()}
+            if getattr(record, side + "_schema") is None:
+                found = {name: each for name, each in found.items() if each is not None}
+            return value | found
+
+        return self.step(side, change, lambda schema: _extended(schema, more))
 
 
-class ReplaceField(Transform, kind="ReplaceField"):
+class ReplaceField(FieldTransform, kind="ReplaceField"):
     include: tuple[str, ...] = list_((), "The fields to keep. By default, all.")
     exclude: tuple[str, ...] = list_((), "The fields to remove.")
     renames: tuple[str, ...] = list_((), "New names, as old:new.")
@@ -175,15 +271,111 @@ class ReplaceField(Transform, kind="ReplaceField"):
             raise ConfigError("renames must be a list of old:new")
         renames = dict(each.split(":") for each in self.renames)
         include, exclude = self.include or self.whitelist, self.exclude or self.blacklist
+        note = notes()
 
         def change(fields: Mapping[str, Any], _: object = None) -> dict[str, Any]:
+            if self.whitelist or self.blacklist:
+                note("ReplaceField obeys whitelist and blacklist, as Kafka did before release 4")
             kept = [name for name in fields if name in (include or fields) and name not in exclude]
             changed = {renames.get(name, name): fields[name] for name in kept}
             if len(changed) < len(kept):
                 raise DataError("renames gives two fields the same name")
             return changed
 
-        return _step(side, change, lambda s: s._replace(fields=(*change(dict(s.fields)).items(),)))
+        return self.step(side, change, lambda s: _with_fields(s, change(dict(s.fields))))
+
+
+class Retyping(FieldTransform, kind="transform"):
+    """A transform that gives some fields, or the whole key or value, another type."""
+
+    def convert(
+        self,
+        side: str,
+        changes: Mapping[str, Callable[[Any, Schema | None], Any]],
+        retype: Callable[[str, Schema], Schema],
+    ) -> Step:
+        """`changes` has a function for each field. The name "" stands for the whole."""
+        fields_of, retyped = per_schema(lambda s: dict(s.fields)), per_schema(partial(retype, ""))
+
+        def whole(record: Record) -> Record:
+            value, schema = getattr(record, side), getattr(record, side + "_schema")
+            return _with_side(record, side, changes[""](value, schema), schema and retyped(schema))
+
+        def change(value: dict[str, Any], record: Record) -> dict[str, Any]:
+            schema = getattr(record, side + "_schema")
+            known: Mapping[str, Any] = fields_of(schema) if schema else dict.fromkeys(changes)
+            chosen = [name for name in changes if name in known]
+            return value | {name: changes[name](value.get(name), known[name]) for name in chosen}
+
+        def change_schema(schema: Schema) -> Schema:
+            fields = [(n, retype(n, each) if n in changes else each) for n, each in schema.fields]
+            return schema._replace(fields=tuple(fields), default=None)
+
+        return whole if "" in changes else self.step(side, change, change_schema)
+
+
+class Cast(Retyping, kind="Cast"):
+    spec: tuple[str, ...] = list_((), "A list of field:type, or one type for the whole.")
+
+    def build(self, side: str) -> Step:
+        self.require("spec")
+        targets, note = {}, notes()
+        for each in self.spec:
+            name, _, kind = (part.strip() for part in each.rpartition(":"))
+            if kind.lower() not in casts.TYPES or ":" in name or (not name and self.spec[1:]):
+                types = ", ".join(casts.TYPES)
+                raise ConfigError(f"spec must be a list of field:type, or one type, out of {types}")
+            targets[name] = casts.TYPES[kind.lower()]
+
+        def retype(name: str, old: Schema) -> Schema:
+            default = casts.cast(old.default, old, targets[name])
+            if not name and old.name not in (*TIMES, *DECIMALS):
+                return old._replace(type=targets[name], default=default)
+            if not name:
+                note(f"Cast drops the name {old.name}, which no longer describes the {side}")
+            return Schema(targets[name], old.optional, default=default)
+
+        changes = {name: partial(casts.cast, target=kind) for name, kind in targets.items()}
+        return self.convert(side, changes, retype)
+
+
+class TimestampConverter(Retyping, kind="TimestampConverter"):
+    field: str = string("", "The field with the time. By default, the whole key or value.")
+    target_type: str = string("", "What the time becomes.", one_of(*TIME_TYPES))
+    format: str = string("", "The pattern of a time as text, as in Java's SimpleDateFormat.")
+    unix_precision: str = string("milliseconds", "The unit of a number.", one_of(*NANOSECONDS))
+
+    def build(self, side: str) -> Step:
+        self.require("target_type", *["format"] * (self.target_type == "string"))
+        pattern, unit_ns, note = Pattern(self.format), NANOSECONDS[self.unix_precision], notes()
+
+        def read(value: Any, schema: Schema | None) -> datetime:
+            name = (schema and schema.name) or ""
+            if isinstance(value, date | time):
+                if name.startswith("io.debezium") and not ("Micro" in name and unit_ns == 1_000):
+                    note(f"TimestampConverter reads {name} by its type, not by its settings")
+                return moment_of(value)
+            if isinstance(value, str) and self.format:
+                return pattern.parse(value)
+            if type(value) is not int or (schema is not None and schema.type != "int64"):
+                raise DataError("it needs a time, a 64-bit integer, or a text and a format")
+            return EPOCH + MILLISECOND * _toward_zero(value * unit_ns, 1_000_000)
+
+        writers: dict[str, Callable[[datetime], Any]] = {
+            "string": pattern.format,
+            "unix": lambda at: _toward_zero((at - EPOCH) // MILLISECOND * 1_000_000, unit_ns),
+            "Date": datetime.date,
+            "Time": datetime.time,
+            "Timestamp": lambda at: at,
+        }
+        write, target = writers[self.target_type], TIME_TYPES[self.target_type]
+        changes = {self.field: lambda v, schema: None if v is None else write(read(v, schema))}
+        return self.convert(side, changes, lambda _, old: target._replace(optional=old.optional))
+
+
+def _toward_zero(dividend: int, divisor: int) -> int:
+    """Divide as Java does."""
+    return abs(dividend) // divisor * (-1 if dividend < 0 else 1)
 
 
 class RegexRouter(Transform, kind="RegexRouter"):
@@ -196,8 +388,10 @@ class RegexRouter(Transform, kind="RegexRouter"):
         self.require("regex", "replacement")
         try:
             regex = Regex(self.regex, captures=True)
+            # Kafka replaces the first match, which is shorter than the name if it can end early.
+            first = Regex(f"(?:{self.regex})(.*)", captures=True)
         except KafkaError as error:
-            raise ConfigError(f"regex: {error}") from None
+            raise ConfigError(f"regex: {error.message}; {USE_THE_ORIGINAL}") from None
         numbers = {f"${{{name}}}": number for number, name in enumerate(regex.group_names) if name}
         numbers |= {f"${number}": number for number in range(len(regex.group_names))}
         references = sorted(map(re.escape, numbers), key=len, reverse=True)
@@ -207,14 +401,34 @@ class RegexRouter(Transform, kind="RegexRouter"):
 
         @lru_cache(maxsize=1_000)
         def route(topic: str | None) -> str | None:
-            if topic is None or (groups := regex.groups(topic)) is None:
+            if topic is None or not (matched := regex.groups(topic) and first.groups(topic)):
                 return topic
+            _, *inner, rest = matched
+            groups = [topic.removesuffix(rest), *inner]
             texts = {reference: groups[number] for reference, number in numbers.items()}
-            return token.sub(lambda found: texts.get(found[0], found[0][1:]), self.replacement)
+            start = token.sub(lambda found: texts.get(found[0], found[0][1:]), self.replacement)
+            return start + rest
 
         return lambda record: record._replace(
             topic=route(record.topic), original_topic=record.original_topic or record.topic
         )
+
+
+DELETES = {
+    "drop": ("drop", False),
+    "tombstone": ("none", False),
+    "rewrite": ("rewrite", False),
+    "rewrite-with-tombstone": ("rewrite", True),
+}
+"""What a delete's envelope becomes, and whether its tombstone stays.
+
+The envelope is dropped, becomes a tombstone (none), or becomes the old row with `__deleted`.
+"""
+PARTS = {
+    **dict.fromkeys(("op", "ts_ms", "ts_us", "ts_ns"), ""),
+    **dict.fromkeys(("id", "total_order", "data_collection_order"), "transaction"),
+}
+"""Where `add.fields` looks for a bare name. Any other one is in `source`."""
 
 
 def is_change(value: Any) -> bool:
@@ -234,57 +448,98 @@ def is_change(value: Any) -> bool:
     return value["op"] in ("r", "c", "u", "d", "t", "m") and (is_bare or is_signed)
 
 
-class ExtractNewRecordState(Transform, kind="ExtractNewRecordState"):
+class ExtractNewRecordState(FieldTransform, kind="ExtractNewRecordState"):
     """Replaces Debezium's envelope with the new row.
 
+    A delete is two records: an envelope with the old row, and a tombstone. `DELETES` says what each
+    becomes. Debezium had two settings for this until 3.1. If one of them is set, so is the other,
+    with the default that it had then.
+
     Differs: A TRUNCATE keeps its envelope, so that a sink can apply it. Debezium drops it.
+    Differs: An envelope without a schema is unwrapped too. Debezium passes it unchanged.
     """
 
     delete_tombstone_handling_mode: str | None = string(
-        None,
-        "What a delete becomes. The default is tombstone. rewrite adds the field __deleted.",
-        one_of("drop", "tombstone", "rewrite", "rewrite-with-tombstone"),
+        None, "What a delete becomes. The default is tombstone.", one_of(*DELETES)
     )
     delete_handling_mode: str | None = string(
-        None, "An older setting for the same.", one_of("drop", "none", "rewrite")
+        None, "The older setting for a delete's envelope.", one_of("drop", "none", "rewrite")
     )
-    drop_tombstones: bool = boolean(False, "An older setting that drops tombstones.")
-    add_fields: tuple[str, ...] = list_((), "Fields to copy, such as op, table or source.ts_ms.")
+    drop_tombstones: bool | None = boolean(None, "The older setting for its tombstone.")
+    add_fields: tuple[str, ...] = list_((), "Fields to copy, such as op:kind or source.ts_ms.")
     add_fields_prefix: str = string("__", "The start of their new names.")
 
+    def _deletes(self) -> tuple[str, bool]:
+        is_older = (self.delete_handling_mode, self.drop_tombstones) != (None, None)
+        if is_older and not self.delete_tombstone_handling_mode:
+            return self.delete_handling_mode or "drop", self.drop_tombstones is False
+        return DELETES[self.delete_tombstone_handling_mode or "tombstone"]
+
+    def _paths(self) -> dict[str, tuple[str, str]]:
+        """For each added field, the part of the envelope ("" for the whole) and the field there."""
+        paths = {}
+        for each in self.add_fields:
+            if not (found := re.fullmatch(r"((?:([^.:]+)\.)?([^.:]+))(?::([^:]+))?", each)):
+                raise ConfigError(f"add.fields: {each} must look like op, source.lsn or op:kind")
+            name = self.add_fields_prefix + (found[4] or found[1].replace(".", "_"))
+            paths[name] = found[2] or PARTS.get(found[3], "source"), found[3]
+        return paths
+
     def build(self, side: str) -> Step:
-        mode = self.delete_tombstone_handling_mode or self.delete_handling_mode or "tombstone"
-        rewrites = mode.startswith("rewrite")
-        drops = self.drop_tombstones or self.delete_tombstone_handling_mode in ("drop", "rewrite")
+        (mode, keeps_tombstones), paths = self._deletes(), self._paths()
+        note, fill = notes(), self.filler()
+        drops_truncate = self.delete_handling_mode == "drop" or (
+            mode == "drop" and not keeps_tombstones
+        )
 
-        def added(envelope: Mapping[str, Any], source: Mapping[str, Any]) -> dict[str, Any]:
-            known = {**source, **{f"source.{k}": v for k, v in source.items()}, **envelope}
-            prefix = self.add_fields_prefix
-            return {prefix + name.replace(".", "_"): known[name] for name in self.add_fields}
+        def added(envelope: Mapping[str, Any], fields_of: Callable[[Any], Any]) -> dict[str, Any]:
+            found = {}
+            for name, (part, field) in paths.items():
+                if field in (known := {**envelope, **fields_of(envelope.get(part))}):
+                    found[name] = known[field]
+                elif part in envelope and envelope[part] is None:
+                    found[name] = None
+            return found
 
-        def row(value: dict[str, Any], _: Record) -> dict[str, Any]:
-            found = dict(value["after"] or value["before"] or {})
-            if self.add_fields:
-                found |= added(value, value["source"] or {})
-            return found | {"__deleted": str(value["op"] == "d").lower()} if rewrites else found
+        def row(value: dict[str, Any], record: Record) -> dict[str, Any]:
+            found, more = value["after"] or value["before"], added(value, lambda part: part or {})
+            if record.value_schema is not None:
+                old, new = schemas(record.value_schema)
+                found = fill(found, old) if mode == "rewrite" else found
+                more = {name: more.get(name) for name, _ in new.fields if name in paths}
+            for name in paths.keys() - more.keys():
+                logged(name)
+            if mode == "rewrite":
+                found = found | {"__deleted": str(value["after"] is None).lower()}
+            return dict(found | more)
 
-        def row_schema(schema: Schema) -> Schema:
-            fields = dict(schema.fields)
-            more = added(fields, dict(fields["source"].fields))
-            return _extended(
-                fields["after"], more | {"__deleted": Schema("string")} if rewrites else more
-            )
+        @per_schema
+        def schemas(envelope: Schema) -> tuple[Schema, Schema]:
+            fields = dict(envelope.fields)
+            more = added(fields, lambda part: dict(part.fields) if part else {})
+            more = {name: each._replace(optional=True, default=None) for name, each in more.items()}
+            mark = {"__deleted": Schema("string")} if mode == "rewrite" else {}
+            return fields["after"], _extended(fields["after"], mark | more)
 
-        unwrap = _step(side, row, row_schema)
+        logged = cache(partial(log.warning, "add.fields leaves out %s: the envelope lacks it"))
+        unwrap = self.step(side, row, lambda envelope: schemas(envelope)[1])
 
         def step(record: Record) -> Record | None:
-            if not is_change(record.value):
-                return None if record.value is None and drops else record
-            if record.value["op"] in ("d", "t") and mode == "drop":
-                return None
-            if record.value["op"] == "d" and not rewrites:
-                return record._replace(value=None, value_schema=None)
-            return record if record.value["op"] == "t" else unwrap(record)
+            value, name = record.value, record.value_schema and record.value_schema.name
+            if value is None:
+                return record if keeps_tombstones else None
+            if not (name.endswith(".Envelope") if name else is_change(value)):
+                return record
+            if not name:
+                note("ExtractNewRecordState also unwraps an envelope without a named schema")
+            if value["after"] is None and value["before"] is None:
+                if value["op"] != "t" or drops_truncate:
+                    return None
+                note("ExtractNewRecordState passes a TRUNCATE, so that a sink can apply it")
+                return record
+            if value["after"] is None and mode != "rewrite":
+                return None if mode == "drop" else record._replace(value=None, value_schema=None)
+            return unwrap(record)
 
         return step
 
@@ -292,7 +547,7 @@ class ExtractNewRecordState(Transform, kind="ExtractNewRecordState"):
 TRANSFORMS: dict[str, tuple[type[Transform], str]] = {
     **{
         f"org.apache.kafka.connect.transforms.{kind.__name__}${side.title()}": (kind, side)
-        for kind in (ExtractField, InsertField, ReplaceField)
+        for kind in (Cast, ExtractField, HoistField, InsertField, ReplaceField, TimestampConverter)
         for side in ("key", "value")
     },
     "org.apache.kafka.connect.transforms.ValueToKey": (ValueToKey, "value"),

@@ -14,6 +14,11 @@ therefore commits to the group regularly, which only a member can do. Each commi
 nine tenths of a session timeout. When it ends, the tasks drop their unsent records and close their
 connections, so that no old record follows the newer ones of a successor.
 
+**Switching.** A new config can move a partition or a table from one task to another, which runs on
+another worker. That worker may not have read the config yet. So each task's owner writes to the
+status topic when it has stopped the old task, and the new tasks start when all owners have done so.
+A frozen owner delays them until its slots have gone to another worker.
+
 Differs: Kafka's workers have their own group protocol, which balances the tasks exactly and moves
 only some of them. Here all tasks restart in a rebalance. The two kinds of worker cannot be mixed.
 Differs: a paused task is stopped, and starts again from its offsets.
@@ -66,6 +71,8 @@ class Worker:
         self.plugins, self.settings = Plugins(plugins), WorkerSettings(settings)
         self.worker_id = worker_id
         """The worker's name in statuses. By default, that of its process."""
+        self.is_standalone = False
+        """Whether the worker deletes all other connectors of its group when it starts."""
         self._initial = {name: checked(name, each) for name, each in (connectors or {}).items()}
         for name, config in self._initial.items():
             try:
@@ -108,6 +115,9 @@ class Worker:
         await _retry(app, store.open)
         children = [app.spawn(store.follow)]
         await _retry(app, store.catch_up)
+        for name in store.names() if self.is_standalone else ():
+            if name not in self._initial:
+                await _retry(app, partial(connectors.delete, name))
         for name, config in self._initial.items():
             await _retry(app, partial(connectors.put, name, config))
         self._connectors = connectors
@@ -176,7 +186,7 @@ class Member:
         self._maybe_renew_lease()
         self._start_and_stop()
         if self._has_lease():
-            for key, status in self._statuses().items():
+            for key, status in (self._statuses() | self._switches()).items():
                 await self._report(key, status)
 
     async def leave(self) -> None:
@@ -225,8 +235,11 @@ class Member:
             (name, number)
             for name in store.names()
             for number in range(store.task_count(name))
-            if (crc32(name.encode()) + number) % store.slot_count in self._slots
+            if self._owns(name, number)
         ]
+
+    def _owns(self, name: str, number: int) -> bool:
+        return (crc32(name.encode()) + number) % self._store.slot_count in self._slots
 
     # --- tasks ---
     def _version(self, name: str, number: int) -> object:
@@ -269,6 +282,17 @@ class Member:
                 statuses[f"status-connector-{name}"] = self._status(state)
         return statuses
 
+    def _switches(self) -> dict[str, Any]:
+        """What the status topic should say about the tasks that have no earlier config here."""
+        store = self._store
+        deleted = {key.removeprefix("switch-").rpartition("-")[0] for key in store.switches}
+        return {
+            f"switch-{name}-{number}": store.switch(name, number)
+            for name in sorted({*store.names(), *deleted})
+            for number in sorted(store.switch_numbers(name))
+            if self._owns(name, number) and (name, number) not in self._cancel_ms
+        }
+
     def _status(self, state: str, trace: str = "") -> dict[str, Any]:
         return {
             "state": state,
@@ -278,16 +302,17 @@ class Member:
             "version": __version__,
         }
 
-    async def _report(self, key: str, status: dict[str, Any]) -> None:
+    async def _report(self, key: str, status: dict[str, Any] | None) -> None:
         """Write a status if the topic has another one, such as a late one of a former owner."""
-        sent, future, sent_ms = self._reported.get(key, (None, None, -inf))
+        sent, future, sent_ms = self._reported.get(key, ((), None, -inf))
         if status == sent and not (future.done() and self._app.now_ms > sent_ms + 1_000):
             return
         self._reported.pop(key, None)
         error = future and future.error()
         if error and error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
             raise error
-        if sent not in (None, status) or status != self._store.get(key):
+        if sent not in ((), status) or (status or {}) != self._store.get(key):
             future = await self._store.send(self._config.status_storage_topic, key, status)
             self._reported[key] = status, future, self._app.now_ms
-            log.info("%s is %s", key.removeprefix("status-").replace("-", " ", 1), status["state"])
+            if state := (status or {}).get("state"):
+                log.info("%s is %s", key.removeprefix("status-").replace("-", " ", 1), state)

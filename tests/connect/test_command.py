@@ -14,6 +14,7 @@ from kafka_connect import KafkaConnect
 
 import minikafka as mk
 from minikafka.cli.main import run
+from minikafka.connect import Worker
 
 PLUGIN = """
 from minikafka.config import Config, password, string
@@ -43,7 +44,8 @@ def eventually(condition):
 
 @contextmanager
 def command(address, folder, *arguments):
-    line = [sys.executable, "-m", "minikafka", "connect", "-b", address, "--listen", "127.0.0.1:0"]
+    line = [sys.executable, "-m", "minikafka", "connect", "--listen", "127.0.0.1:0"]
+    line += ["-b", address] if address else []
     with (
         (folder / "log").open("ab") as log,
         subprocess.Popen(
@@ -199,6 +201,67 @@ def test_two_workers_create_a_name_once(worker):
         responses = sorted(pool.map(post, [worker.url, second] * 3), key=lambda r: r.status_code)
         assert [each.status_code for each in responses] == [201] + [409] * 5
         assert worker.ask("GET", "", url=responses[0].headers["Location"]).json()["name"] == "둘 ?"
+
+
+STANDALONE = """bootstrap.servers={}
+key.converter=org.apache.kafka.connect.json.JsonConverter
+value.converter=org.apache.kafka.connect.json.JsonConverter
+key.converter.schemas.enable=true
+value.converter.schemas.enable=true
+offset.storage.file.filename=connect.offsets
+offset.flush.interval.ms=10000
+plugin.path=libs/connect-file.jar
+"""
+
+
+def test_kafkas_quickstart_starts_only_its_connectors(worker, tmp_path):
+    common = "name=local-file-{0}\nconnector.class=FileStream{1}\ntasks.max=1\n"
+    files = {
+        "standalone.properties": STANDALONE.format(worker.address),
+        "source.properties": common.format("source", "Source") + "file=test.txt\ntopic=quick",
+        "sink.properties": common.format("sink", "Sink") + "file=test.sink.txt\ntopics=quick",
+        "test.txt": "foo\nbar\n",
+        "test.sink.txt": "",
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    arguments, copy = list(files)[:3], tmp_path / "test.sink.txt"
+
+    def names(url):
+        return worker.ask("GET", "/connectors", url=url).json()
+
+    with command(None, tmp_path, *arguments) as url:
+        eventually(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\n")
+        assert names(url) == ["local-file-sink", "local-file-source"]
+        assert worker.ask("PUT", "/connectors/added/config", SINK, url=url).status_code == 201
+    (tmp_path / "test.txt").write_text("foo\nbar\nmore\n", encoding="utf-8")
+    with command(None, tmp_path, "--config", *arguments) as url:
+        eventually(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\nmore\n")
+        assert names(url) == ["local-file-sink", "local-file-source"]
+    with command(None, tmp_path, *arguments[:2]) as url:
+        assert names(url) == ["local-file-source"]
+    assert {"in", "out"} <= set(names(worker.url))
+
+
+def test_a_mirror_connector_may_have_clusters(tmp_path):
+    config = {"connector.class": "MirrorSourceConnector", "clusters": "A,B"}
+    (tmp_path / "m.json").write_text(json.dumps(config), encoding="utf-8")
+    with pytest.raises(ValueError, match=r"^connector m: source.cluster.bootstrap.servers is"):
+        run(["connect", "-b", "127.0.0.1:1", str(tmp_path / "m.json")])
+    Worker({"m": config | {"source.cluster.bootstrap.servers": "127.0.0.1:1"}})
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("group.id=", "group.id must not be empty"),
+        ("group.id= ", "group.id must not be empty"),
+        ("session.timeout.ms=900", "must be less than session.timeout.ms"),
+    ],
+)
+def test_a_wrong_group_is_refused_before_any_connection(setting, message):
+    with pytest.raises(ValueError, match=message):
+        run(["connect", "-b", "127.0.0.1:1", "--set", setting])
 
 
 @pytest.mark.parametrize(

@@ -156,8 +156,15 @@ def test_transforms_change_the_value_and_its_schema_alike(schema):
     out = chain("InsertField$Value", partition_field="p?")(out)
     assert (out.value, out.value_schema) == ({"n": "x", "p": 2}, schema and struct(n=TEXT, p=INT))
     assert chain("ValueToKey", fields="id")(Record("t", None)) == Record("t", None)
-    with pytest.raises(DataError, match="the value has no field 'di'"):
-        chain("ValueToKey", fields="di")(record)
+
+
+def test_a_missing_field_is_null_without_a_schema_and_an_error_with_one():
+    record = Record("t", {"n": 1})
+    assert chain("ValueToKey", fields="id")(record).key == {"id": None}
+    assert chain("ExtractField$Value", field="id")(record).value is None
+    for step in chain("ValueToKey", fields="id"), chain("ExtractField$Value", field="id"):
+        with pytest.raises(DataError, match=r"transforms\.t: the value has no field 'id'"):
+            step(record._replace(value_schema=struct(n=INT)))
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import socket
 import subprocess
 import sys
 from collections import defaultdict
-from types import SimpleNamespace
+from types import MappingProxyType, SimpleNamespace
 
 import pytest
 
@@ -287,6 +287,68 @@ def test_a_worker_that_has_lost_its_tasks_writes_nothing_more():
     a.resume()
     sim.run(5_000)
     assert len(read(sim, "numbers")) == len(system.rows) == 6
+
+
+def change_tasks_max(seed, counts, frozen_ms, recreates=False):
+    """Each partition holds one row, whose versions must be stored in order.
+
+    A worker is frozen while the other one changes the sink's config and the rows change twice.
+    """
+    (sim, _), stored = cluster(seed), {0: [], 1: []}
+
+    class Rows(Sink):
+        async def put(self, records):
+            for record in records:
+                stored[record.partition].append(record.value)
+
+    def update(version):
+        with sim.producer() as producer:
+            for partition in stored:
+                producer.send("numbers", b"%d" % version, partition=partition)
+
+    config = {"connector.class": "Rows", "topics": "numbers", "tasks.max": counts[0]}
+    system = SimpleNamespace(plugins=[Rows])
+    workers = [start(sim, system, {"rows": config}, name) for name in "ab"]
+    sim.run(8_000)
+    (_, process), (other, _) = workers[:: 1 if seed % 2 else -1]
+
+    async def change():
+        for count in counts[1:]:
+            if recreates:
+                await other.connectors.delete("rows")
+            await other.connectors.put("rows", config | {"tasks.max": count})
+
+    process.pause()
+    other.soon(change())
+    for version in 1, 2:
+        update(version)
+        sim.run(frozen_ms / 2)
+    process.resume()
+    sim.run(15_000)
+    assert [versions[-1] for versions in stored.values()] == [2, 2]
+    assert all(versions == sorted(versions) for versions in stored.values())
+    assert states(other, "rows") == ["RUNNING"] * (1 + counts[-1])
+    call(sim, other, other.connectors.delete("rows"))
+    assert not other.connectors.store.switches
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("counts", [(1, 2), (2, 1), (2, 3, 1)])
+def test_a_change_of_tasks_max_leaves_no_stale_row(seed, counts):
+    change_tasks_max(seed, counts, 2_500, recreates=len(counts) > 2)
+
+
+def test_the_place_of_a_bad_record_is_readable():
+    class Unplaced(Source):
+        async def poll(self):
+            return [Record("numbers", object(), source_offset=MappingProxyType({"n": 1}))]
+
+    sim, _ = cluster()
+    system = SimpleNamespace(plugins=[Unplaced])
+    worker, _ = start(sim, system, {"s": {"connector.class": "Unplaced"}})
+    sim.run(5_000)
+    first = worker.connectors.status("s")["connector"]["trace"].partition("\n")[0]
+    assert first.endswith('(a record for numbers at {"n":1})')
 
 
 def test_only_one_of_two_concurrent_creations_succeeds():

@@ -29,6 +29,7 @@ from minikafka.admin.answers import ConfigSource, TopicDescription
 from minikafka.client.arguments import TopicPartition, regular_expression
 from minikafka.config import Config, ConfigError, at_least, boolean, int_, list_, one_of, string
 from minikafka.connect.connector import Record, RetriableError, Source
+from minikafka.connect.originals import log
 from minikafka.security.config import SecurityConfig
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -53,7 +54,7 @@ INHERITED_CONFIGS = ("cleanup.policy", "retention.ms", "retention.bytes", "max.m
 IGNORED = (
     "target.cluster.bootstrap.servers", "emit.*", "sync.*", "refresh.*", "offset-syncs.*",
     "*.topic.replication.factor", "offset.lag.max", "replication.policy.*", "replication.factor",
-    "topics", "topics.exclude", "groups", "groups.exclude",
+    "topics", "topics.exclude", "groups", "groups.exclude", "clusters", "enabled=true",
 )  # fmt: skip
 """MirrorMaker 2's connectors often share their settings, so each accepts those of the others."""
 
@@ -217,6 +218,7 @@ class MirrorSource(Source):
         self._source = self.app.admin(**source, **patience)
         self._target = self.app.admin(**target, **patience)
         await require_two_clusters(self._source, self._target)
+        log.info("unlike MirrorMaker 2, %s copies only committed records", self.context.name)
         self._target_ends = self.app.consumer(allow_auto_create_topics=False, **target, **patience)
         self._consumer = self.app.consumer(
             isolation_level="read_committed",
