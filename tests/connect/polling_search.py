@@ -163,7 +163,6 @@ class Search:
         self.source("DROP TABLE orders")
         self.create("orders")
         self.insert(1)
-        self.causes += ["have started again"] * (self.mode == "incrementing")
         self.settle()
 
     def forget_timestamp(self):

@@ -137,7 +137,7 @@ def test_ids_that_sqlite_reuses_are_reported_at_the_start(key, query, sqlite, re
     assert ("lacks AUTOINCREMENT" in caplog.text) == (not key)
 
 
-def test_ids_that_start_again_fail_the_task_and_deletes_do_not(db, source, caplog):
+def test_ids_that_start_again_are_read_anew_but_not_after_a_delete(db, source, caplog):
     key = "INTEGER PRIMARY KEY AUTOINCREMENT" if isinstance(db, Sqlite) else "serial PRIMARY KEY"
     db(f"CREATE TABLE t (id {key}, n int)")
     db("INSERT INTO t (n) VALUES (1), (2), (3)")
@@ -148,8 +148,9 @@ def test_ids_that_start_again_fail_the_task_and_deletes_do_not(db, source, caplo
     db("DROP TABLE t")
     db(f"CREATE TABLE t (id {key}, n int)")
     db("INSERT INTO t (n) VALUES (4)")
-    with source(db, offsets=first.offsets) as second, pytest.raises(ConfigError, match="again"):
-        second.poll()
+    with source(db, offsets=first.offsets) as second:
+        assert [each.value for each in second.poll() + second.poll()] == [{"id": 1, "n": 4}]
+    assert "the ids of t have started again below 3" in caplog.text
 
 
 def test_lower_ids_from_the_application_are_reported(db, source, caplog):

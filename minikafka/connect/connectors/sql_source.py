@@ -14,6 +14,7 @@ out or sends as bits is text. A decimal without a size keeps its own scale, and 
 rounds one.
 Differs: Without `schema.pattern` and `table.whitelist`, only the search path is read. The default
 incrementing column is the primary key, and the first reading includes negative ids and times.
+Differs: A table whose sequence has started again is read from its beginning.
 """
 
 from __future__ import annotations
@@ -162,8 +163,9 @@ class Poller(Database):
         self._check_nulls(source, order)
         if name not in self._offsets:
             self._offsets[name] = self.context.offset(partition)
-        if self.config.mode == "incrementing":
-            self._check_counter(place, order["incrementing"], self._offsets[name])
+        ids = order["incrementing"] if self.config.mode == "incrementing" else None
+        if ids is not None and self._has_restarted(place, ids, self._offsets[name]):
+            self._offsets[name] = None
         query = sa.select(source, *(each.label(None) for each in order.values()))
         query = query.where(*(each.is_not(None) for each in order.values()))
         if order and (last := self._offsets[name]):
@@ -274,8 +276,12 @@ class Poller(Database):
                     "validate.non.null=false skips such rows"
                 )
 
-    def _check_counter(self, place: Place, ids: Any, offset: Any) -> None:
-        """An id that is given out again is below the offset, so its row would never be read."""
+    def _has_restarted(self, place: Place, ids: Any, offset: Any) -> bool:
+        """Whether the table's counter has started again. Warns if ids may be reused otherwise.
+
+        A reused id is below the offset, so its row would never be read. To fail would not help: a
+        restart after the new ids have passed the offset would hide the gap.
+        """
         scalar, table = self.connection.scalar, place[2] or "the query"
         values = {"schema": place[1], "table": place[2], "column": ids.name}
         counts = scalar(sa.text(SQLITE_KEY), values) if self.is_sqlite else bool(place[2])
@@ -286,17 +292,18 @@ class Poller(Database):
             )
         last = (offset or {}).get("incrementing")
         if last is None or not place[2]:  # a query may well leave out the rows that it has sent
-            return
+            return False
         query = SQLITE_COUNTER if self.is_sqlite else POSTGRES_COUNTER
         counter = scalar(sa.text(query), values) if counts else None
         if (counter or 0) >= last or (raw := scalar(sa.select(sa.func.max(ids)))) is None:
-            return
-        why = f"Rows with ids up to {last}, the stored offset, are never read"
+            return False
         if counter is not None and self._id_of(raw) <= counter:
-            how = "To read the table again, stop the connector and delete its offsets"
-            raise ConfigError(f"the ids of {table} have started again. {why}. {how}")
+            self.warn_once(f"the ids of {table} have started again below {last}; it is read anew")
+            return True
         if counter is not None or self._id_of(raw) < last:
+            why = f"Rows with ids up to {last}, the stored offset, are never read"
             self.warn_once(f"the next id of {table} may be below those that were read. {why}")
+        return False
 
     def _id_of(self, raw: Any) -> int:
         if type(raw) is int or (not self.is_sqlite and re.fullmatch(r"-?\d+", str(raw))):
