@@ -51,7 +51,7 @@ from minikafka.viz import LogStrip
 
 SOURCE = {"connector.class": "JdbcSourceConnector", "mode": "incrementing", "poll.interval.ms": 500}
 SINK = {"connector.class": "JdbcSinkConnector", "topics": "orders", "auto.create": True}
-TABLE = """CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT);
+TABLE = """CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, item TEXT);
            INSERT INTO orders VALUES (1, 'tea')"""
 QUICK = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1}
 

@@ -17,7 +17,8 @@ from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 
-ORDERS = "CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT, changed TIMESTAMP NOT NULL)"
+ORDERS = """CREATE TABLE orders
+    (id INTEGER PRIMARY KEY AUTOINCREMENT, item TEXT, changed TIMESTAMP NOT NULL)"""
 UPSERT = {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id"}
 
 
@@ -32,6 +33,7 @@ class Pipeline:
         self.shop, self.copy = Database(ORDERS), Database()
         self.order(1, "tea")
         reads = {"connector.class": "JdbcSource", "poll.interval.ms": 500, **source}
+        reads.setdefault("timestamp.granularity", "connect_logical")  # the default logs a warning
         writes = {"connector.class": "JdbcSink", "topics": "orders", "auto.create": True, **sink}
         reads["connection.url"], writes["connection.url"] = self.shop.url, self.copy.url
         self.worker = Worker(
