@@ -36,6 +36,7 @@ from minikafka.lab.story import (
     FAULTS,
     LEDGER,
     MACHINE_STEPS,
+    MISHAP_STEPS,
     OPERATOR_STEPS,
     REQUESTS,
     SCRATCH,
@@ -204,7 +205,7 @@ class Chaos(Workload):
             return  # before KIP-890, a copy of an EndTxn or a marker can end the next transaction
         if fault.what in CLERK_STEPS:
             self.clerks.begin(fault)
-        elif fault.what in MACHINE_STEPS:
+        elif fault.what in MACHINE_STEPS or fault.what in MISHAP_STEPS:
             self.machines.begin(fault)
         elif fault.what in OPERATOR_STEPS:
             self.administrate(fault)

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from itertools import product
+from typing import Any
 
 from minikafka.group.coordinator import TOPIC as GROUP_TOPIC
 from minikafka.group.coordinator import java_hash
 from minikafka.lab.invariants import Invariants, is_in_service
 from minikafka.lab.story import ALL_ROLES, LINK_FAULTS, TOPIC, Fault
 from minikafka.lab.workload import GROUP
+from minikafka.log.names import parse_partition
 from minikafka.simulator.faults import End, disturb, harm, repair, restart
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
@@ -28,6 +31,8 @@ COORDINATED = {
     "@coordinator": (GROUP_TOPIC, GROUP),
     "@transactions": (TRANSACTION_TOPIC, "clerk-1"),
 }
+DERIVED = ("index", ".snapshot", "-checkpoint")
+"""The endings of the files that a broker can do without."""
 
 
 class Machines:
@@ -43,7 +48,8 @@ class Machines:
         self.unregistered: set[int] = set()
         self._lasting: list[SimulatedBroker] = []  # the targets of the faults that have not ended
         self._links: dict[tuple[str, str], None] = {}  # the links that have had a fault
-        self._is_healing = self._is_rolling = False
+        self._is_healing = self._is_rolling = self._has_rivals = False
+        self._random = sim.random_for("mishaps")
 
     def find(self, name: str) -> SimulatedBroker | None:
         """The machine with this name or role, if there is one."""
@@ -63,6 +69,8 @@ class Machines:
     def begin(self, fault: Fault) -> None:
         """Start a fault and schedule its end. Skip it if it is not possible now."""
         host, other = self.find(fault.target), self.find(fault.other)
+        if fault.what == "stop-all":
+            self._stop_all(fault.target, fault.for_ms)
         if fault.what in LINK_FAULTS:
             names = host.name if host else fault.target, other.name if other else fault.other
             end, host = self._disturb(fault.what, *names), host or other
@@ -102,6 +110,12 @@ class Machines:
             case "lose-segment" if files.exists(path) and self._may_lose(host):
                 segments = [name for name in files.list(path) if name.endswith(".log")]
                 return self._lose(host, [f"{path}/{name}" for name in segments[-1:]])
+            case "lose-old-segment" if _old_segments(host, path) and self._may_lose(host):
+                return self._lose_old_segment(host, path)
+            case "lose-indexes" if host.alive:
+                return self._lose_indexes(host)
+            case "compete" if host.alive and self._is_replaceable(host) and self._may_lose(host):
+                self._compete(host, fault.for_ms)
             case "lose-disk" if self._may_lose_vote(host) and self._may_lose(host):
                 return self._lose(host, files.list())
             case "blackout" if host.alive and self._may_lose(host):
@@ -115,6 +129,8 @@ class Machines:
     def _may_lose(self, host: SimulatedBroker) -> bool:
         """Whether this node may lose data now. If so, it is noted as one that has."""
         invariants, node_id = self.invariants, host.node.static.node_id
+        if self._has_rivals:  # the winner may have an empty disk
+            return False
         weak = invariants.unflushed
         weak -= {each for each in weak if invariants.recovered(each)}
         if len(weak | {node_id}) >= MIN_ISR:
@@ -152,6 +168,85 @@ class Machines:
         for path in paths:
             host.files.remove(path)
         return partial(restart, host)
+
+    def _lose_old_segment(self, host: SimulatedBroker, directory: str) -> End:
+        """Remove a closed segment's log file, or all its files, or the end of its log file."""
+        harm(self.sim, self._random.choice(("kill", "stop")), host)
+        paths, how = list[str](), self._random.choice((".log", ".", "cut"))
+        self.invariants.distrust(host.node.static.node_id)  # a clean stop takes time
+        if stems := _old_segments(host, directory):
+            stem, names = self._random.choice(stems), host.files.list(directory)
+            paths = [f"{directory}/{name}" for name in names if name.startswith(stem + how)]
+            if how == "cut":
+                self._lose(host, [])
+                self._damage(host, f"{directory}/{stem}.log", "cut")
+        return self._lose(host, paths)
+
+    def _lose_indexes(self, host: SimulatedBroker) -> End:
+        """Remove or damage some of the files that a node derives from its logs."""
+        harm(self.sim, self._random.choice(("kill", "stop")), host)
+        end, share = self._lose(host, []), self._random.choice((0.2, 0.6, 1))
+        paths = host.files.list()
+        logs = [*filter(parse_partition, paths)]
+        paths += [f"{log}/{name}" for log in logs for name in host.files.list(log)]
+        for path in paths:
+            if path.endswith(DERIVED) and self._random.random() < share:
+                self._damage(host, path, self._random.choice(("remove", "remove", "cut", "rot")))
+        return end
+
+    def _damage(self, host: SimulatedBroker, path: str, how: str) -> None:
+        data = host.files.read(path)
+        if how == "remove" or not data:
+            host.files.remove(path)
+        elif how == "rot":
+            host.files.rot(path, self._random.randrange(len(data)))
+        else:
+            size_bytes = self._random.choice((0, self._random.randrange(len(data))))
+            host.files.replace(path, data[:size_bytes])
+
+    def _stop_all(self, first: str, within_ms: int) -> None:
+        """Stop the "controllers" or the "brokers", then the rest. They return in any order."""
+        hosts = self._random.sample([*self.hosts.values()], len(self.hosts))
+        for host in sorted(hosts, key=lambda each: bool(each.address) != (first == "brokers")):
+            host.close()
+        for host in hosts:
+            after_ms = self._random.choice((1, self._random.random())) * within_ms
+            self.sim.call_later(after_ms, partial(self._restart, host))
+
+    def _restart(self, host: SimulatedBroker) -> None:
+        if self._is_current(host):
+            restart(host)
+
+    def _compete(self, old: SimulatedBroker, for_ms: int) -> None:
+        """Start a second machine with a running broker's id, and slow down the links of both.
+
+        The new one sleeps until the old one registers again, so that their requests cross.
+        """
+        name = next(name for name, host in self.hosts.items() if host is old)
+        member = self.invariants.members[old.node.static.node_id]
+        new = self.sim._member(f"{old.name}c", member.static, member.membership)
+        self.invariants.watch(new, is_rival=True)
+        self._has_rivals, end = True, self.sim.now + for_ms * 1000
+        controllers = [each.name for each in self.hosts.values() if not each.address]
+        for source, target in product((old.name, new.name), controllers):
+            if heal := self._disturb("reorder", source, target):
+                self.sim.call_later(for_ms, heal)
+
+        def check() -> None:
+            holder = self.invariants.hosts[member.static.node_id]
+            if holder is not self.hosts[name]:
+                self.hosts[name] = holder
+                restart(holder)
+            if holder is new or _is_registering(old):
+                new.resume()
+            elif _is_registering(new):
+                new.pause()
+            loser = old if holder is new else new
+            if loser.alive and (self.sim.now >= end or self._is_healing):
+                loser.kill()  # its last request may still win the id
+            self.sim.call_later(CHECK_MS, check)
+
+        check()
 
     def _black_out(self, host: SimulatedBroker) -> End:
         """Lose power, and tell nobody: connections are reset only when the machine is back."""
@@ -219,3 +314,13 @@ class Machines:
                 host.files.slow_down(self.sim.hardware.flush_us / 1000, None)
                 host.resume()
                 repair(host)
+
+
+def _old_segments(host: SimulatedBroker, directory: str) -> list[str]:
+    """The names of a log's closed segments, without a suffix."""
+    names = host.files.list(directory) if host.files.exists(directory) else []
+    return [name.removesuffix(".log") for name in names if name.endswith(".log")][:-1]
+
+
+def _is_registering(host: Any) -> bool:
+    return host.node.registration is not None and host.node.registration._must_register

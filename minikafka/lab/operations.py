@@ -82,7 +82,7 @@ class Operator:
             case "grow":
                 admin.create_partitions({SCRATCH: PARTITIONS + 1})
             case "config" | "config-cluster":
-                self.invariants.is_weakened |= name == "min.insync.replicas"
+                self.invariants.is_weakened |= (name, value) == ("min.insync.replicas", "1")
                 self._note_retention(step.target, name, value)
                 resource = ("topic", step.target) if step.other else ("broker", "")
                 admin.alter_configs({resource: {name: value}})

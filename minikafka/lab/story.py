@@ -65,6 +65,12 @@ MACHINE_STEPS = {
     "slow-flush": "node ms",
     **dict.fromkeys(("lose-log", "lose-segment"), "node partition"),
 }
+MISHAP_STEPS = {
+    "lose-old-segment": "node partition",
+    **dict.fromkeys(("lose-indexes", "compete"), "node"),
+    "stop-all": "first",
+}
+"""These faults matter only together with others, so `_mishap` invents them in groups."""
 OPERATOR_STEPS = {
     **dict.fromkeys(("create", "create-delete", "toggle-wide"), "new-topic"),
     **dict.fromkeys(("cancel", "elect"), "partition"),
@@ -84,7 +90,7 @@ CONSUMER_STEPS = {
 }
 CLERK_STEPS = dict.fromkeys(("kill-clerk", "pause-clerk", "clone-clerk"), "clerk")
 CLERK_STEPS["kill-committing"] = "node"
-STEPS = MACHINE_STEPS | OPERATOR_STEPS | CONSUMER_STEPS | CLERK_STEPS
+STEPS = MACHINE_STEPS | MISHAP_STEPS | OPERATOR_STEPS | CONSUMER_STEPS | CLERK_STEPS
 """All kinds of step, with the kinds of their arguments."""
 
 NODE = r"(broker|controller)-\d+|" + "|".join(ALL_ROLES)
@@ -101,6 +107,7 @@ PATTERNS = {
     "consumer": r"consumer-\d+",
     "clerk": r"clerk-\d+",
     "protocol": "classic|consumer",
+    "first": "controllers|brokers",
 }
 """What an argument must look like. The others may be any word."""
 
@@ -181,6 +188,7 @@ NEEDS = {
 }
 """The settings without which a step would do nothing."""
 UNDOES = {"cancel": "move", "add-voter": "remove-voter", "join": "leave"}
+MISHAP_SHARE = 0.3
 LEVELS = "kraft.version=1 eligible.leader.replicas.version=0|1"
 
 
@@ -304,7 +312,36 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         faults += _clerk_faults(random, setup, max(each.at_ms for each in faults))
     if seed >= SECURITY_SEED:
         setup["security"] = "true"
+    random = Random(f"{seed}/mishap")
+    if random.random() < MISHAP_SHARE:
+        faults += _mishap(random, setup, random.randint(2_000, 7_000))
     return setup, sorted(faults)
+
+
+def _mishap(random: Random, setup: Setup, at_ms: int) -> Iterator[Fault]:
+    """One group of steps that belong together. Adds the settings that they need to `setup`."""
+    kind, for_ms = random.choice(list(MISHAP_STEPS)), int(10 ** random.uniform(2, 3.7))
+    if kind in ("compete", "stop-all") and setup.get("controllers", "0") == "0":
+        setup |= _draw(random, NEEDS["replace"])
+    broker = f"broker-{random.randint(1, int(setup['brokers']))}"
+    if kind == "compete":
+        setup.setdefault("cluster.broker.heartbeat.interval.ms", "500")
+        yield Fault(at_ms, kind, broker, "", 9_000 + for_ms)
+        yield Fault(at_ms + random.randint(3_000, 6_000), "unregister", broker)
+    elif kind == "stop-all":
+        lost = random.choice(("lose-disk", "lose-disk", "lose-old-segment"))
+        yield Fault(at_ms, lost, broker, "" if lost == "lose-disk" else f"{TOPIC}-0", for_ms)
+        at_ms += random.choice((0, 0, 1, for_ms))
+        yield Fault(at_ms, kind, random.choice(("controllers",) * 3 + ("brokers",)), "", for_ms)
+        at_ms += random.randint(0, for_ms + 2_000)
+        yield Fault(at_ms, "config", TOPIC, f"min.insync.replicas={random.choice((1, 3, 3))}")
+    else:
+        topic = LEDGER if "clerks" in setup else random.choice(setup["topics"].split(","))
+        setup.setdefault(f"{topic}.internal.segment.bytes", "1500")
+        for _ in range(random.randint(1, 3)):
+            at_ms += for_ms + random.randint(0, 4_000)  # the log needs time to grow
+            tp = f"{topic}-{random.randrange(PARTITIONS)}"
+            yield Fault(at_ms, kind, broker, "" if kind == "lose-indexes" else tp, for_ms)
 
 
 def _clerk_faults(random: Random, setup: Setup, last_ms: int) -> Iterator[Fault]:
