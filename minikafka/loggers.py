@@ -76,6 +76,7 @@ EVENTS = {
     "recovered": (LOG, Level.INFO),
     "stray": (LOG, Level.WARN),
     "log_not_created": (LOG, Level.ERROR),
+    "records_missing": (LOG, Level.ERROR),
     "damaged": (LOG, Level.WARN),
     "file_damaged": (LOG, Level.WARN),
     "truncate": (LOG, Level.WARN),

@@ -14,7 +14,7 @@ Not done: broker configs with unknown names. Kafka keeps them for plug-ins; mini
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import ChainMap, Counter
 from collections.abc import Callable, Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 
@@ -79,13 +79,15 @@ def alter(
             check_resource(broker, kind, name)
             own = planned.get(resource, {})
             plan = plan_changes(_rules(broker, planned, resource), kind, name, own, changes)
-            follow_ups = broker.controller.plan_after_configs(plan)
+            changed = {resource: changed_configs(own, plan)}
+            configs = ChainMap(changed, planned)
+            follow_ups = broker.controller.plan_after_configs(plan, configs)
         except KafkaError as error:
             outcomes.append((resource, error))
         else:
             outcomes.append((resource, None))
             records += [*plan, *follow_ups]
-            planned[resource] = changed_configs(own, plan)
+            planned |= changed
     if validate_only:
         records = []
     else:

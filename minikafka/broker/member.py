@@ -23,6 +23,7 @@ from minikafka.broker.active_controller import NOT_ACTIVE, ActiveController
 from minikafka.broker.api_table import APIS, SAME, served_versions
 from minikafka.broker.broker import Broker
 from minikafka.broker.controller_registration import ControllerRegistration
+from minikafka.broker.directories import Directories
 from minikafka.broker.forwarding import Forwarded, is_from_deposed, unwrap, wrap
 from minikafka.broker.internal_topics import automatic_topic
 from minikafka.broker.join_problems import JoinProblems
@@ -44,7 +45,7 @@ from minikafka.client.connections import NO_SECURITY
 from minikafka.client.peers import ConnectedPeers
 from minikafka.controller.controller import Controller
 from minikafka.controller.features import TRANSACTION_VERSION, bootstrap_records, supported_features
-from minikafka.metadata.image import MIGRATING, UNASSIGNED, MetadataImage
+from minikafka.metadata.image import MetadataImage
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.peers import Answered, Peers
 from minikafka.raft.voters import Voter, listeners_of
@@ -54,12 +55,6 @@ from minikafka.ruleset import Rules
 from minikafka.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
 from minikafka.wire.messages.allocate_producer_ids import AllocateProducerIdsRequest
-from minikafka.wire.messages.assign_replicas_to_dirs import (
-    AssignReplicasToDirsRequest,
-    DirectoryData,
-    PartitionData,
-    TopicData,
-)
 from minikafka.wire.messages.broker_registration import BrokerRegistrationRequest
 from minikafka.wire.messages.create_topics import (
     CreatableTopic,
@@ -78,7 +73,6 @@ from minikafka.wire.messages.metadata_records import (
 FORWARD_LANE = "forward"
 FORWARD_TIMEOUT_MS = 30_000
 PAUSE_MS = 20
-ASSIGN_PAUSE_MS = 500
 FIRST_SERVER = -2
 """The placeholder node id of the first of `controller.quorum.bootstrap.servers`, whose real id is
 unknown. The next server gets -3, and so on."""
@@ -89,8 +83,8 @@ class Member(Broker):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_deciding", "_deferred", "_envelopes", "_is_serving", "active", "broker_peers",
-        "listeners", "membership", "quorum_peers", "registration",
+        "_deciding", "_deferred", "_envelopes", "_is_serving", "_was_replaced", "active",
+        "broker_peers", "directories", "listeners", "membership", "quorum_peers", "registration",
     )  # fmt: skip
 
     def __init__(self, config: BrokerConfig, membership: Membership, rules: Rules = None) -> None:
@@ -118,6 +112,8 @@ class Member(Broker):
         """Requests that arrived before the node was ready. A channel delivers one at a time."""
         self._has_caught_up = False
         self._is_serving = False
+        self._was_replaced = False  # as of the previous metadata
+        self.directories = Directories(self, self._ask_active)
         self._refused_topics: set[str] = set()  # only internal topics, so at most three
         self._envelopes: dict[Channel, Request] = {}  # by the channel of the request inside
         self._deciding: dict[Channel, Forwarded] = {}
@@ -224,10 +220,13 @@ class Member(Broker):
         self.metadata_offset = end_offset - 1
         self._maybe_open(now)
         if self.registration is not None:
-            if self.is_replaced and self.replicas.cluster is not None:
+            was_replaced, self._was_replaced = self._was_replaced, self.is_replaced
+            if self.is_replaced or was_replaced:
                 self._is_serving = False
                 self.replicas.assign_all(now)
                 self._follow_coordinators(now)
+            if was_replaced or (self._is_serving and self.directories.is_watching):
+                self.directories.assign(now)
             self.registration.on_metadata(now)
             self._maybe_serve(now)
         if self.controller_registration is not None:
@@ -285,7 +284,7 @@ class Member(Broker):
         """Start replicating and serving clients, now that this broker is unfenced."""
         self.replicas.join(_ClusterView(self), now)
         self._follow_coordinators(now)
-        self._assign_directory(now)
+        self.directories.assign(now)
         self._maybe_serve(now)
 
     def _maybe_serve(self, now: int) -> None:
@@ -294,29 +293,6 @@ class Member(Broker):
         if not self._is_serving and self.replicas.cluster is not None and me and not me.fenced:
             self._is_serving = not self.is_replaced
             self._retry_deferred(now)
-
-    def _assign_directory(self, now: int) -> None:
-        """Report replicas that the metadata still assigns to a replaced disk (KIP-858).
-
-        Until then, the controller treats them as offline and does not let them lead.
-        """
-        node_id, directory = self.static.node_id, self.identity.directory_uuid
-        moved: dict[bytes, list[PartitionData]] = {}
-        for topic, index, partition in self.image.partitions_of(node_id):
-            if partition.directory(node_id) not in (directory, MIGRATING, UNASSIGNED):
-                moved.setdefault(topic.topic_id, []).append(PartitionData(index))
-        if not moved or self.registration is None or self.is_replaced:
-            return
-        topics = [TopicData(topic_id, partitions) for topic_id, partitions in moved.items()]
-        body = AssignReplicasToDirsRequest(
-            node_id, self.registration.epoch, [DirectoryData(directory, topics)]
-        )
-
-        def check_again(now: int, response: Any) -> None:
-            self.timers.at(now + ASSIGN_PAUSE_MS * MS, self._assign_directory)
-
-        if not self._ask_active(now, body, check_again):
-            check_again(now, None)
 
     def _retry_deferred(self, now: int) -> None:
         """Handle the requests that arrived too early. They may be deferred again."""

@@ -8,7 +8,9 @@ Its partitions get their roles only after the controller has unfenced it (`is_fe
 Kafka's BrokerLifecycleManager.
 
 A broker that hangs may be replaced by another process with its id. If it wakes up, it keeps its old
-epoch, so that leaders reject its fetches (KIP-903). It gives up all roles, and stays out.
+epoch, so that leaders reject its fetches (KIP-903). It gives up all roles, and does not
+register again. If two registrations cross, the later one in the metadata log wins: its broker
+serves, even if it had already given up. A process that has never served keeps waiting for the id.
 
 To shut down, a broker asks for permission in its heartbeats (`leave`), and stops once other brokers
 lead its partitions.
@@ -21,8 +23,8 @@ after a reboot. If just the process died, the page cache still holds everything 
 unless a disk error has ended the process.
 Differs: a running broker registers again after it was unregistered. Kafka's must be restarted.
 
-Not done: checking flushed segments at startup, which Kafka does not do either. A replica with a
-damaged or missing older segment can lead again. Consumers then get CORRUPT_MESSAGE or miss records.
+Not done: reading flushed segments at startup, which Kafka does not do either. A replica with
+damaged bytes inside an older segment can lead again, and its consumers then get CORRUPT_MESSAGE.
 """
 
 from __future__ import annotations
@@ -143,10 +145,10 @@ class Registration:
 
     @property
     def is_replaced(self) -> bool:
-        """Whether another process has registered under this id since this one did."""
+        """Whether this process has served, and the id's latest registration is another's."""
         found = self.metadata.image.brokers.get(self.request.broker_id)
-        if found is not None and found.incarnation_id != self.request.incarnation_id:
-            self._is_replaced |= self._was_unfenced or 0 <= self.epoch < found.broker_epoch
+        if found is not None and self._was_unfenced:
+            self._is_replaced = found.incarnation_id != self.request.incarnation_id
         return self._is_replaced
 
     def advance(self, now: int) -> None:
@@ -205,9 +207,10 @@ class Registration:
 
     @property
     def _is_unregistered(self) -> bool:
-        """Only the metadata shows whether a stale epoch means a removal or a replacement."""
-        is_known = self.request.broker_id in self.metadata.image.brokers
-        return self.metadata.metadata_offset >= self.epoch and not is_known
+        """Whether the metadata has ended this epoch, and this process may register again."""
+        found = self.metadata.image.brokers.get(self.request.broker_id)
+        has_ended = found is None or found.broker_epoch != self.epoch
+        return self.metadata.metadata_offset >= self.epoch and has_ended and not self.is_replaced
 
     def _leave_now(self, now: int) -> None:
         self.is_leaving = False

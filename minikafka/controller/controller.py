@@ -21,6 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from itertools import chain
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -30,7 +31,7 @@ from minikafka.controller.brokers import Session, State
 from minikafka.controller.configs import elr_records
 from minikafka.controller.elections import Plan, keep_eligible
 from minikafka.controller.topics import INTERNAL_TOPICS, MAX_RECORDS, NewTopic, check_topic_name
-from minikafka.metadata.cluster import MIN_ISR, Cluster, Decided
+from minikafka.metadata.cluster import MIN_ISR, Cluster, Configs, Decided
 from minikafka.metadata.controller_config import ControllerConfig
 from minikafka.metadata.image import BROKER_RESOURCE, MetadataImage
 from minikafka.node import MS, duration_us
@@ -318,11 +319,20 @@ class Controller(Cluster):
         """The records that delete these topics, their partitions and their configs."""
         return [RemoveTopicRecord(topic_id=topic_id) for topic_id in topic_ids]
 
-    def plan_after_configs(self, records: Sequence[ConfigRecord]) -> list[Any]:
-        """The records that have to follow these. Raises KafkaError INVALID_CONFIG."""
+    def plan_after_configs(
+        self, records: Sequence[ConfigRecord], planned: Configs | None = None
+    ) -> list[Any]:
+        """The records that have to follow these, which lead to the `planned` configs.
+
+        Raises KafkaError INVALID_CONFIG.
+        """
+
+        def min_isr(topic: str) -> int:
+            return 1 if planned is None else self.min_isr(topic, planned)
+
         cleared = elr_records(records) if self.has_elr else []
-        kept = (record for each in cleared for record in keep_eligible(self.image, each.topic_name))
-        return [*cleared, *kept]
+        kept = (keep_eligible(self.image, each.topic_name, min_isr) for each in cleared)
+        return [*cleared, *chain.from_iterable(kept)]
 
     # --- partitions -------------------------------------------------------------------------
     def alter_partition(self, body: AlterPartitionRequest, now: int) -> Decided:

@@ -13,8 +13,8 @@ replicas are removed. See Kafka's PartitionChangeBuilder, which produces the sam
 
 Differs: in Kafka a broker can stay eligible, or lead as the last leader, after it has stopped being
 a replica.
-Differs: a change of min.insync.replicas leaves the eligible replicas of a partition without a
-leader as they are. Kafka clears them, and then only an unclean election brings the partition back.
+Differs: a change of min.insync.replicas keeps the eligible replicas of a partition whose ISR is
+still too small. Kafka clears them, and may then need an unclean election for that partition.
 """
 
 from __future__ import annotations
@@ -123,15 +123,18 @@ def _eligible(old: PartitionImage, new: PartitionImage, given: Conditions) -> tu
     )
 
 
-def keep_eligible(image: MetadataImage, topic_name: str) -> Iterator[Any]:
-    """The records that undo a ClearElrRecord for the partitions with an empty ISR.
+def keep_eligible(
+    image: MetadataImage, topic_name: str, min_isr: Callable[[str], int] = lambda topic: 1
+) -> Iterator[Any]:
+    """The records that undo a ClearElrRecord where the ISR is smaller than the new `min_isr`.
 
-    Those commit nothing, so their eligible replicas stay complete. An empty name means all topics.
+    Such a partition commits nothing, so its eligible replicas stay complete. An empty name means
+    all topics.
     """
     for topic in [image.topics[topic_name]] if topic_name else image.topics.values():
         for index, partition in topic.partitions.items():
             cleared = partition._replace(eligible_leader_replicas=(), last_known_elr=())
-            if not partition.isr and cleared != partition:
+            if cleared != partition and len(partition.isr) < min_isr(topic.name):
                 yield cleared.change(topic.topic_id, index, partition)
 
 

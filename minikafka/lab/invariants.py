@@ -82,7 +82,8 @@ class Invariants:
         self._ends: dict[Partition, int] = {}  # the log end offsets, which grow all the time
         self._newest: Member = hosts[0].node  # type: ignore[assignment]
         self._read_to = -1
-        self._opened: dict[int, Member] = {}  # the latest process of each node to open its logs
+        self._opened: dict[str, Member] = {}  # each machine's latest process to open its logs
+        self._rivals: dict[int, tuple[SimulatedBroker, ...]] = {}  # they compete for one node id
         for host in hosts:
             self.watch(host)
 
@@ -113,10 +114,17 @@ class Invariants:
         self.unflushed.add(node_id)
         self._check_image()
 
-    def watch(self, host: SimulatedBroker) -> None:
-        """Check this machine after each turn. It replaces any other machine with its node id."""
+    def watch(self, host: SimulatedBroker, is_rival: bool = False) -> None:
+        """Check this machine after each turn. It replaces any other machine with its node id.
+
+        A rival does so only when it has registered.
+        """
         turn, node_id = host.turn, host.node.static.node_id
-        self.hosts[node_id], self.members[node_id] = host, cast(Member, host.node)
+        if is_rival:
+            self._rivals[node_id] = self.hosts[node_id], host
+        else:
+            self.hosts[node_id], self.members[node_id] = host, cast(Member, host.node)
+            self._rivals.pop(node_id, None)
 
         def watched_turn() -> None:
             turn()
@@ -131,7 +139,7 @@ class Invariants:
         quorum, node_id = member.quorum, member.static.node_id
         if self.hosts[node_id] is host:
             self.members[node_id] = member
-            if member._is_open and self._opened.get(node_id) is not member:
+            if member._is_open and self._opened.get(host.name) is not member:
                 self._check_claim(member)
         if (quorum.role, quorum.epoch, quorum.high_watermark) != self._quorums.get(quorum):
             self._check_quorum(host.name, quorum)
@@ -157,7 +165,7 @@ class Invariants:
     def _check_claim(self, member: Member) -> None:
         """Compare the logs that a broker has just opened with those of its previous process."""
         node_id = member.static.node_id
-        previous, self._opened[node_id] = self._opened.get(node_id), member
+        previous, self._opened[member.name] = self._opened.get(member.name), member
         if previous is None or node_id not in self.unflushed or member._previous_epoch < 0:
             return
         for topic, index, image in member.image.partitions_of(node_id):
@@ -171,6 +179,11 @@ class Invariants:
                     )
 
     def _check_image(self) -> None:
+        for node_id, rivals in self._rivals.items():
+            for host in rivals:
+                member, registered = cast(Member, host.node), self.image.brokers.get(node_id)
+                if registered and registered.log_dirs == [member.identity.directory_uuid]:
+                    self.hosts[node_id], self.members[node_id] = host, member
         for topic, index, image in self.image.partitions():
             key = topic.name, index, topic.topic_id
             is_exposed = self.is_weakened and {*image.complete_replicas} <= self.unflushed
@@ -299,7 +312,7 @@ class Invariants:
         return (
             host.alive
             and not host.files.fails_flush
-            and (is_in_service(host.node) or not self.members[node_id].membership.is_broker)
+            and (_is_whole(host.node) or not self.members[node_id].membership.is_broker)
             and all(
                 node_id in image.isr
                 for _, _, image in self.image.partitions()
@@ -340,6 +353,10 @@ def read_batches(log: Log, offset: int, end: int) -> Iterator[tuple[bytes, int, 
 def is_in_service(member: Any) -> bool:
     """Whether this broker has joined the cluster since it started."""
     return member._is_open and member.replicas.cluster is not None
+
+
+def _is_whole(member: Any) -> bool:
+    return is_in_service(member) and not any(each.log.missing for each in member.replicas)
 
 
 def _text(key: Key) -> str:

@@ -6,11 +6,13 @@
     log-start-offset-checkpoint        where each log begins, if not at its first segment
     replication-offset-checkpoint      the high watermarks
     cleaner-offset-checkpoint          how far each log is compacted
+    txnindex-checksum-checkpoint       the checksum of each transaction index (transactions.py)
     <topic>-<partition>/
         leader-epoch-checkpoint        which leader epoch began at which offset
+        segment-gap-checkpoint         where compaction has left gaps between segments (gaps.py)
         partition.metadata             the topic's id
 
-The five checkpoints share one format: a version, the number of entries, and the entries.
+The checkpoints share one format: a version, the number of entries, and the entries.
 
     0
     2
@@ -23,6 +25,8 @@ file. Damage is therefore rare, and it loses no records. If a file is missing:
     recovery points     all segments are checked after a crash
     log start offsets   records hidden by DeleteRecords reappear, if their segments exist
     cleaner offsets     all segments count as dirty
+    index checksums     all transaction indexes are rebuilt from the batches
+    segment gaps        all gaps in a compacted log count as the cleaner's work
     clean shutdown      the logs are checked as after a crash
     leader epochs       they are read from the batches
     topic id            the log gets the id of the topic with the same name
@@ -48,7 +52,9 @@ RECOVERY_POINTS = "recovery-point-offset-checkpoint"
 LOG_START_OFFSETS = "log-start-offset-checkpoint"
 HIGH_WATERMARKS = "replication-offset-checkpoint"
 CLEANER_OFFSETS = "cleaner-offset-checkpoint"
+TXN_CHECKSUMS = "txnindex-checksum-checkpoint"
 LEADER_EPOCHS = "leader-epoch-checkpoint"
+SEGMENT_GAPS = "segment-gap-checkpoint"
 PARTITION_METADATA = "partition.metadata"
 
 VERSION = 0
@@ -124,6 +130,41 @@ def read_offsets(files: Files, path: str, emit: Emit = None) -> dict[TopicPartit
 def _offsets(data: bytes) -> dict[TopicPartition, int]:
     entries = _entries(data, 3)
     return {(topic, _number(index)): _number(offset) for topic, index, offset in entries}
+
+
+Checksums = dict[TopicPartition, dict[int, int]]
+"""The CRC of each transaction index that has entries, by its segment's base offset."""
+
+
+def write_checksums(files: Files, checksums: Checksums) -> None:
+    """Replace the checksums: `topic partition base_offset crc` on each line."""
+    lines = (
+        f"{topic} {partition} {base_offset} {crc}"
+        for (topic, partition), of_log in checksums.items()
+        for base_offset, crc in of_log.items()
+    )
+    write_lines(files, TXN_CHECKSUMS, lines)
+
+
+def read_checksums(files: Files, emit: Emit = None) -> Checksums | None:
+    """The checksums; None when their file is missing or damaged."""
+    return read_checked(files, TXN_CHECKSUMS, _checksums, emit)
+
+
+def _checksums(data: bytes) -> Checksums:
+    checksums: Checksums = {}
+    for topic, index, base_offset, crc in _entries(data, 4):
+        checksums.setdefault((topic, _number(index)), {})[_number(base_offset)] = _number(crc)
+    return checksums
+
+
+def read_gaps(files: Files, path: str, emit: Emit = None) -> dict[int, int] | None:
+    """The end of each gap by its start; None when the file is missing or damaged."""
+    return read_checked(files, path, _gaps, emit)
+
+
+def _gaps(data: bytes) -> dict[int, int]:
+    return {_number(start): _number(end) for start, end in _entries(data, 2)}
 
 
 def write_epochs(

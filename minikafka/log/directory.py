@@ -82,6 +82,7 @@ class LogDirectory:
         self.ignores_case = names.ignores_case(files)
         self.had_clean_shutdown = False
         self.ends = EndOffsets(files)
+        self._checksums: checkpoint.Checksums | None = None  # as in their file
         self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
         self.high_watermark: Callable[[Log], int] = lambda log: log.log_end_offset
         self.removals: dict[str, int] = {}
@@ -121,6 +122,7 @@ class LogDirectory:
         clean = self.had_clean_shutdown = checkpoint.take_clean_shutdown(files, emit)
         recovery_points = checkpoint.read_offsets(files, checkpoint.RECOVERY_POINTS, emit)
         start_offsets = checkpoint.read_offsets(files, checkpoint.LOG_START_OFFSETS, emit)
+        checksums = self._checksums = checkpoint.read_checksums(files, emit)
         for name in files.list():
             if work >= LOGS_PER_TURN:
                 work = 0
@@ -143,8 +145,10 @@ class LogDirectory:
                 removals=self.removals,
                 cleaned_to=self.cleaner.checkpointed.get(key),
                 rules=self.rules,
+                checksums=None if checksums is None else checksums.get(key, {}),
             )
-            work += 1 if clean else 1 + log.active.size_bytes // RECOVERY_BYTES_PER_LOG
+            read = log.segments if checksums is None else [] if clean else [log.active]
+            work += 1 + sum(each.size_bytes for each in read) // RECOVERY_BYTES_PER_LOG
             log.cleaner = self.cleaner
         self.cleaner.checkpoint()
         self.cleaner.wake()
@@ -304,6 +308,14 @@ class LogDirectory:
     def checkpoint_recovery_points(self, now: int) -> None:
         for log in self.logs.values():
             log.settle(now)
+        checksums = {
+            key: of_log
+            for key, log in self.logs.items()
+            if (of_log := log.producers.transactions.checksums())
+        }
+        if checksums != self._checksums:  # first, because they must cover the recovery points
+            checkpoint.write_checksums(self.files, checksums)
+            self._checksums = checksums
         offsets = {key: log.recovery_point for key, log in self.logs.items()}
         checkpoint.write_offsets(self.files, checkpoint.RECOVERY_POINTS, offsets)
 

@@ -31,6 +31,7 @@ from minikafka.disk.files import Bytes, Files, FileSlice, flush_later, rename_to
 from minikafka.log.checkpoint import PARTITION_METADATA, Emit, write_topic_id
 from minikafka.log.config import LogConfig
 from minikafka.log.epochs import LeaderEpochs
+from minikafka.log.gaps import note_gap
 from minikafka.log.index import NO_TIMESTAMP
 from minikafka.log.names import (
     DELETED_SUFFIX,
@@ -144,6 +145,8 @@ class Log:
         self.unflushed_ends: list[int] = []  # offsets of `.unflushed` files: see recovery.py
         self.ends: EndOffsets | None = None  # set by `ReplicaManager` if the log is replicated
         self.was_damaged = False  # whether recovery had to truncate it
+        self.gaps: dict[int, int] | None = None  # those that may exist: see gaps.py
+        self.missing: list[range] = []  # the offsets of lost segments
         self.directory = directory
         self.emit = emit
         self.emits_appends = emit is not None
@@ -188,6 +191,11 @@ class Log:
     def latest_epoch(self) -> int:
         """The epoch of the newest record, or -1."""
         return self.epochs.latest
+
+    @property
+    def complete_to(self) -> int:
+        """The first missing offset, or else the log end offset."""
+        return self.missing[0].start if self.missing else self.log_end_offset
 
     @property
     def first_dirty_offset(self) -> int:
@@ -385,6 +393,8 @@ class Log:
         self.begin_flush()
         self.settle(now_ms * MS)
         may_have_gaps = self.config.compact or self.cleaned_to is not None
+        if may_have_gaps:
+            note_gap(self, self.active.load_tail(), self.log_end_offset)
         if self.flushing and (may_have_gaps or self.ends is not None):
             end = self.active.load_tail()  # a follower's next batch may begin later
             if end not in self.unflushed_ends:
@@ -531,6 +541,7 @@ class Log:
         self.log_end_offset = self.active.truncate_to(offset)
         self.log_start_offset = min(self.log_start_offset, self.log_end_offset)
         self.recovery_point = min(self.recovery_point, self.log_end_offset)
+        self.missing = [each for each in self.missing if each.start < self.log_end_offset]
         self.epochs.truncate_from_end(self.log_end_offset)
         self.rebuild_producers(now)
         self.forget_unflushed_ends()
@@ -540,11 +551,12 @@ class Log:
     def start_anew_at(self, offset: int, now: int) -> None:
         """Empty the log, so that its next record gets `offset`. `now` is in µs."""
         self._prepare_truncation(0)
+        self.epochs.truncate_from_end(0)  # first, or a crash would look like a lost segment
         while self.segments:
             self.remove_segment(len(self.segments) - 1, "truncation", now)
         self.add_segment(offset, now // MS)
         self.log_start_offset = self.log_end_offset = self.recovery_point = offset
-        self.epochs.truncate_from_end(0)
+        self.missing = []
         self.producers.forget_all()
         self.forget_unflushed_ends()
         self.emit_event("truncate", offset=offset)

@@ -29,7 +29,7 @@ from itertools import count
 
 from minikafka.disk.files import Files, RealFiles
 from minikafka.disk.system import is_device
-from minikafka.log.checkpoint import LEADER_EPOCHS, PARTITION_METADATA, TopicPartition
+from minikafka.log.checkpoint import LEADER_EPOCHS, PARTITION_METADATA, SEGMENT_GAPS, TopicPartition
 from minikafka.record.crc import crc32c
 
 LOG_SUFFIX = ".log"
@@ -50,7 +50,8 @@ LONGEST_NAME = 255  # the limit in most file systems; a topic name may have 249 
 
 _AT_OFFSET = re.compile(r"([0-9]{20})(\.(?:log|index|timeindex|txnindex|snapshot|unflushed))")
 _LEFTOVER = re.compile(
-    rf"{_AT_OFFSET.pattern}\.(deleted|cleaned)|({LEADER_EPOCHS}|{PARTITION_METADATA})\.tmp"
+    rf"{_AT_OFFSET.pattern}\.(deleted|cleaned)"
+    rf"|({LEADER_EPOCHS}|{PARTITION_METADATA}|{SEGMENT_GAPS})\.tmp"
     r"|[0-9]{20}\.(index|timeindex|txnindex)\.swap"
 )
 _DIRECTORY = re.compile(r"([a-zA-Z0-9._-]+)-(0|[1-9][0-9]*)")  # t-01 is not t-1

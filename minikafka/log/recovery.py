@@ -16,27 +16,27 @@ A gap between two valid batches has two possible causes: compaction, or a closed
 its last batches before it was flushed. The log is truncated at a gap only if the gap is above a
 known recovery point, the topic is not compacted, and the log is not in the cleaner's checkpoint.
 In a compacted or replicated log, an empty file `<offset>.unflushed` records where a closed segment
-ends until its flush is complete, and the log is truncated if that segment is shorter. Kafka accepts
-all gaps.
+ends until its flush is complete, and the log is truncated if that segment is shorter. gaps.py
+judges the gaps that remain. Kafka accepts all gaps.
 
 Other damage needs no truncation. Indexes, leader epochs and producer states are rebuilt from the
 batch headers. swap.py completes an interrupted compaction. The events `recovered`, `index_rebuilt`,
 `file_damaged` and `stray` report the repairs. See LogLoader.
 
-Not done: detecting a gap in an uncompacted log with one replica during its first minute, when it
-has no known recovery point.
 Not done: checking several logs at the same time (num.recovery.threads.per.data.dir).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import zip_longest
+from types import MappingProxyType
 
 from minikafka.disk.files import File, Files, remove_later
 from minikafka.log.checkpoint import LOG_START_OFFSETS, PARTITION_METADATA, Emit, read_topic_id
 from minikafka.log.config import LogConfig
 from minikafka.log.epochs import LeaderEpochs
+from minikafka.log.gaps import find_missing, load_gaps
 from minikafka.log.log import Log
 from minikafka.log.names import (
     DELETED_SUFFIX,
@@ -73,12 +73,13 @@ def open_log(
     removals: dict[str, int] | None = None,
     cleaned_to: int | None = None,
     rules: RuleSet = OUR_RULES,
+    checksums: Mapping[int, int] | None = MappingProxyType({}),
 ) -> Log:
     """Open or create the log in `directory`. `now` is in µs.
 
     `clean` means that the log was closed cleanly, so only file sizes are checked. Otherwise
     every byte from `recovery_point` on (None: unknown) is checked, and an invalid tail is
-    truncated.
+    truncated. `checksums` are those of the transaction indexes; with None, all are rebuilt.
     """
     files.make_directory(directory)
     epochs, epochs_are_good = LeaderEpochs.load(files, directory, emit)
@@ -90,6 +91,7 @@ def open_log(
     if removals is not None:
         log.removals = removals
     _load(log, now, clean, epochs_are_good, recovery_point is not None)
+    _load_producers(log, now, checksums)
     return log
 
 
@@ -104,8 +106,9 @@ def _load(log: Log, now: int, clean: bool, epochs_are_good: bool, point_is_known
         names = set(log.files.list(log.directory))
     _open_segments(log, names, now // MS)
     log.producers.transactions.load([name for name in names if not _is_orphan(name, names)])
+    load_gaps(log)
     floor = None
-    if point_is_known and not log.config.compact and log.cleaned_to is None:
+    if point_is_known and not log.config.compact and log.cleaned_to is None and log.gaps is None:
         floor = max(log.recovery_point, log.log_start_offset)
     trusted = log.segments if clean else _check_unflushed(log, floor, now)
     for segment in trusted:
@@ -115,6 +118,7 @@ def _load(log: Log, now: int, clean: bool, epochs_are_good: bool, point_is_known
     log.log_end_offset = _load_tail(log)
     if log.log_end_offset < log.log_start_offset:
         _repair_start_offset(log, now, clean)
+    find_missing(log, now // MS)
     log.log_start_offset = max(log.log_start_offset, log.base_offsets[0])
     log.recovery_point = (
         log.log_end_offset if clean else min(log.recovery_point, log.log_end_offset)
@@ -124,20 +128,20 @@ def _load(log: Log, now: int, clean: bool, epochs_are_good: bool, point_is_known
     log.forget_unflushed_ends()
     _load_epochs(log, epochs_are_good)
     log.producers.forget_snapshots(log.base_offsets)
-    _load_producers(log, now)
 
 
-def _load_producers(log: Log, now: int) -> None:
-    """Rebuild the producers' state. That also repairs damaged or missing transaction indexes."""
-    producers, transactions = log.producers, log.producers.transactions
-    damaged = transactions.first_damaged()
-    is_missing = not transactions.indexes
-    log.rebuild_producers(now, before=damaged)
-    if is_missing and any(each.coordinator_epoch >= 0 for each in producers.states.values()):
-        log.rebuild_producers(now, before=log.base_offsets[0])
-        transactions.write(log.active.base_offset)  # so that the next start does not repeat this
-    elif damaged is not None:
-        log.emit_event("index_rebuilt", base_offset=damaged, reason="damaged transaction index")
+def _load_producers(log: Log, now: int, checksums: Mapping[int, int] | None) -> None:
+    """Rebuild the producers' state, and with it the transaction indexes that may be wrong."""
+    transactions, first = log.producers.transactions, log.base_offsets[0]
+    changed = transactions.changed_since(checksums or {}) & {*log.base_offsets}
+    trusted_to = first if checksums is None else min([log.recovery_point, *changed])
+    found = transactions.checksums()
+    log.rebuild_producers(now, before=max(first, trusted_to))
+    # After a crash, it is normal that the indexes of unflushed segments are behind.
+    for base_offset in sorted(transactions.changed_since(found)):
+        if log.segment_end(log.base_offsets.index(base_offset)) <= log.recovery_point:
+            reason = "the transaction index was missing or damaged"
+            log.emit_event("index_rebuilt", base_offset=base_offset, reason=reason)
 
 
 def _open_segments(log: Log, names: set[str], now_ms: int) -> None:

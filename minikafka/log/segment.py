@@ -304,11 +304,19 @@ class Segment:
         return None
 
     def offset_after(self, position: int) -> int | None:
-        """An offset above all batches that begin before `position`, or None near the end."""
+        """An offset above all batches that begin before `position`.
+
+        Returns None near the end, and if the index entry does not match its batch.
+        """
         slot = self.offset_index.slot_of(1, position) + 1
         if slot >= len(self.offset_index):
             return None
-        return self.base_offset + self.offset_index[slot][0]
+        relative, indexed = self.offset_index[slot]
+        if not position <= indexed <= self.size_bytes - HEADER_BYTES:
+            return None
+        base_offset, _, _, last_delta = _HOP.unpack(self.log.read(indexed, _HOP.size))
+        offset = self.base_offset + relative
+        return offset if offset == base_offset + last_delta else None
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
         """A slice of the log file, for sending."""
@@ -513,7 +521,8 @@ class Segment:
 
         This flushes the segment, because a truncated record must not reappear after a crash.
         """
-        place = self.find(offset)
+        is_emptied = offset <= self.base_offset and self.size_bytes > 0  # it may be unreadable
+        place = Place(0, offset, 0) if is_emptied else self.find(offset)
         if place is not None:
             self.offset_index.truncate_to(offset)
             self.time_index.truncate_to(offset)
@@ -522,7 +531,10 @@ class Segment:
             self.flush()
         if self.size_bytes == 0:
             self._first_timestamp = None
-        return self.load_tail()
+        try:
+            return self.load_tail()
+        except BadIndexEntry as error:
+            return self.rebuild(str(error)).next_offset
 
     @property
     def files(self) -> tuple[File, File, File]:

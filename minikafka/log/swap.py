@@ -25,6 +25,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from minikafka.disk.files import rename_together
+from minikafka.log.gaps import note_gap
 from minikafka.log.names import (
     CLEANED_SUFFIX,
     INDEX_SUFFIX,
@@ -46,13 +47,14 @@ SUFFIXES = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX)
 
 def swap(log: Log, old: list[Segment], copies: list[Segment], now: int) -> None:
     """Steps 2 to 4: replace adjacent segments with their flushed copies. `now` is in µs."""
+    first = log.segments.index(old[0])
+    note_gap(log, copies[-1].load_tail(), log.base_offsets[first + len(old)])
     for copy in reversed(copies):
         copy.close()
         rename_together(log.files, _paths(copy), SWAP_SUFFIX, CLEANED_SUFFIX)
     log.delete_files(old, now)
     for copy in copies:
         rename_together(log.files, _paths(copy), "", SWAP_SUFFIX)
-    first = log.segments.index(old[0])
     replaced = slice(first, first + len(old))
     log.segments[replaced] = [log.open_segment(c.base_offset, c.created_ms) for c in copies]
     log.base_offsets[replaced] = [copy.base_offset for copy in copies]

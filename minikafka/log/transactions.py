@@ -15,8 +15,11 @@ An index is flushed before each producer snapshot. Later entries are written aga
 when the producers' state is rebuilt (retries.py). A cleaned segment needs no index, because the
 cleaner has removed its aborted records. See TransactionIndex and ProducerStateManager.
 
-Differs: a segment with only commit markers has an empty `.txnindex`, and Kafka's has none. A log
-that has markers but no such file has lost its indexes, and they are rebuilt.
+A missing or wrong entry would show aborted records as committed, and the format has no checksum.
+So `txnindex-checksum-checkpoint` has one for each index, and is written before the recovery points.
+At a start, the indexes are rebuilt from the first one that differs, or from the recovery point.
+
+Differs: Kafka has no such checksums. It rebuilds a `.txnindex` when its segment's `.index` is gone.
 Differs: the entries are also kept in memory, 34 bytes each.
 """
 
@@ -24,12 +27,13 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from struct import Struct
 from typing import NamedTuple
 
 from minikafka.disk.files import Files
 from minikafka.log.names import TXN_INDEX_SUFFIX, file_name, offset_of
+from minikafka.record.crc import crc32c
 
 ENTRY = Struct(">2xqqqq")
 
@@ -80,39 +84,32 @@ class Transactions:
                 self.indexes[base_offset] = bytearray(file.read(0, file.size_bytes))
                 file.close()
 
-    def first_damaged(self) -> int | None:
-        """The base offset of the first index with an incomplete or impossible entry."""
-        for base_offset, data in self.indexes.items():
-            previous = base_offset - 1
-            if len(data) % ENTRY.size:
-                return base_offset
-            for _, first_offset, last_offset, _ in ENTRY.iter_unpack(data):
-                if last_offset <= max(previous, first_offset):
-                    return base_offset
-                previous = last_offset
-        return None
+    def checksums(self) -> dict[int, int]:
+        """The CRC of each index that has entries, by base offset."""
+        return {base_offset: crc32c(data) for base_offset, data in self.indexes.items() if data}
+
+    def changed_since(self, checksums: Mapping[int, int]) -> set[int]:
+        """The base offsets of the indexes that do not have these checksums."""
+        return {base_offset for base_offset, _ in self.checksums().items() ^ checksums.items()}
 
     def end(self, producer_id: int, offset: int, is_abort: bool, base_offset: int) -> None:
         """Note the marker at `offset`, in the segment that begins at `base_offset`."""
         first_offset = self.open.pop(producer_id, None)
-        entry = b""
         if first_offset is not None:
             self.ended.append((first_offset, offset))
             if is_abort:
                 stable_offset = next(iter(self.open.values()), offset + 1)
                 entry = ENTRY.pack(producer_id, first_offset, offset, stable_offset)
-        if entry or base_offset not in self.indexes:
-            self.write(base_offset, entry)
+                self.write(base_offset, entry)
 
-    def write(self, base_offset: int, entry: bytes = b"") -> None:
+    def write(self, base_offset: int, entry: bytes) -> None:
         """Append to an index, which is created if necessary."""
         if base_offset not in self.indexes:
             self.indexes = dict(sorted({**self.indexes, base_offset: bytearray()}.items()))
         self.indexes[base_offset] += entry
         self._unflushed[base_offset] = None
         file = self.files.open(self._path(base_offset))
-        if entry:
-            file.append(entry)
+        file.append(entry)
         file.close()
 
     def unstable(self, high_watermark: int) -> list[int]:

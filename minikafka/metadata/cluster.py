@@ -24,6 +24,9 @@ Decided = tuple[list[Any], Any]
 """A decision's records, and the response to send once they are committed."""
 
 ELR_VERSION = "eligible.leader.replicas.version"
+Configs = Mapping[tuple[int, str], Mapping[str, str]]
+"""The overrides of each resource, by its type and name."""
+
 MIN_ISR = "min.insync.replicas"
 
 
@@ -65,9 +68,13 @@ class Cluster:
         """Whether eligible leader replicas are enabled (KIP-966)."""
         return self.image.features.get(ELR_VERSION, 0) > 0
 
-    def min_isr(self, topic: str) -> int:
-        """The topic's min.insync.replicas, which may exceed its number of replicas."""
-        return int(self._config(topic, MIN_ISR) or vars(self.config)["min_insync_replicas"])
+    def min_isr(self, topic: str, planned: Configs | None = None) -> int:
+        """The topic's min.insync.replicas, which may exceed its number of replicas.
+
+        `planned` configs count instead of the stored ones.
+        """
+        value = self._config(topic, MIN_ISR, planned)
+        return int(value or vars(self.config)["min_insync_replicas"])
 
     def allows_unclean_election(self, topic: str) -> bool:
         """Whether an out-of-sync replica may become the leader as a last resort."""
@@ -76,10 +83,10 @@ class Cluster:
             return bool(vars(self.config)["unclean_leader_election_enable"])
         return value.strip().lower() == "true"
 
-    def _config(self, topic: str, name: str) -> str | None:
+    def _config(self, topic: str, name: str, planned: Configs | None = None) -> str | None:
         """A config's value for this topic, or else the cluster-wide default."""
         for resource in ((TOPIC_RESOURCE, topic), (BROKER_RESOURCE, "")):
-            value = self.image.configs.get(resource, {}).get(name)
+            value = (self.image.configs if planned is None else planned).get(resource, {}).get(name)
             if value is not None:
                 return value
         return None

@@ -92,7 +92,13 @@ class ReplicatedLog:
         self.log = open_log(files, DIRECTORY, CONFIG, now, emit, clean, log_start_offset=start)
         if latest and (latest.epoch > self.last_epoch or latest.end_offset > self.end_offset):
             self.log.start_anew_at(latest.end_offset, now)  # the node crashed before `install`
-        if self.start_offset > (latest.end_offset if latest else 0):
+        covered = latest.end_offset if latest else 0
+        if self.log.missing and self.log.missing[-1].stop > covered:
+            why = f"a segment before offset {self.log.missing[-1].stop} is missing; {REPAIR}"
+            raise OSError(errno.EIO, why, f"{files.root}/{DIRECTORY}")
+        if self.log.missing:  # followers get the snapshot instead
+            self.log.advance_log_start_offset(covered, "snapshot")
+        if self.start_offset > covered:
             why = f"no snapshot covers the offsets below {self.start_offset}; {REPAIR}"
             raise OSError(errno.EIO, why, f"{files.root}/{DIRECTORY}")
         self.snapshots.forget_before(self.start_offset)

@@ -14,6 +14,10 @@ directory without a log is left unchanged. See Kafka's ReplicaManager and LogMan
 A broker starts with its last run's image, whose leaders may be out of date. So partitions with
 other replicas get their roles only after the broker has joined the cluster (`join`).
 
+A replica with missing records (log/gaps.py) makes its broker register as after a power failure, so
+it leaves the ISR. Once it follows a leader, it truncates its log before the gap and copies the rest
+again. It leads only as a last resort, until broker/directories.py hands the partition over.
+
 One decision may create or delete thousands of logs. Roles change at once, but the directories are
 created and renamed in slices, one per turn. Until its log exists, a partition answers
 NOT_LEADER_OR_FOLLOWER, and clients retry.
@@ -32,10 +36,12 @@ from typing import TYPE_CHECKING
 
 from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition
 from minikafka.log.directory import LOGS_PER_TURN, LogDirectory
+from minikafka.log.gaps import give_up_missing
 from minikafka.log.log import Log
 from minikafka.log.names import STRAY_SUFFIX
 from minikafka.metadata.image import (
     INTERNAL_TOPICS,
+    LOST,
     MetadataImage,
     PartitionImage,
     TopicImage,
@@ -115,19 +121,21 @@ class ReplicaManager:
         self._waiting: list[Call] | None = None  # for the last slice; None if no slice is due
         self._topics: dict[TopicKey, dict[int, Partition]] = {}
         self._restored = self.logs.high_watermarks()
-        self.logs.high_watermark = self._replicated_to
+        self.logs.high_watermark = lambda log: min(self._replicated_to(log), log.complete_to)
         self.logs.cleaner.configure(config)
         checkpointed, found = self._restored | logs.ends.read(), dict(logs.logs)
         for log in found.values():
             reason = self._why_stray(log)
             if reason is not None:
                 self._set_aside(log, now, reason)
-        self.has_lost_records = any(
-            self._lacks_records(each, found.get(key), checkpointed.get(key))
-            for topic, index, each in image.partitions_of(self.node_id)
-            for key in [(topic.name, index)]
-        )
-        """Whether a log was damaged, too short or missing when the broker started."""
+        self.has_lost_records = False
+        """Whether a log was damaged, incomplete or missing when the broker started."""
+        for topic, index, each in image.partitions_of(self.node_id):
+            key = topic.name, index
+            own, stored = found.get(key), checkpointed.get(key)
+            if self._lacks_records(each, own, stored):
+                self.has_lost_records = True
+                self._report_lost_end(key, own, stored or 0)
         if self.has_lost_records:
             on_loss()
         if {*checkpointed, *found} - logs.logs.keys():  # new logs must not inherit their offsets
@@ -146,7 +154,15 @@ class ReplicaManager:
             )
         if found.directory in self.logs.discarded:  # the topic was recreated, or its id is damaged
             return bool(stored) and self.node_id in image.complete_replicas
-        return found.was_damaged or found.log_end_offset < (stored or 0)
+        return found.was_damaged or bool(found.missing) or found.log_end_offset < (stored or 0)
+
+    def _report_lost_end(self, key: TopicPartition, found: Log | None, stored: int) -> None:
+        end = 0 if found is None else found.log_end_offset
+        if end < stored and self.emit is not None:
+            self.emit(
+                "records_missing", topic=key[0], partition=key[1], first=end, last=stored - 1,
+                reason="the log was longer before this start",
+            )  # fmt: skip
 
     def __iter__(self) -> Iterator[Partition]:
         for topic in self.image.topics:
@@ -224,6 +240,8 @@ class ReplicaManager:
             log.configure(config)  # it may have changed while the logs were loading
             log.emits_appends = self.emits_appends
             image, restored = topic.partitions[index], self._restored.pop((topic.name, index), 0)
+            if log.missing and len(image.replicas) == 1:
+                give_up_missing(log)
             partition = Partition(topic.name, index, image, log, emit, restored, self.rules)
             self._topics[topic.name][index] = partition
             if self.cluster is not None:
@@ -239,6 +257,8 @@ class ReplicaManager:
         if log.ends is None and len(image.replicas) > 1 and log.log_end_offset:
             self.logs.ends.grown[log] = None  # no checkpoint covers the records of a sole replica
         log.ends = self.logs.ends if len(image.replicas) > 1 else None
+        if log.missing and image.replicas == (image.leader,):  # the others were removed
+            give_up_missing(log)
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
@@ -250,7 +270,10 @@ class ReplicaManager:
         for leader, fetcher in self.fetchers.items():
             if leader != image.leader:
                 fetcher.remove(partition)
-        if image.leader not in (self.node_id, NO_LEADER):
+        is_following = image.leader not in (self.node_id, NO_LEADER)
+        if is_following and log.missing:
+            self._maybe_copy_again(partition, now)
+        if is_following and not log.missing:
             if image.leader not in self.fetchers:
                 self.fetchers[image.leader] = Fetcher(self, image.leader)
             fetcher = self.fetchers[image.leader]
@@ -258,6 +281,18 @@ class ReplicaManager:
                 self._begin_following(partition, now)
             fetcher.add(partition, now)
         self.changed(partition)
+
+    def _maybe_copy_again(self, partition: Partition, now: int) -> None:
+        """Truncate a log before its missing records, unless the controller could still elect it."""
+        image, log = partition.image, partition.log
+        is_offline = image.directory(self.node_id) == LOST
+        if self.node_id in (image.isr if is_offline else image.complete_replicas):
+            return
+        offset = log.segments_from(log.complete_to)[0].base_offset
+        if offset < log.log_start_offset:
+            log.start_anew_at(offset := log.log_start_offset, now)
+        self.truncate(partition, offset, now)
+        self.logs.checkpoint(now)
 
     def _begin_following(self, partition: Partition, now: int) -> None:
         """Prepare a log for its first fetch from a leader, after an election or a restart."""

@@ -102,7 +102,8 @@ class Partition:
         self.image = image
         self.leader_epoch = image.leader_epoch
         self.log = log
-        self.high_watermark = max(log.log_start_offset, min(high_watermark, log.log_end_offset))
+        restored = 0 if log.missing else min(high_watermark, log.log_end_offset)
+        self.high_watermark = max(log.log_start_offset, restored)
         self.leadership: Leadership | None = None
         self.idle_readers: dict[Any, Callable[[Any], None]] = {}
         """Readers that skip this partition until it changes, with the function that wakes each."""
@@ -194,7 +195,13 @@ class Partition:
 
         Returns at most `max_bytes`, so the last batch may be cut off. The first is never cut: if it
         is too large, it is returned whole if `at_least_one` is set, and omitted otherwise.
+
+        A consumer gets KAFKA_STORAGE_ERROR for missing records, and retries until a replica that
+        has them leads.
         """
+        if self.log.missing and not is_follower and any(offset in it for it in self.log.missing):
+            why = f"this replica of {self} has lost offset {offset}"
+            raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, why)
         end = self.readable_end(is_follower, read_committed)
         return self.log.read(offset, max_bytes, end=end, at_least_one=at_least_one)
 

@@ -104,6 +104,7 @@ def test_the_files_are_those_of_apache_kafka(broker: Conversation) -> None:
         "recovery-point-offset-checkpoint",
         "replication-offset-checkpoint",
         "t-0",
+        "txnindex-checksum-checkpoint",  # only this one is minikafka's own
     ]
     assert (broker.root / "replication-offset-checkpoint").read_text() == "0\n1\nt 0 1\n"
     identity = broker.broker.identity

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from minikafka.broker.member import Member
 from minikafka.broker.registration import Registration
+from minikafka.controller.controller import Controller
 from minikafka.group.classic import ClassicGroup
-from minikafka.log import retries
+from minikafka.log import checkpoint, recovery, retries
 from minikafka.log.end_offsets import EndOffsets
 from minikafka.log.transactions import Transactions
 from minikafka.metadata.image import MetadataImage
@@ -70,7 +71,43 @@ def missing_log(patch):
     patch.setattr(EndOffsets, "read", lambda self: {})
 
 
+def unchecked_indexes(patch):
+    """A broker trusts whichever transaction indexes it finds."""
+    patch.setattr(Transactions, "changed_since", lambda self, checksums: set())
+    patch.setattr(checkpoint, "read_checksums", lambda files, emit: {})
+
+
+def unnoticed_gap(patch):
+    """A replica does not notice that an old segment is gone."""
+    patch.setattr(recovery, "find_missing", lambda log, now_ms: None)
+
+
+def both_give_up(patch):
+    """A process gives up for good when it sees another one's registration."""
+
+    def is_replaced(self):
+        found = self.metadata.image.brokers.get(self.request.broker_id)
+        if found is not None and found.incarnation_id != self.request.incarnation_id:
+            self._is_replaced |= self._was_unfenced or 0 <= self.epoch < found.broker_epoch
+        return self._is_replaced
+
+    patch.setattr(Registration, "is_replaced", property(is_replaced))
+
+
+def cleared_eligible(patch):
+    """A higher min.insync.replicas clears the eligible replicas of a partition with an ISR."""
+
+    def plan_after_configs(self, records, planned, plan=Controller.plan_after_configs):
+        return plan(self, records)
+
+    patch.setattr(Controller, "plan_after_configs", plan_after_configs)
+
+
 FOUND_AS = {
+    "unchecked_indexes": "wrong-index",
+    "unnoticed_gap": "lost-write",
+    "both_give_up": "Recovery",
+    "cleared_eligible": "Recovery",
     "frozen_isr": "Recovery",
     "replaced_broker": "SingleLeader",
     "removed_voter": "Recovery",

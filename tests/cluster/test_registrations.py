@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 import minikafka as mk
 from minikafka.wire.messages.metadata_records import RegisterBrokerRecord, RegisterControllerRecord
 
@@ -67,3 +69,25 @@ def test_clients_are_told_which_replicas_are_offline() -> None:
     sim.run(3_000)
     (partition,) = admin.describe_topics(["t"])["t"].partitions
     assert partition.offline_replicas == ()
+
+
+@pytest.mark.parametrize("latency_us", [200, 400, 600, 900, 2_000])
+def test_one_of_two_processes_that_register_together_serves(latency_us):
+    sim = mk.Simulator(1)
+    _, old, _, _ = sim.cluster(3, 1)
+    admin = mk.Admin("broker-1:9092", world=sim)
+    new = sim._member("broker-2b", old.node.static, old.node.membership)
+    sim.run(1_000)
+    sim.cut("broker-2b", "controller-4")
+    admin.unregister_broker(2)
+    sim.network.set_link("broker-2", "controller-4", mk.Link(latency_us=latency_us))
+    registration = old.node.registration
+    assert sim.run_until(lambda: registration._must_register and registration._is_busy, 5_000)
+    sim.heal()
+    sim.run(15_000)
+    admin.create_topics([mk.NewTopic("t", 3, 3)])
+    with mk.Producer("broker-1:9092", world=sim) as producer:
+        for index in range(3):
+            producer.send("t", b"x", partition=index).result()
+    assert {each.leader for each in admin.describe_topics(["t"])["t"].partitions} == {1, 2, 3}
+    assert [old.node._is_serving, new.node._is_serving].count(True) == 1

@@ -649,16 +649,14 @@ def metered(batch_count: int) -> tuple[Place, Meter]:
     return place, files
 
 
-def test_opening_a_closed_log_reads_no_log_file_but_the_tail_of_the_last() -> None:
-    costs = []
+def test_opening_a_closed_log_reads_only_the_end_of_each_segment() -> None:
     for batch_count in (500, 4_000):
         place, files = metered(batch_count)
         log = place.open(clean=True)
         assert log.log_end_offset == batch_count
-        costs.append(files.total())
-        assert files.read_bytes["log"] <= 2 * 8_192
-        assert files.read_bytes.get("index", 0) + files.read_bytes.get("timeindex", 0) <= 40
-    assert costs[1] <= costs[0] + 8_192
+        assert files.read_bytes["log"] <= METERED.index_interval_bytes * len(log.segments)
+        assert files.read_bytes["index"] <= 8 * len(log.segments)
+        assert "timeindex" not in files.read_bytes
 
 
 def test_a_read_costs_the_same_in_a_large_log() -> None:

@@ -55,6 +55,10 @@ def play_with(name, seed):
         ("removed_voter", " remove-voter "),
         ("old_subscription", " subscribe "),
         ("missing_log", " lose-log "),
+        ("unnoticed_gap", " lose-old-segment "),
+        ("both_give_up", " compete "),
+        ("cleared_eligible", " stop-all "),
+        ("unchecked_indexes", " lose-indexes "),
         ("forgotten_marker", " kill-committing "),
         ("epoch_not_raised", "-clerk "),
         ("lost_index_entry", " kill @transactions "),
@@ -62,7 +66,7 @@ def play_with(name, seed):
 )
 def test_the_search_finds(name, step):
     """To save time, this skips the seeds that lack the step that the bug needs."""
-    is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions"))
+    is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
     first = TRANSACTION_SEED if is_for_clerks else 0
     seeds = [
         seed

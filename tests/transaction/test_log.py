@@ -97,7 +97,7 @@ def test_compaction_removes_aborted_records_and_their_index(tmp_path):
         broker.pass_time(10)
         assert writer.produce(value, now=broker.now, key=b"k") == "NONE"
         assert is_commit is None or writer.end(is_commit) == "NONE"
-    assert [path.stat().st_size for path in sorted(tmp_path.glob("t-0/*.txnindex"))] == [0, 34]
+    assert [path.stat().st_size for path in sorted(tmp_path.glob("t-0/*.txnindex"))] == [34]
     wait_until(lambda: broker.pass_time(100) or not list(tmp_path.glob("t-0/*.txnindex")))
     assert b"aborted" not in b"".join(path.read_bytes() for path in tmp_path.glob("t-0/*.log"))
     assert writer.read() == [b"kept"]

@@ -1,0 +1,153 @@
+"""A replica that has lost a segment says so, copies it again, and harms no other replica."""
+
+import pytest
+
+import minikafka as mk
+
+TP = ("t", 0)
+COUNT = 40
+
+
+class Cluster:
+    """Three replicas of a log with several segments. If it is compacted, it has gaps."""
+
+    def __init__(self, brokers=3, min_isr=2, policy="delete", **configs):
+        self.sim = sim = mk.Simulator(1)
+        configs |= {"log_retention_check_interval_ms": 500, "log_cleaner_backoff_ms": 500}
+        self.hosts = sim.cluster(brokers, 1, min_insync_replicas=min_isr, **configs)[:brokers]
+        self.admin = sim.admin()
+        topic = {"internal.segment.bytes": 700, "cleanup.policy": policy}
+        replicas = [list(range(1, brokers + 1))]
+        self.admin.create_topics([mk.NewTopic("t", configs=topic, replicas=replicas)])
+        with sim.producer(acks="all") as producer:
+            for number in range(COUNT):
+                key = b"%d" % number if number % 3 or number > 21 else b"again"
+                producer.send("t", b"%d" % number, key=key).result()
+        sim.run(3_000)
+        self.values = self.read()
+
+    def read(self):
+        with self.sim.consumer(auto_offset_reset="earliest") as consumer:
+            consumer.assign([TP])
+            return [record.value for _ in range(20) for record in consumer.poll(300)]
+
+    def lead(self, broker):
+        self.admin.reassign_partitions({TP: [broker, *({1, 2, 3} - {broker})]})
+        self.admin.elect_leaders([TP])
+        self.sim.run(2_000)
+        assert self.partition().leader == broker
+
+    def partition(self):
+        return self.admin.describe_topics(["t"])["t"].partitions[0]
+
+    def check_every_replica(self):
+        self.sim.run(5_000)
+        for broker in 1, 2, 3:
+            self.lead(broker)
+            assert self.read() == self.values
+
+    def reports(self):
+        return [each for each in self.sim.trace if each.kind == "records_missing"]
+
+
+def segments(host):
+    return [f"t-0/{name}" for name in host.files.list("t-0") if name.endswith(".log")]
+
+
+def lose(host, which, how="log file"):
+    path = segments(host)[which]
+    if how == "its end":
+        host.files.replace(path, host.files.read(path)[:100])
+        return
+    for name in host.files.list("t-0"):
+        if f"t-0/{name}".startswith(path if how == "log file" else path.removesuffix("log")):
+            host.files.remove(f"t-0/{name}")
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.parametrize(
+    ("stop", "which", "how"),
+    [
+        ("close", 0, "log file"),
+        ("close", 1, "all files"),
+        ("close", 1, "its end"),
+        ("close", -1, "all files"),
+        ("kill", 0, "all files"),
+        ("kill", 2, "log file"),
+    ],
+)
+def test_the_replica_copies_the_segment_again(policy, stop, which, how):
+    cluster = Cluster(policy=policy)
+    host = cluster.hosts[1]
+    getattr(host, stop)()
+    lose(host, which, how)
+    host.restart()
+    cluster.check_every_replica()
+    assert [(each.node, each.what["topic"]) for each in cluster.reports()] == [("broker-2", "t")]
+
+
+@pytest.mark.parametrize("min_isr", [1, 2])
+@pytest.mark.parametrize("which", [0, 2])
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+def test_the_last_leader_hands_over_to_a_replica_that_has_the_segment(min_isr, which, policy):
+    cluster = Cluster(min_isr=min_isr, policy=policy)
+    sim, (first, *others) = cluster.sim, cluster.hosts
+    for host in others:
+        host.close()
+    if min_isr == 1:  # only the damaged replica has this record
+        with sim.producer() as producer:
+            producer.send("t", b"last", key=b"last").result()
+        cluster.values.append(b"last")
+    first.close()
+    lose(first, which)
+    first.restart()
+    sim.run(5_000)
+    alone = cluster.read()
+    assert alone == cluster.values[: len(alone)] != cluster.values, "no reader skips the gap"
+    for host in others:
+        host.restart()
+    sim.run(5_000)
+    assert cluster.partition().leader != 1
+    cluster.check_every_replica()
+
+
+@pytest.mark.parametrize("which", [0, 2])
+def test_a_sole_replica_reports_the_loss_once_and_serves_the_rest(which):
+    cluster = Cluster(brokers=1, min_isr=1)
+    (host,) = cluster.hosts
+    host.close()
+    first, end = (int(path[4:24]) for path in segments(host)[which : which + 2])
+    lose(host, which)
+    for _ in range(2):
+        host.restart()
+        assert cluster.read() == cluster.values[:first] + cluster.values[end:]
+        host.close()
+    assert [(each.what["first"], each.what["last"]) for each in cluster.reports()] == [
+        (first, end - 1)
+    ]
+
+
+@pytest.mark.parametrize("stop", ["close", "kill", "crash"])
+def test_retention_and_compaction_are_no_loss(stop):
+    cluster = Cluster(policy="compact,delete")
+    host = cluster.hosts[1]
+    cluster.admin.delete_records({TP: 15})
+    cluster.sim.run(1_000)
+    assert int(segments(host)[0][4:24]) > 0
+    getattr(host, stop)()
+    host.restart()
+    cluster.sim.run(3_000)
+    assert not [each for each in cluster.reports() if "segment" in each.what["reason"]]
+
+
+def test_a_node_refuses_a_metadata_log_with_a_gap():
+    sim = mk.Simulator(1)
+    broker = sim.broker()
+    for name in "ab":
+        sim.admin().create_topics([mk.NewTopic(name)])
+        broker.node.quorum.log.log.roll(sim.now // 1000)
+    broker.close()
+    names = [name for name in broker.files.list("__cluster_metadata-0") if name.endswith(".log")]
+    broker.files.remove(f"__cluster_metadata-0/{names[1]}")
+    with pytest.raises(OSError, match=r"a segment before offset \d+ is missing"):
+        broker.restart()
