@@ -226,6 +226,9 @@ OTHER_CLIENTS_NAMES = {
 }
 """For these names of librdkafka and kafka-python, the most similar name would be a wrong hint."""
 
+SYNONYMS = {"sasl.mechanisms": "sasl.mechanism"}
+"""librdkafka's other spellings, which the sample files of hosted clusters use."""
+
 SECRET_ENDINGS = ("password", "passphrase", "secret", "jaas.config", "keystore.key", "key.pem")
 
 
@@ -296,6 +299,10 @@ class ConfigTable:
         self.kind = kind
         self.keys: dict[str, ConfigKey] = {key.name: key for key in keys}
         self._by_snake = {key.snake: key for key in self.keys.values()}
+        for synonym, name in SYNONYMS.items():
+            if name in self.keys:
+                spellings = synonym, synonym.replace(".", "_")
+                self._by_snake |= dict.fromkeys(spellings, self.keys[name])
 
     def __iter__(self) -> Iterator[ConfigKey]:
         return iter(self.keys.values())

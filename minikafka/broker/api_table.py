@@ -28,6 +28,7 @@ from minikafka.broker.needs import (
     GROUP,
     TOPIC,
     TRANSACTION,
+    USER,
     Need,
     cluster,
     each,
@@ -56,6 +57,7 @@ class Api(NamedTuple):
 
 
 RAFT = "Raft.handle"
+TOKENS = "k38_delegation_tokens"
 SAME = "same"
 """A controller treats the request as a broker does: it waits for the metadata, and may forward the
 request. All other handlers of a controller run at once, because the quorum cannot start without
@@ -125,6 +127,10 @@ APIS = {
             needs=ANYBODY),
     37: Api("CreatePartitions", (0, 3), "k37_create_partitions", SAME, FORWARDED,
             needs=[each("ALTER", TOPIC, "topics")]),
+    38: Api("CreateDelegationToken", (1, 3), TOKENS, TOKENS, needs=[inside("CREATE_TOKENS", USER)]),
+    39: Api("RenewDelegationToken", (1, 2), TOKENS, TOKENS, needs=ANYBODY),
+    40: Api("ExpireDelegationToken", (1, 2), TOKENS, TOKENS, needs=ANYBODY),
+    41: Api("DescribeDelegationToken", (1, 3), TOKENS, TOKENS, needs=ANYBODY),
     42: Api("DeleteGroups", (0, 2), "k42_delete_groups",
             needs=[each("DELETE", GROUP, "groups_names")]),
     43: Api("ElectLeaders", (0, 2), "Controller.elect_leaders", SAME, FORWARDED, needs=ADMINS),

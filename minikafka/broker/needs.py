@@ -15,7 +15,7 @@ from typing import Literal, NamedTuple
 from minikafka.security.acls import Operation, ResourceType
 
 TOPIC, GROUP, CLUSTER = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.CLUSTER
-TRANSACTION = ResourceType.TRANSACTIONAL_ID
+TRANSACTION, USER = ResourceType.TRANSACTIONAL_ID, ResourceType.USER
 CONFIGURED = ResourceType.ANY
 """Each entry of the list says whether it is a topic, a group or a broker."""
 

@@ -86,7 +86,7 @@ def broker(
     """
     gc.disable()  # scanning modules frees nothing and takes a tenth of the startup time
     from minikafka.broker.settings.config import BrokerConfig
-    from minikafka.broker.settings.file import likely_mistakes, read_file
+    from minikafka.broker.settings.file import likely_mistakes, open_listeners, read_file
     from minikafka.broker.settings.listeners import PROTOCOL_MAP, check_unsecured
     from minikafka.launch.serve import run_broker
     from minikafka.loggers import Level, Loggers
@@ -135,6 +135,9 @@ def broker(
     config = BrokerConfig.of(given).replace(
         without_effect={name: written[name] for name in without_effect if name in written}
     )
+    listeners = written.get("listeners") if listen is None or is_in_cluster else None
+    for mistake in open_listeners(written | {"listeners": listeners or given["listeners"]}):
+        warn(mistake)
     if "log.dirs" not in given and file is None:  # with a file, Kafka's default applies
         raise click.UsageError("specify a directory for the broker's files: --data DIR")
     (data,) = config.log_dirs

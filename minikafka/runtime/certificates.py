@@ -2,6 +2,10 @@
 
 A file may have any line ends, a byte-order mark, and text between its blocks. PEM text in a config
 may have lost its line breaks. Every problem is a ConfigError that names the config.
+
+Differs: with `ssl.client.auth=requested`, a client whose certificate the broker does not trust is
+refused. Kafka names the authorities that it trusts, so a Java client keeps such a certificate back
+and is admitted as User:ANONYMOUS. Python's `ssl` cannot name them. Remove that client's keystore.
 """
 
 from __future__ import annotations

@@ -94,7 +94,8 @@ class TlsConnection(Connection):
             self._tls.do_handshake()
             self.is_established = True
             if self._tls.server_side and (certificate := self._tls.getpeercert()):
-                self.channel.subject = subject_text(certificate["subject"])  # type: ignore[arg-type]
+                der = self._tls.getpeercert(binary_form=True) or b""
+                self.channel.subject = subject_text(certificate["subject"], der)  # type: ignore[arg-type]
 
     def _decrypt_frames(self, scratch: memoryview) -> list[bytearray]:
         """Decrypt what has arrived. A large frame is decrypted straight into its own buffer."""

@@ -13,7 +13,8 @@ addresses, so `::1` and `0:0:0:0:0:0:0:1` are the same host.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache
+from functools import cached_property, lru_cache
+from itertools import compress
 from typing import Any
 
 from minikafka.metadata.image import MetadataImage
@@ -108,7 +109,37 @@ def acls_of(image: MetadataImage) -> list[AccessControlEntryRecord]:
     return [each for each in image.security.values() if type(each) is AccessControlEntryRecord]
 
 
-def matching(image: MetadataImage, wanted: Any) -> list[AccessControlEntryRecord]:
+class AclIndex:
+    """Narrows the ACLs down for each of many filters, so that none has to look at all of them."""
+
+    def __init__(self, image: MetadataImage) -> None:
+        self.acls = acls_of(image)
+        self._groups: dict[tuple[bool, ...], dict[tuple[object, ...], list[Any]]] = {}
+
+    def candidates(self, wanted: Any) -> list[AccessControlEntryRecord]:
+        """The ACLs with the filter's principal and host, and with a name that it may select."""
+        name = wanted.resource_name_filter
+        names = [name]
+        if name is not None and wanted.pattern_type_filter == PatternType.MATCH:
+            names = [*dict.fromkeys(["*", *(name[:length] for length in self._lengths)])]
+        rest = wanted.principal_filter, wanted.host_filter
+        given = tuple(each is not None for each in (name, *rest))
+        if given not in self._groups:
+            groups = self._groups[given] = {}
+            for acl in self.acls:
+                terms = acl.resource_name, acl.principal, acl.host
+                groups.setdefault(tuple(compress(terms, given)), []).append(acl)
+        keys = (tuple(compress((each, *rest), given)) for each in names)
+        return [acl for key in keys for acl in self._groups[given].get(key, ())]
+
+    @cached_property
+    def _lengths(self) -> list[int]:
+        return sorted({len(acl.resource_name) for acl in self.acls})
+
+
+def matching(
+    image: MetadataImage, wanted: Any, index: AclIndex | None = None
+) -> list[AccessControlEntryRecord]:
     """The ACLs that a filter of DescribeAcls or DeleteAcls selects. Raises KafkaError."""
     pattern, name = wanted.pattern_type_filter, wanted.resource_name_filter
     terms = wanted.resource_type_filter, pattern, wanted.operation, wanted.permission_type
@@ -125,7 +156,7 @@ def matching(image: MetadataImage, wanted: Any) -> list[AccessControlEntryRecord
 
     return [
         acl
-        for acl in acls_of(image)
+        for acl in (acls_of(image) if index is None else index.candidates(wanted))
         if wanted.resource_type_filter in (ResourceType.ANY, acl.resource_type)
         and pattern in (PatternType.ANY, PatternType.MATCH, acl.pattern_type)
         and has_name(acl)

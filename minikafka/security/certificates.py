@@ -11,7 +11,8 @@ Differs: the patterns are Python's regular expressions, and only the first match
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import repeat
 from typing import NamedTuple
 
 from minikafka.config import ConfigError
@@ -23,8 +24,9 @@ SHORT_NAMES = {
     "localityName": "L", "stateOrProvinceName": "ST", "countryName": "C",
     "streetAddress": "STREET", "domainComponent": "DC", "userId": "UID",
 }  # fmt: skip
-NUMBERED = {"emailAddress": ("1.2.840.113549.1.9.1", 0x16), "serialNumber": ("2.5.4.5", 0x13)}
-"""RFC 2253 has no names for these. It writes their ids, and their values with an ASN.1 tag."""
+UTF8, PRINTABLE, IA5 = 0x0C, 0x13, 0x16
+TAGS = {"emailAddress": IA5, "serialNumber": PRINTABLE, "dnQualifier": PRINTABLE}
+"""The attributes whose values are not in UTF-8, with their ASN.1 tags."""
 
 
 class MappingRule(NamedTuple):
@@ -58,14 +60,50 @@ def user_of(subject: str, rules: Sequence[MappingRule]) -> str | None:
     return None
 
 
-def subject_text(subject: Sequence[Sequence[tuple[str, str]]]) -> str:
-    """Write a subject from Python's `ssl` as Java does (RFC 2253): the last part comes first."""
-    return ",".join("+".join(_attribute(*each) for each in part) for part in reversed(subject))
+def subject_text(subject: Sequence[Sequence[tuple[str, str]]], certificate: bytes = b"") -> str:
+    """Write a subject from Python's `ssl` as Java does (RFC 2253): the last part comes first.
+
+    An attribute without a short name is written as its id and its encoded value. Only the
+    `certificate`, in DER, has the exact encoding. Without it, the usual one is assumed.
+    """
+    encoded = _subject_values(certificate) if certificate else repeat(b"")
+    parts = ["+".join(_attribute(*each, next(encoded)) for each in part) for part in subject]
+    return ",".join(reversed(parts))
 
 
-def _attribute(name: str, value: str) -> str:
-    if name in NUMBERED:
-        number, tag = NUMBERED[name]
-        return f"{number}=#{tag:02x}{len(value.encode()):02x}{value.encode().hex()}"
-    escaped = re.sub(r'[,=+<>#;"\\]|^ | $', r"\\\g<0>", value)
-    return f"{SHORT_NAMES.get(name, name)}={escaped}"
+def _attribute(name: str, value: str, encoded: bytes) -> str:
+    if name in SHORT_NAMES:
+        escaped = re.sub(r'[,=+<>#;"\\]', r"\\\g<0>", value)
+        escaped = re.sub(r"^ +| +\Z", lambda spaces: "\\ " * len(spaces[0]), escaped)
+        return f"{SHORT_NAMES[name]}={escaped}"
+    import ssl  # it loads slowly, and only a listener with TLS gets here
+
+    number = name if name[0].isdecimal() else ssl._ASN1Object.fromname(name).oid
+    usual = bytes([TAGS.get(name, UTF8), len(value.encode()) & 0xFF]) + value.encode()
+    return f"{number}=#{(encoded or usual).hex()}"
+
+
+def _subject_values(certificate: bytes) -> Iterator[bytes]:
+    """The encoded value of each attribute in a certificate's subject (RFC 5280, §4.1)."""
+    fields = _elements(_elements(certificate)[0])
+    has_version = fields[0][0] == 0xA0
+    for part in _elements(fields[4 + has_version]):
+        for attribute in _elements(part):
+            yield _elements(attribute)[1]
+
+
+def _elements(sequence: bytes) -> list[bytes]:
+    """The elements of a DER sequence or set, each with its tag and its length."""
+
+    def bounds(at: int) -> tuple[int, int]:
+        length, start = sequence[at + 1], at + 2
+        if length > 0x80:  # the length is in the following bytes
+            start += length - 0x80
+            length = int.from_bytes(sequence[at + 2 : start])
+        return start, start + length
+
+    elements, (at, end) = [], bounds(0)
+    while at < end:
+        elements.append(sequence[at : bounds(at)[1]])
+        at += len(elements[-1])
+    return elements

@@ -6,8 +6,8 @@
       SASL_PLAINTEXT         no           the user whose password it knows
       SASL_SSL               yes          the user whose password it knows
 
-Differs: clients also take librdkafka's `sasl.username` and `sasl.password`. They recognise a PEM
-file by its content, so `ssl.truststore.type` and `ssl.keystore.type` may be left out.
+Differs: clients also take librdkafka's `sasl.username`, `sasl.password` and `sasl.mechanisms`. They
+recognise a PEM file by its content, so `ssl.truststore.type` and `ssl.keystore.type` are optional.
 Not done: Kerberos, OAuth, delegation tokens, Java keystores, and a choice of cipher suites.
 """
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from minikafka.admin import Admin, NewTopic
 from minikafka.admin.answers import ConfigEntry, ConfigSource, TopicDescription
-from minikafka.config import most_similar
+from minikafka.config import BLANKS, most_similar
 from minikafka.controller.topics import check_topic_name
 from minikafka.log.config import LogConfig
 from minikafka.simulator.clusters import NodeLayout
@@ -82,6 +82,9 @@ class Snapshot:
             is_valid = type(node.id) is int and node.id >= 0 and isinstance(node.rack, str | None)
             if not (is_valid and has_roles and (node.is_broker or node.is_controller)):
                 raise ValueError(f"{node} needs an id, and must be a broker or a controller")
+        # A broker trims its rack, so "a" and " a " are the same one.
+        trimmed = [replace(it, rack=it.rack and it.rack.strip(BLANKS)) for it in self.nodes]
+        object.__setattr__(self, "nodes", trimmed)
         brokers = {node.id for node in self.nodes if node.is_broker}
         if len(set(ids)) < len(ids) or not brokers or not self.controllers:
             raise ValueError("a cluster needs a broker, a controller, and an id for each node")
@@ -109,10 +112,11 @@ class Snapshot:
 
     @property
     def has_kafkas_timing(self) -> bool:
-        return str(self.configs.get(FAST_FAILOVER)).lower() != "true"
+        return str(self.configs.get(FAST_FAILOVER)).strip().lower() != "true"
 
     def setting(self, topic: str, name: str, default: str) -> str:
-        return str(self.topics[topic].configs.get(name, self.configs.get(name, default))).lower()
+        value = self.topics[topic].configs.get(name, self.configs.get(name, default))
+        return str(value).strip().lower()
 
     @classmethod
     def of(cls, source: Snapshot | Admin | Path | str, topics: Iterable[str] = ()) -> Snapshot:

@@ -57,6 +57,10 @@ class Case(NamedTuple):
         return build(m.REQUESTS[self.key], fields or {}, version, ids)
 
 
+def error_code(response):
+    return response.error_code
+
+
 def build(cls, fields, version, ids):
     """A struct from nested dicts, without the fields that this version lacks.
 
@@ -242,6 +246,15 @@ CASES = [
     Case(37, ["ALTER TOPIC t"],
          {"topics": topics(count=2, assignments=None), "validate_only": True, "timeout_ms": 9_000},
          BOTH, (ADMIN,)),
+    Case(38, [], {"max_lifetime_ms": -1}, BOTH, shows=error_code),
+    Case(38, [], {"renewers": [{"principal_type": "Group", "principal_name": "g"}]},
+         shows=error_code, label="with a bad renewer"),
+    Case(38, ["CREATE_TOKENS USER User:ann"],
+         {"owner_principal_type": "User", "owner_principal_name": "ann"}, BOTH,
+         versions=range(3, 4), shows=error_code, label="for another user"),
+    *(Case(key, [], None, BOTH, shows=error_code) for key in (39, 40)),
+    Case(41, [], shows=error_code),
+    Case(41, [], None, (CONTROLLER,), label="on a controller"),  # Kafka lists it, but fails
     Case(42, ["DELETE GROUP missing"], {"groups_names": ["missing", "g"]}, others=([MEMBER],)),
     Case(43, ADMIN, {"topic_partitions": topics(partitions=[0])}, BOTH, (["ALL TOPIC *"],)),
     Case(44, [f"ALTER_CONFIGS {each}" for each in ON_CONFIGS], CONFIGS, BOTH),

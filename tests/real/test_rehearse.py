@@ -276,3 +276,11 @@ def test_the_command_reads_a_real_broker_and_its_snapshot_works_without_it(
     [page] = tmp_path.glob("*.html")
     assert opened == [page.as_uri()]
     assert "broker 1 loses power" in page.read_text(encoding="utf-8")
+
+
+def test_spaces_around_a_rack_do_not_make_another_rack():
+    racks = ["north hall", " north hall ", "south"]
+    nodes = [NodeLayout(n, rack, is_controller=n == 2) for n, rack in enumerate(racks)]
+    snapshot = Snapshot(nodes, {"orders": TopicLayout([[0, 1]])})
+    assert failures(snapshot)["rack north hall"] == (0, 1)
+    assert rehearse(snapshot)["rack north hall"].outcomes["orders"].no_reads_ms == inf

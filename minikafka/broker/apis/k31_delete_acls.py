@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from minikafka.broker.apis.k29_describe_acls import check_enabled
 from minikafka.broker.apis.k30_create_acls import commit, terms_of
 from minikafka.node import Request
-from minikafka.security.authorizer import matching
+from minikafka.security.authorizer import AclIndex, matching
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.delete_acls import (
     DeleteAclsFilterResult,
@@ -26,10 +26,11 @@ if TYPE_CHECKING:
 def handle(broker: Broker, now: int, request: Request) -> None:
     response = DeleteAclsResponse()
     removals: dict[bytes, RemoveAccessControlEntryRecord] = {}  # two filters may match one ACL
+    index = AclIndex(broker.controller.image)
     for wanted in request.body.filters:
         try:
             check_enabled(broker)
-            acls = matching(broker.controller.image, wanted)
+            acls = matching(broker.controller.image, wanted, index)
         except KafkaError as error:
             response.filter_results.append(DeleteAclsFilterResult(error.code, error.message))
             continue

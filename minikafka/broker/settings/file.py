@@ -176,12 +176,31 @@ def _anonymous_super_users(settings: Mapping[str, str]) -> Iterator[str]:
     """A PLAINTEXT controller listener needs this super user, who may then use others too."""
     if ANONYMOUS not in map(str.strip, settings.get("super.users", "").split(";")):
         return
+    for listener in _without_login(settings):
+        if listener not in _controllers(settings):
+            yield f"super.users has {ANONYMOUS}, so anybody may do everything at {listener}"
+
+
+def _without_login(settings: Mapping[str, str]) -> Iterator[str]:
+    """The names of the listeners that admit anonymous clients."""
     for listener, protocol in _protocols(settings, "listeners").items():
         own = f"listener.name.{listener.lower()}.{CLIENT_AUTH}"
         needs_certificate = settings.get(own, settings.get(CLIENT_AUTH, "")).strip() == "required"
-        is_open = protocol == PLAINTEXT or (protocol == SSL and not needs_certificate)
-        if is_open and listener not in _controllers(settings):
-            yield f"super.users has {ANONYMOUS}, so anybody may do everything at {listener}"
+        if protocol == PLAINTEXT or (protocol == SSL and not needs_certificate):
+            yield listener
+
+
+def open_listeners(settings: Mapping[str, str]) -> Iterator[str]:
+    """Warnings about the listeners that give other machines full access without a login."""
+    anonymous = [] if settings.get("authorizer.class.name") else [*_without_login(settings)]
+    for listener in elements(settings["listeners"]):
+        name, _, address = listener.partition("://")
+        is_loopback = re.fullmatch(r"(127\.[\d.]+|\[::1\]|localhost):\d+", address.lower())
+        if name.upper() in anonymous and not is_loopback:
+            yield (
+                f"anybody who can reach {listener} may read and delete everything; "
+                "listen on 127.0.0.1, or require logins (docs/security.md)"
+            )
 
 
 def _is_foreign(name: str, value: str, known: Set[str]) -> bool:

@@ -1,4 +1,4 @@
-"""A cluster's first SCRAM users, who have to exist before anybody can log in to create users.
+"""A cluster's first feature levels, and the SCRAM users that exist before anybody can log in.
 
 storage format --add-scram 'SCRAM-SHA-256=[name=admin,password=secret]'
     ─► bootstrap.checkpoint ─► the first controller copies them to the metadata log (KIP-900)
@@ -59,7 +59,7 @@ def parse_credential(text: str, salt: bytes) -> UserScramCredentialRecord:
 
 
 def write_credentials(files: Files, credentials: Sequence[Any], now: int) -> None:
-    """Write the file as a snapshot. Apache Kafka also expects the feature levels in it."""
+    """Write the file as a snapshot. Its feature levels are for Apache Kafka and its tools."""
     features = [each for each in bootstrap_records() if type(each) is FeatureLevelRecord]
     records = BatchBuilder()
     for record in (*features, *credentials):
@@ -70,12 +70,14 @@ def write_credentials(files: Files, credentials: Sequence[Any], now: int) -> Non
     file.append(records.build(1, 0))
     file.append(control_batch([SnapshotFooterRecord()], now).build(1 + records.count, 0))
     file.flush()
+    file.close()
 
 
 def read_credentials(files: Files) -> list[Any]:
     """Raises OSError if the file is damaged."""
     file = files.open(BOOTSTRAP)
     data, found, end = file.read(0, file.size_bytes), [], 0
+    file.close()
     with suppress(CorruptBatch):
         for at, header in batches(data):
             check_crc(data, at, header)

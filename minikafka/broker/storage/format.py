@@ -5,6 +5,7 @@
       minikafka storage format --no-initial-controllers …       one that joins later, or a broker
 
       meta.properties                                           cluster.id, node.id, directory.id
+      bootstrap.checkpoint                                      feature levels and the first users
       __cluster_metadata-0/…0000-0000000000.checkpoint          a snapshot that has only the voters
 
 A voter is identified by its node id and its directory id, so each initial controller must know the
@@ -78,8 +79,7 @@ def format_directory(
         snapshot.append(control_batch([SnapshotFooterRecord()], now).build(first.count, 0))
         snapshot.file.flush()
         snapshot.publish()
-    if credentials:
-        write_credentials(files, credentials, now)
+    write_credentials(files, credentials, now)
     write_identity(files, identity)  # last, because it marks the directory as complete
 
 
