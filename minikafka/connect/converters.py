@@ -150,6 +150,8 @@ class JsonConverter:
 
     def from_bytes(self, data: bytes | None) -> tuple[Any, Schema | None]:
         if not data:
+            if data is not None and self.config.schemas_enable:
+                self._note("JsonConverter reads an empty key or value as null, even with schemas")
             return None, None
         try:
             text = data.decode().removeprefix("\ufeff")
@@ -480,6 +482,8 @@ TIMES: dict[str | None, tuple[Function, Function]] = {
 }
 """For each logical type: a function that writes it, and one that reads it."""
 TIMES[names.DEBEZIUM_DATE] = TIMES[names.DATE]
+TIMES[names.DEBEZIUM_TIME] = TIMES[names.TIME]
+TIMES[names.DEBEZIUM_TIMESTAMP] = TIMES[names.TIMESTAMP]
 
 CONVERTERS: dict[str, Callable[[Mapping[str, str]], Converter]] = {
     "org.apache.kafka.connect.json.JsonConverter": JsonConverter,

@@ -224,7 +224,8 @@ class Setup:
     def _value(self, name: str, text: str) -> str:
         """Other connectors accept a choice in any case, such as `insert.mode=UPSERT`."""
         if re.search(r"\$\{(file|env|dir|directory):", text):
-            self.errors[name] = f"{name} refers to a config provider; write the value itself"
+            reason = f"{name} refers to a config provider; write the value itself"
+            self.errors[name] = f"{reason}; {USE_THE_ORIGINAL}"
         allowed = self.table[name].allowed if name in self.table else None
         return text.lower() if isinstance(allowed, OneOf) and allowed.allows(text.lower()) else text
 

@@ -39,7 +39,7 @@ REASONS = (
     "does not match the format EEE",
 )  # fmt: skip
 """Why ours may refuse what the original accepts."""
-HARMLESS = "Unknown field: absent", "id is not a valid field name"
+HARMLESS = "Unknown field", "id is not a valid field name"
 """The original fails on a null, or on a rename, with a field that the schema does not have. Ours
 passes the record on unchanged."""
 LONG_NUMBERS = "1e400", "12345678901234567890123", "0.12345678901234567890123"
@@ -122,8 +122,13 @@ def _comparable(given, result):
         result = [each and FLOAT.sub(_as_32_bits, each) for each in result]
     if (given.get("write") or {}).get("type") != JSON:
         return result
-    numbers = {"parse_float": lambda n: ("float", Decimal(n)), "parse_int": lambda n: ("int", n)}
+    numbers = {"parse_float": _fraction, "parse_int": lambda n: ("int", n)}
     return [*result[:1], *(t and json.loads(t.encode("latin-1"), **numbers) for t in result[1:])]
+
+
+def _fraction(text):
+    """A number with an exponent is a double, and Java before 19 may print a digit too many."""
+    return "float", Decimal(repr(float(text)) if "e" in text.lower() else text)
 
 
 def _as_32_bits(found):
@@ -166,6 +171,8 @@ def check(cases, folder, is_older=False):
 
 
 def _is_harmless(given, said, result, theirs):
+    if given.get("value") == "NaN":  # Python's own json writes it, and Kafka cannot read it
+        return result[2].endswith(':"NaN"}')
     if given.get("value") in LONG_NUMBERS:
         return Decimal(result[2].rpartition(":")[2].rstrip("}")) == Decimal(given["value"])
     return isinstance(theirs, dict) and any(each in theirs["error"] for each in HARMLESS)

@@ -87,6 +87,7 @@ def with_transform(kind, **more):
         CAPTURE | {"connector.class": "io.debezium.connector.mysql.MySqlConnector"},
         JDBC | {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector"},
         JDBC | {"primary.key.mode": "record_key"},
+        JDBC | {"connection.password": "${env:PASSWORD}"},
         JDBC | {"date.timezone": "UTC"},
     ],
 )
