@@ -70,6 +70,23 @@ def column(declared: str, zone: tzinfo = UTC, decimals: str = "precise") -> Colu
     return STRING, lambda raw: raw + ""
 
 
+def captured_column(declared: str, decimals: str, times: str | None) -> Column:
+    """A column for change data capture. `times` is Debezium's time.precision.mode."""
+    schema, parse = column(declared, decimals=decimals)
+    if declared == "float4":
+        return Schema("float"), parse
+    digits = re.search(r"\((\d)\)", declared)
+    is_short = digits and int(digits[1]) <= 3
+    kind, name = schema.type, schema.name
+    if times and name == names.DATE:
+        name = names.DATE if times == "connect" else names.DEBEZIUM_DATE
+    elif name == names.MICRO_TIME and (times == "connect" or (times == "adaptive" and is_short)):
+        kind, name = "int32", names.TIME if times == "connect" else names.DEBEZIUM_TIME
+    elif name == names.MICRO_TIMESTAMP and (times == "connect" or (times and is_short)):
+        name = names.TIMESTAMP if times == "connect" else names.DEBEZIUM_TIMESTAMP
+    return schema._replace(type=kind, name=name), parse
+
+
 def _decimal(sizes: list[int], mode: str) -> Column:
     precision, scale = [*sizes, 0, 0][:2]
     if mode == "string":

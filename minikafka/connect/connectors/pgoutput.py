@@ -7,6 +7,10 @@ positions of their rows can go backwards, so only a commit's position can serve 
 
 Differs: A TRUNCATE is sent, with `op` "t". Debezium skips it by default.
 Differs: A delete's `before` has null for an unknown column, where Debezium can have 0.
+Differs: The envelope and `source` have fewer fields. `ts_ms` and `lsn` are those of the commit, and
+`snapshot` is "true" or "false". Schemas have no defaults, and all their fields are optional.
+Differs: A key's fields have the table's order. With REPLICA IDENTITY USING INDEX, that index is the
+key. A unique index is no key otherwise.
 Differs: A large value that an update did not touch is read from the table. Only if the row is gone
 by then does the record have Debezium's placeholder.
 """
@@ -20,7 +24,7 @@ from typing import Any
 
 from minikafka.connect.connector import Record
 from minikafka.connect.connectors.columns import INT64, Column, Shape, topic_of
-from minikafka.connect.converters import STRING
+from minikafka.connect.converters import STRING, json_text
 from minikafka.connect.schema import Schema
 from minikafka.connect.transforms import UNAVAILABLE
 
@@ -67,6 +71,10 @@ class Table:
         self.found: Any = None
         """The table in the catalog, if it still exists."""
 
+    def _header(self, name: str, row: Row) -> list[tuple[str, bytes]]:
+        key = self._key.read(row[each] for each in self.keys)[0]
+        return [(f"__debezium.{name}", json_text(key).encode())]
+
     def record(self, op: str, before: Row | None, after: Row | None, source: Row) -> Record:
         absent = None, self._row.schema()
         old, old_schema = self._row.read(before.values()) if before else absent
@@ -100,11 +108,16 @@ class Table:
                 after |= look_up(self, after, names, source["txId"])
         is_moved = before and after and any(before[each] != after[each] for each in self.keys)
         if before and (is_moved or not after):
-            yield self.record("d", before, None, source)
+            headers = self._header("newkey", after) if after else []
+            yield self.record("d", before, None, source)._replace(headers=headers)
             # Under a deferrable key, another row may have the key that was just deleted.
             is_shared = self.found and self.found.is_deferrable
             if other := is_shared and look_up(self, before, self.columns, source["txId"]):
                 yield self.record("c", None, other, source)
-        if after:
-            is_new = is_moved or message.getbuffer()[0] == ord("I")
-            yield self.record("c" if is_new else "u", None if is_new else before, after, source)
+        if before and after and is_moved:
+            headers = self._header("oldkey", before)
+            yield self.record("c", None, after, source)._replace(headers=headers)
+        elif after:
+            yield self.record(
+                "c" if message.getbuffer()[0] == ord("I") else "u", before, after, source
+            )

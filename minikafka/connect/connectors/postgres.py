@@ -16,6 +16,8 @@ Differs: Only the chosen tables are published, and never one without a replica i
 PostgreSQL would then refuse the application's updates. Debezium publishes all tables by default.
 Differs: UUIDs, JSON, arrays, intervals and other such types are sent as PostgreSQL's text.
 Differs: A new table is copied. Debezium sends only its changes.
+Differs: All times have microseconds, unless `time.precision.mode` is set.
+Differs: Records lack the `__debezium.context.*` headers.
 """
 
 from __future__ import annotations
@@ -35,18 +37,23 @@ from psycopg.sql import SQL, Identifier, Literal
 
 from minikafka.config import ConfigError
 from minikafka.connect.connector import Context, Record, RetriableError
-from minikafka.connect.connectors.columns import as_text, column
+from minikafka.connect.connectors.columns import as_text, captured_column
 from minikafka.connect.connectors.database_configs import SESSION
 from minikafka.connect.connectors.pgoutput import YEAR_2000_MS, Message, Row, Table
 from minikafka.connect.connectors.postgres_catalog import Catalog, Relation, lost
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
-from minikafka.connect.connectors.postgres_drift import Drift, Note, filters, note_of
+from minikafka.connect.connectors.postgres_drift import Drift, Note, filters, limits, note_of
 from minikafka.connect.connectors.postgres_stream import Stream
 
 log = logging.getLogger("minikafka.connect")
 
 FAR_BYTES = 1 << 20
 """So much of the log is too much to read again at each poll."""
+
+DIFFERENCES = (
+    "unlike Debezium's, its records have a shorter envelope, optional fields without defaults and "
+    "no context headers, and TRUNCATE is sent unless skipped.operations has t"
+)
 
 OPTIONS = (
     "statement_timeout=0", "idle_in_transaction_session_timeout=0", "synchronous_commit=local",
@@ -136,8 +143,8 @@ class Capture:
 
     def _slot(self) -> tuple[int, int]:
         """The slot's position, and where decoding must restart for it."""
-        position, restart = self.control.execute(SLOT, (self.slot,)).fetchone() or (None, None)
-        if restart is None or position > (self.offset["lsn"] or position):
+        position, restart = self.control.execute(SLOT, (self.slot,)).fetchone() or (0, 0)
+        if not restart or position > (self.offset["lsn"] or position):
             raise ConfigError(
                 f"the replication slot {self.slot} was dropped or moved, or has lost its log, so "
                 "changes are missing; empty the targets, drop the slot and delete the connector's "
@@ -170,6 +177,7 @@ class Capture:
     def _start(self) -> Iterator[Record]:
         if not self._one("SELECT pg_try_advisory_lock(hashtext('slot'), hashtext(%s))", self.slot):
             raise RetriableError(f"another task is using the replication slot {self.slot}")
+        log.info("connector %s: %s", self.context.name, DIFFERENCES)
         labels = {
             kind: [each for each in self.offset.get(kind, ()) if self._is_wanted(each)]
             for kind in ("copied", "begun")
@@ -234,23 +242,12 @@ class Capture:
         """The new notes of the tables that need one."""
         changed, copied = {}, set(self.offset["copied"])
         for table in tables:
-            self._warn_of_limits(table)
+            for each in limits(table, self.catalog):
+                self.warn(each)
             old = self.notes.get(table.title, {})
             if (new := note_of(table, self.catalog, old)) != old or table.label not in copied:
                 changed[table.oid] = new
         return changed
-
-    def _warn_of_limits(self, table: Relation) -> None:
-        limits = {
-            "is partitioned: PostgreSQL's log does not show that a partition is truncated, "
-            "attached, detached or dropped, so the task compares the catalog": table.is_partitioned,
-            "has a deferrable key: two rows can share it within a transaction, so a row that has "
-            "the key of a deleted one is read from the table and sent again": table.is_deferrable,
-            "has generated columns, which are left out": table.generated,
-            "is in a publication without truncate": not self.catalog.publication.pubtruncate,
-        }
-        for text in (text for text, applies in limits.items() if applies):
-            self.warn(f"{table.title} {text}")
 
     def _notice_missing(self) -> Iterator[Record]:
         """A table that is gone keeps an empty note, so that a successor is noticed."""
@@ -328,8 +325,8 @@ class Capture:
                 raise RetriableError("a table was rewritten just before its copy")
 
     def _table(self, schema: str, name: str, types: dict[str, str], keys: list[str]) -> Table:
-        mode = self.config.decimal_handling_mode
-        columns = {each: column(declared, decimals=mode) for each, declared in types.items()}
+        modes = self.config.decimal_handling_mode, self.config.time_precision_mode
+        columns = {each: captured_column(declared, *modes) for each, declared in types.items()}
         return Table(self.config.topic_prefix, schema, name, columns, keys)
 
     def _rows(self, reader: Any, found: Relation, part: Relation, source: Row) -> Iterator[Record]:
@@ -362,6 +359,8 @@ class Capture:
         for message in messages:
             records: list[Record] = []
             match message.read(1):
+                case b"U" if "u" in self.config.skipped_operations:
+                    pass  # even if it changes the key
                 case b"B":
                     lsn, time_us, xid = message.take(">QqI")
                     source = self.source | {"snapshot": "false", "txId": xid, "lsn": lsn}
@@ -381,7 +380,7 @@ class Capture:
             for record in records:
                 if (op := record.value["op"]) not in self.config.skipped_operations:
                     yield record
-                    if op == "d" and record.key and self.config.tombstones_on_delete:
+                    if op == "d" and self.config.tombstones_on_delete:
                         yield record._replace(value=None, value_schema=None)
 
     def _truncate(self, oids: set[int], source: Row) -> Iterator[Record]:
@@ -412,7 +411,7 @@ class Capture:
         catalog = self.catalog
         if oid not in catalog.relations and identity == b"f":
             catalog.read()
-        found = catalog.relations.get(oid)
+        found: Relation = catalog.relations.get(oid)
         line = catalog.line(found) if found else []
         found = next((each for each in line if each.oid in catalog.tables), found)
         note = self.notes.get(found.title, {}) if found and self._is_known(found) else {}

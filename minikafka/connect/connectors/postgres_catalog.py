@@ -11,8 +11,8 @@ settings choose that partition, it counts as a table of its own, as in Debezium.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any
 
@@ -42,8 +42,9 @@ SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS t
     -- ATTACH PARTITION rewrites the entries of the columns, but not those of the system columns.
     (SELECT count(DISTINCT xmin || ' ' || cmin) = 1 FROM pg_attribute
         WHERE attrelid = c.oid AND relispartition) AS began_empty,
-    a.columns, a.filled, a.generated, a.labels,
-    coalesce(k.names, '{}') AS keys, k.constraint, k.indimmediate IS FALSE AS is_deferrable,
+    a.columns, a.filled, a.generated, a.labels, a.has_times, a.has_texts,
+    coalesce(k.names, '{}') AS keys, k.constraint, k.has_own_order OR relreplident = 'i' AS odd_key,
+    k.indimmediate IS FALSE AS is_deferrable,
     relreplident = 'f' OR relreplident <> 'n' AND k.indimmediate IS TRUE AS has_identity,
     (SELECT oid FROM pg_publication_rel WHERE prrelid = c.oid AND prpubid = %(oid)s) AS entry,
     array(SELECT d.objid FROM pg_depend d JOIN pg_depend e USING (classid, objid)
@@ -55,18 +56,24 @@ LEFT JOIN published ON (schemaname, tablename) = (nspname, relname)
 LEFT JOIN LATERAL (
     SELECT indimmediate, array(SELECT attname FROM pg_attribute WHERE attrelid = c.oid
             AND attnum = ANY(indkey[0:indnkeyatts - 1]) ORDER BY attnum) AS names,
+        EXISTS(SELECT FROM generate_series(1, indnkeyatts - 1) i
+            WHERE indkey[i] < indkey[i - 1]) AS has_own_order,
         (SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS constraint
     FROM pg_index WHERE indrelid = c.oid
         AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END) k ON true,
 LATERAL (
-    SELECT coalesce(json_object_agg(attname, ARRAY[attnum, xmin::text::bigint] ORDER BY attnum)
+    SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum)
             FILTER (WHERE attgenerated = ''), '{}') AS columns,
         coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
         array_agg(attname) FILTER (WHERE attgenerated <> '') AS generated,
+        bool_or(typcategory = 'D' AND typname NOT IN ('date', 'timestamptz')) AS has_times,
+        bool_or(typcategory NOT IN ('B', 'D', 'N', 'S') AND typname <> 'bytea'
+            OR typname IN ('money', 'oid', 'timetz')) AS has_texts,
         array(SELECT e.oid || enumlabel FROM pg_attribute, pg_type t, pg_enum e
             WHERE attrelid = c.oid AND t.oid = atttypid
             AND enumtypid IN (t.oid, typelem, typbasetype) ORDER BY 1) AS labels
-    FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) a
+    FROM pg_attribute f, pg_type t
+    WHERE attrelid = c.oid AND t.oid = atttypid AND attnum > 0 AND NOT attisdropped) a
 WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't'
     AND nspname NOT IN ('pg_catalog', 'information_schema')
 ORDER BY 2, 3"""
@@ -81,20 +88,11 @@ class Catalog:
         self.config, self.name, self.warn = config, name, warn
         self.cursor = connection.cursor(row_factory=kwargs_row(SimpleNamespace))
         self.adds = config.publication_autocreate_mode == "filtered"
-        self.wants = cache(self._wants)
+        self.wants = cache(partial(_wants, config))
         self.relations: dict[int, Relation] = {}
         self.tables: dict[int, Relation] = {}
         """The relations that the settings choose."""
         self.publication: Any = None
-
-    def _wants(self, schema: str, table: str) -> bool:
-        config, name = self.config, f"{schema}.{table}"
-        return (
-            matches(config.schema_include_list or (".*",), schema)
-            and not matches(config.schema_exclude_list, schema)
-            and matches(config.table_include_list or (".*",), name)
-            and not matches(config.table_exclude_list, name)
-        )
 
     def is_named(self, table: Relation) -> bool:
         """Whether table.include.list names the table without a wildcard."""
@@ -105,32 +103,29 @@ class Catalog:
         self.publication = found = self.cursor.execute(PUBLICATION, (self.name,)).fetchone()
         values = {"name": self.name, "oid": found.oid if found else 0}
         self.relations = {each.oid: each for each in self.cursor.execute(RELATIONS, values)}
-        children: dict[int | None, list[Relation]] = {}
         for each in self.relations.values():
-            children.setdefault(each.parent, []).append(each)
+            each.children = []
+        for each in self.relations.values():
+            if parent := self.relations.get(each.parent):
+                parent.children.append(each)
+        roots = [each for each in self.relations.values() if not each.parent]
+        self.tables = {each.oid: each for root in roots for each in self._choose(root)}
 
-        def parts(table: Relation) -> Iterator[Relation]:
-            if not table.is_partitioned:
-                yield table
-            for child in children.get(table.oid, ()):
-                yield from parts(child)
-
-        def choose(table: Relation) -> Iterator[Relation]:
-            table.parts = list(parts(table))
-            below = [each for child in children.get(table.oid, ()) for each in choose(child)]
-            is_split = found and not found.pubviaroot and any(each.terms for each in below)
-            if not self.wants(table.schema, table.name):
-                yield from below
-            elif is_split and not self.is_named(table):
-                self.warn(
-                    f"the publication {self.name} lacks publish_via_partition_root, so each "
-                    f"partition of {table.title} has a topic of its own"
-                )
-                yield from below
-            else:
-                yield table
-
-        self.tables = {each.oid: each for root in children.get(None, ()) for each in choose(root)}
+    def _choose(self, table: Relation) -> list[Relation]:
+        """The table, or those of its partitions that count as tables of their own."""
+        below = [each for child in table.children for each in self._choose(child)]
+        parts = [each for child in table.children for each in child.parts]
+        table.parts = parts if table.is_partitioned else [table]
+        if not self.wants(table.schema, table.name):
+            return below
+        is_split = any(each.terms for each in below) and not self.publication.pubviaroot
+        if is_split and not self.is_named(table):
+            self.warn(
+                f"the publication {self.name} lacks publish_via_partition_root, so each "
+                f"partition of {table.title} has a topic of its own"
+            )
+            return below
+        return [table]
 
     def line(self, relation: Relation) -> list[Relation]:
         """The relation, its parent, and so on."""
@@ -202,6 +197,16 @@ class Catalog:
     def _alter(self, verb: str, table: Relation) -> None:
         names = Identifier(self.name), SQL(verb), Identifier(table.schema, table.name)
         self.cursor.execute(SQL("ALTER PUBLICATION {} {} TABLE ONLY {}").format(*names))
+
+
+def _wants(config: PostgresConfig, schema: str, table: str) -> bool:
+    name = f"{schema}.{table}"
+    return (
+        matches(config.schema_include_list or (".*",), schema)
+        and not matches(config.schema_exclude_list, schema)
+        and matches(config.table_include_list or (".*",), name)
+        and not matches(config.table_exclude_list, name)
+    )
 
 
 def _passes_on_identity(table: Relation) -> bool:

@@ -57,8 +57,10 @@ class PostgresConfig(Config, kind="PostgresConnector"):
     decimal_handling_mode: str = string(
         "precise", "The type of decimals.", one_of("precise", "double", "string")
     )
-    time_precision_mode: str = string(
-        "adaptive", "Both keep microseconds.", one_of("adaptive", "adaptive_time_microseconds")
+    time_precision_mode: str | None = string(
+        None,
+        "The units of times, as in Debezium. By default, all have microseconds.",
+        one_of("adaptive", "adaptive_time_microseconds", "connect"),
     )
     tombstones_on_delete: bool = boolean(True, "Whether a tombstone follows each delete.")
     skipped_operations: tuple[str, ...] = list_(

@@ -71,6 +71,26 @@ def filters(table: Relation, catalog: Catalog, skipped: tuple[str, ...]) -> Iter
             yield f"{start} has a column list for {each.title}"
 
 
+def limits(table: Relation, catalog: Catalog) -> list[str]:
+    """What PostgreSQL cannot tell of this table, and how its records differ from Debezium's."""
+    unlike = "unlike in Debezium"
+    has_microseconds = table.has_times and not catalog.config.time_precision_mode
+    texts = {
+        "is partitioned: PostgreSQL's log does not show that a partition is truncated, attached, "
+        "detached or dropped, so the task compares the catalog": table.is_partitioned,
+        "has a deferrable key: two rows can share it within a transaction, so a row that has the "
+        "key of a deleted one is read from the table and sent again": table.is_deferrable,
+        "is in a publication without truncate": not catalog.publication.pubtruncate,
+        f"has generated columns, which are left out, {unlike}": table.generated,
+        f"has types that are sent as PostgreSQL's plain text, {unlike}": table.has_texts,
+        f"has times, which are all sent in microseconds, {unlike}; time.precision.mode gives "
+        "Debezium's units": has_microseconds,
+        f"has its replica identity as the key, in the table's order, {unlike}": table.odd_key,
+        "has no primary key, so its records have no key": not table.keys,
+    }
+    return [f"{table.title} {text}" for text, applies in texts.items() if applies]
+
+
 class Drift:
     """The difference between the note of a table and the catalog."""
 

@@ -43,8 +43,9 @@ TYPES: dict[Any, tuple[str, str]] = {
     **dict.fromkeys((int, float, Decimal), ("NUMERIC", "")),
     **dict.fromkeys((names.DECIMAL, names.VARIABLE_DECIMAL), ("NUMERIC", "DECIMAL TEXT")),
     **dict.fromkeys((names.DATE, names.DEBEZIUM_DATE), ("DATE", "DATE")),
-    **dict.fromkeys((names.TIME, names.MICRO_TIME), ("TIME", "TIME")),
+    **dict.fromkeys((names.TIME, names.DEBEZIUM_TIME, names.MICRO_TIME), ("TIME", "TIME")),
     **dict.fromkeys((names.TIMESTAMP, names.MICRO_TIMESTAMP), ("TIMESTAMP", "TIMESTAMP")),
+    names.DEBEZIUM_TIMESTAMP: ("TIMESTAMP", "TIMESTAMP"),
     names.ZONED_TIMESTAMP: ("TIMESTAMPTZ", "TIMESTAMPTZ"),
 }
 """A new column's type in PostgreSQL and SQLite, by its schema's name or type, or else its value.
