@@ -20,7 +20,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import minikafka as mk
-from tests.connect.databases import Sqlite, postgres_server
+from tests.connect.databases import Postgres, Sqlite, postgres_server
 from tests.connect.test_database_pipelines import SINK, SOURCE, start
 
 MODES = "incrementing", "timestamp", "timestamp+incrementing", "bulk"
@@ -31,11 +31,29 @@ VALUES = {
     "numeric(30,6)": ["0.000001", "1.234567"],
     "float8": [0.1 + 0.2, 1e300],
     "text": ["둘 '; --", "", "007", "1e3", "12345678901234567.89"],
+    "varchar(30)": ["12.50", "12345678901234567.89"],
     "timestamp": ["2024-01-02 03:04:05.678901", "1969-12-31 23:59:59"],
     "date": ["2024-02-29"],
 }
 WIDER = {"int": ["bigint", "text"], "numeric(20,2)": ["numeric(30,6)"], "date": ["timestamp"]}
+NARROWER = {
+    "numeric(30,6)": "numeric(20,1)",
+    "float8": "real",
+    "timestamp": "timestamp(0)",
+    "text": "bigint",
+    "varchar(30)": "numeric(20,2)",
+}
 CHANGED_VALUE = "would round|out of range|invalid input syntax"
+
+
+class Impatient(Postgres):
+    """Time stands still during a statement, so it must not wait for a connector's transaction."""
+
+    def __call__(self, query, *values):
+        if query.startswith(("ALTER TABLE", "DROP TABLE", "TRUNCATE")):
+            super().__call__("""SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+                WHERE application_name = 'minikafka' AND state = 'idle in transaction'""")
+        return super().__call__(query, *values)
 
 
 class Search:
@@ -43,7 +61,7 @@ class Search:
         self.sim = mk.Simulator(seed=seed, trace=False)
         self.random = random = self.sim.random_for("search")
         self.seed, self.folder, self.mode = seed, folder, random.choice(MODES)
-        self.postgres = server.database()
+        self.postgres = Impatient(server, server.database().name)
         self.postgres("DROP SCHEMA IF EXISTS other CASCADE; ALTER ROLE postgres RESET ALL")
         self.source = random.choice([self.postgres, Sqlite(folder / "a.db")])
         self.copy = random.choice([self.postgres, Sqlite(folder / "b.db")])
@@ -125,11 +143,9 @@ class Search:
 
     def narrow_the_copy(self):
         """The copy's table was made by hand, with types that are too narrow."""
-        kinds = ["numeric(20,1)", "real", "timestamp(0)", "date"]
-        narrow = dict(zip(["numeric(30,6)", "float8", "timestamp", "date"], kinds, strict=True))
-        name, kind = f"n{len(self.story)}", self.random.choice([*narrow, "text"])
+        name, kind = f"n{len(self.story)}", self.random.choice([*NARROWER])
         if self.rows(self.copy, "copy_orders"):
-            self.copy(f"ALTER TABLE copy_orders ADD COLUMN {name} {narrow.get(kind, 'numeric')}")
+            self.copy(f"ALTER TABLE copy_orders ADD COLUMN {name} {NARROWER[kind]}")
             self.source(f"ALTER TABLE orders ADD COLUMN {name} {kind}")
             self.columns[name] = kind
             self.causes.append(CHANGED_VALUE)

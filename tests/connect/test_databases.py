@@ -326,7 +326,8 @@ def test_an_unchanged_large_value_survives(identity, steps, postgres, sqlite, ca
     with capture() as reader, sink(sqlite, **UPSERT) as writer:
         for change in ("SELECT", "UPDATE t SET n = 1; UPDATE t SET id = 2; UPDATE t SET id = 3"):
             postgres(change)
-            assert writer.put([transform(each) for each in reader.poll()]) == []
+            kept = [each for each in map(transform, reader.poll()) if each is not None]
+            assert writer.put(kept) == []
         assert writer.put(rows({"id": 3, "n": 1, "big": UNAVAILABLE})) == []
     assert sqlite("SELECT * FROM copy") == postgres("SELECT * FROM t")
 

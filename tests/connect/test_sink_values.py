@@ -19,6 +19,7 @@ IN_SQLITE = [
     ("DECIMAL(20,2)", "none", "none"),
     ("INTEGER", "9223372036854775809", REFUSED),
     ("INTEGER", "007", REFUSED),
+    ("INTEGER", "1e3", REFUSED),
     ("INTEGER", "42", 42),
     ("NUMERIC", "1e999", REFUSED),
     ("NUMERIC", "1e-999", REFUSED),

@@ -134,8 +134,8 @@ def _for_sqlite(value: Any, declared: str) -> Any:
     number = Decimal(text)
     is_whole = not is_real and -(1 << 63) <= number < 1 << 63 and number == int(number)
     stored = int(number) if is_whole else float(text)
-    if isinstance(value, str) and not re.search("int|dec|num|real|floa|doub|money", declared):
-        if str(stored) != text:  # a column of type STRING or JSON turns "1e3" into 1000
+    if isinstance(value, str) and not re.search("dec|num|real|floa|doub|money", declared):
+        if str(stored) != text:  # a column of type INTEGER or STRING turns "1e3" into 1000
             raise ArithmeticError
         return text
     if number not in (stored, Decimal(str(stored))) or PADDED.match(text):
