@@ -40,7 +40,7 @@ from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.columns import as_text, captured_column
 from minikafka.connect.connectors.database_configs import SESSION
 from minikafka.connect.connectors.pgoutput import YEAR_2000_MS, Message, Row, Table
-from minikafka.connect.connectors.postgres_catalog import Catalog, Relation, lost
+from minikafka.connect.connectors.postgres_catalog import VERSION, Catalog, Relation, lost
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
 from minikafka.connect.connectors.postgres_drift import Drift, Note, filters, limits, note_of
 from minikafka.connect.connectors.postgres_stream import Stream
@@ -86,7 +86,7 @@ class Capture:
         self.source: Row = {"connector": "postgresql", "name": config.topic_prefix}
         self.source["db"] = config.database_dbname
         self.warn = cache(lambda text: log.warning("connector %s: %s", context.name, text))
-        self._compared: str | None = None  # the server's snapshot at the last comparison
+        self._compared: str | None = None  # the catalog's version at the last comparison
         self._stream: Stream | None = None
         self._pinned_by: int | None = None  # the oldest open transaction, when the slot was moved
         self._visible: int | None = None  # a transaction that `_await` has seen
@@ -156,12 +156,13 @@ class Capture:
         """Yield what has happened since the last call. The first call includes the copy."""
         if self._compared is None:
             yield from self._start()
-        if (snapshot := self._one("SELECT txid_current_snapshot()::text")) != self._compared:
+        if (version := self._one(VERSION)) != self._compared:
             try:
                 yield from self._compare(now_ms)
             except (UndefinedTable, UndefinedColumn) as error:
                 raise RetriableError(f"a table has changed while it was read: {error}") from None
-            self._compared = snapshot
+            # If an entry was added meanwhile, its removal would bring this version back.
+            self._compared = version if version == self._one(VERSION) else ""
         yield from self._follow()
 
     def _moved(self, **changes: Any) -> Record:
@@ -426,7 +427,7 @@ class Capture:
         if note.get("keys") and {*keys} != {*note["keys"]} and not line[0].is_partitioned:
             self._refuse(f"the key of {found.title} has changed")
         if "columns" in note and not {*types} <= {*note["columns"], *found.columns}:
-            yield self._noted(found.title, note | {"stale": True})
+            yield self._noted(found.title, note | {"stale": True})  # a column had another name
 
     def _await(self, xid: int) -> None:
         """A commit that waits for a synchronous standby is in the log, but not visible yet."""

@@ -25,58 +25,69 @@ from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
 Relation = Any
 """A row of RELATIONS. A chosen table also has `parts`: its partitions with rows, or else itself."""
 
+VERSION = """SELECT count(*) || ' ' || sum(xmin::text::int8) FROM (
+    SELECT xmin FROM pg_class WHERE relpersistence <> 't'
+    UNION ALL SELECT xmin FROM pg_attribute WHERE attnum > 0
+        AND attrelid NOT IN (SELECT oid FROM pg_class WHERE relpersistence = 't')
+    UNION ALL SELECT xmin FROM pg_index WHERE indisreplident
+    UNION ALL SELECT xmin FROM pg_namespace UNION ALL SELECT xmin FROM pg_inherits
+    UNION ALL SELECT xmin FROM pg_enum UNION ALL SELECT xmin FROM pg_publication
+    UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 'pg_publication'::regclass) entries"""
+"""It changes with each entry that RELATIONS reads, and is cheap enough for every poll."""
 PUBLICATION = "SELECT *, oid || ' ' || xmin AS version FROM pg_publication WHERE pubname = %s"
+TERMS = """SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
+WHERE pubname = %s"""
 RELATIONS = """
-WITH published AS MATERIALIZED (
-    SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
-    WHERE pubname = %(name)s)
 SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS title,
     c.oid || ' ' || nspname || '.' || relname AS label, relkind = 'p' AS is_partitioned,
     relpersistence = 'p' AND relkind <> 'f' AS is_logged, relreplident = 'f' AS is_full,
-    relfilenode AS file, c.xmin::text AS writer, relnatts AS width, terms,
+    relfilenode AS file, c.xmin::text AS writer, relnatts AS width, a.*,
     -- TRUNCATE forgets the statistics, and gives the next number to an index's file.
     -- VACUUM FULL and CLUSTER do neither.
-    reltuples < 0 OR EXISTS(SELECT FROM pg_class next WHERE next.reltablespace = c.reltablespace
-        AND next.relfilenode = ((c.relfilenode::bigint + 1) %% 4294967296)::oid) AS looks_truncated,
+    reltuples < 0 OR relfilenode::int8 + 1 IN (SELECT relfilenode::int8 FROM pg_class)
+        AS looks_truncated,
     inhparent AS parent, link.xmin::text AS attached,
     -- ATTACH PARTITION rewrites the entries of the columns, but not those of the system columns.
     (SELECT count(DISTINCT xmin || ' ' || cmin) = 1 FROM pg_attribute
         WHERE attrelid = c.oid AND relispartition) AS began_empty,
-    a.columns, a.filled, a.generated, a.labels, a.has_times, a.has_texts,
-    coalesce(k.names, '{}') AS keys, k.constraint, k.has_own_order OR relreplident = 'i' AS odd_key,
+    coalesce(k.names, '{}') AS keys, k.constraint, k.is_reordered OR relreplident = 'i' AS odd_key,
     k.indimmediate IS FALSE AS is_deferrable,
     relreplident = 'f' OR relreplident <> 'n' AND k.indimmediate IS TRUE AS has_identity,
     (SELECT oid FROM pg_publication_rel WHERE prrelid = c.oid AND prpubid = %(oid)s) AS entry,
-    array(SELECT d.objid FROM pg_depend d JOIN pg_depend e USING (classid, objid)
-        WHERE (e.refclassid, e.refobjid) = ('pg_publication'::regclass, %(oid)s)
-        AND (d.refclassid, d.refobjid) = ('pg_namespace'::regclass, n.oid)) AS schema_entries
-FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-LEFT JOIN pg_inherits link ON inhrelid = c.oid AND relispartition
-LEFT JOIN published ON (schemaname, tablename) = (nspname, relname)
+    n.schema_entries
+FROM pg_class c
+JOIN (SELECT oid, nspname, array(SELECT objid FROM pg_depend
+        WHERE refclassid = 'pg_namespace'::regclass AND refobjid = s.oid INTERSECT
+        SELECT objid FROM pg_depend WHERE refclassid = 'pg_publication'::regclass
+        AND refobjid = %(oid)s) AS schema_entries
+    FROM pg_namespace s WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' OFFSET 0
+) n ON n.oid = relnamespace
+LEFT JOIN LATERAL (SELECT inhparent, xmin FROM pg_inherits
+    WHERE inhrelid = c.oid AND relispartition LIMIT 1) link ON true
 LEFT JOIN LATERAL (
     SELECT indimmediate, array(SELECT attname FROM pg_attribute WHERE attrelid = c.oid
             AND attnum = ANY(indkey[0:indnkeyatts - 1]) ORDER BY attnum) AS names,
         EXISTS(SELECT FROM generate_series(1, indnkeyatts - 1) i
-            WHERE indkey[i] < indkey[i - 1]) AS has_own_order,
+            WHERE indkey[i] < indkey[i - 1]) AS is_reordered,
         (SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS constraint
     FROM pg_index WHERE indrelid = c.oid
-        AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END) k ON true,
+        AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END LIMIT 1) k ON true,
 LATERAL (
     SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum)
             FILTER (WHERE attgenerated = ''), '{}') AS columns,
         coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
-        array_agg(attname) FILTER (WHERE attgenerated <> '') AS generated,
+        bool_or(attgenerated <> '') AS generated,
         bool_or(typcategory = 'D' AND typname NOT IN ('date', 'timestamptz')) AS has_times,
         bool_or(typcategory NOT IN ('B', 'D', 'N', 'S') AND typname <> 'bytea'
             OR typname IN ('money', 'oid', 'timetz')) AS has_texts,
-        array(SELECT e.oid || enumlabel FROM pg_attribute, pg_type t, pg_enum e
-            WHERE attrelid = c.oid AND t.oid = atttypid
-            AND enumtypid IN (t.oid, typelem, typbasetype) ORDER BY 1) AS labels
-    FROM pg_attribute f, pg_type t
-    WHERE attrelid = c.oid AND t.oid = atttypid AND attnum > 0 AND NOT attisdropped) a
-WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't'
-    AND nspname NOT IN ('pg_catalog', 'information_schema')
+        coalesce(array_agg(DISTINCT label) FILTER (WHERE label IS NOT NULL), '{}') AS labels
+    FROM pg_attribute f CROSS JOIN LATERAL (SELECT * FROM pg_type WHERE oid = atttypid LIMIT 1) t
+    LEFT JOIN LATERAL (SELECT oid || enumlabel AS label FROM pg_enum
+        WHERE enumtypid IN (atttypid, typelem, typbasetype) OFFSET 0) e ON true
+    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) a
+WHERE relkind IN ('r', 'p', 'f')
 ORDER BY 2, 3"""
+"""LIMIT and OFFSET fix the order of the joins, because the catalog's statistics may be stale."""
 
 
 class Catalog:
@@ -101,10 +112,12 @@ class Catalog:
 
     def read(self) -> None:
         self.publication = found = self.cursor.execute(PUBLICATION, (self.name,)).fetchone()
-        values = {"name": self.name, "oid": found.oid if found else 0}
+        published = self.cursor.execute(TERMS, (self.name,))
+        terms = {(each.schemaname, each.tablename): each.terms for each in published}
+        values = {"oid": found.oid if found else 0}
         self.relations = {each.oid: each for each in self.cursor.execute(RELATIONS, values)}
         for each in self.relations.values():
-            each.children = []
+            each.children, each.terms = [], terms.get((each.schema, each.name))
         for each in self.relations.values():
             if parent := self.relations.get(each.parent):
                 parent.children.append(each)
