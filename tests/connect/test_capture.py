@@ -285,6 +285,15 @@ def test_a_new_table_is_captured_without_a_restart(db, copy):
     made.check()
 
 
+def test_an_open_transaction_delays_only_the_copy_of_a_new_table(db, copy):
+    made = copy("CREATE TABLE other (id int PRIMARY KEY)")
+    with db.connect(autocommit=False) as slow:
+        slow.execute("INSERT INTO other VALUES (7)")
+        db(f"{PLAIN}; INSERT INTO other VALUES (8)")
+        assert made.ops() == [("c", 8)]
+    made.check()
+
+
 def test_the_offsets_of_an_earlier_release_copy_nothing_again(db, copy):
     made = copy(PLAIN)
     partition, offset = next(each for each in made.task.offsets if "table" not in each[0])

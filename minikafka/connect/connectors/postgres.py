@@ -69,6 +69,8 @@ AWAIT_FLUSH = """SELECT pg_sleep(0.01) FROM pg_settings, generate_series(0, sett
 WHERE name = 'wal_writer_delay' AND NOT pg_is_in_recovery()
     AND pg_current_wal_flush_lsn() < (SELECT pg_current_wal_insert_lsn())"""
 """An asynchronous commit is visible at once, but takes up to three such delays to be flushed."""
+OLDEST = """SELECT backend_xid::text FROM pg_stat_activity WHERE backend_xid IS NOT NULL
+ORDER BY age(backend_xid) DESC LIMIT 1"""
 IS_VISIBLE = """SELECT txid_visible_in_snapshot(
     next + (%s::bigint - next << 32 >> 32), txid_current_snapshot())
 FROM txid_snapshot_xmax(txid_current_snapshot()) next"""
@@ -158,11 +160,11 @@ class Capture:
             yield from self._start()
         if (version := self._one(VERSION)) != self._compared:
             try:
-                yield from self._compare(now_ms)
+                is_done = yield from self._compare(now_ms)
             except (UndefinedTable, UndefinedColumn) as error:
                 raise RetriableError(f"a table has changed while it was read: {error}") from None
             # If an entry was added meanwhile, its removal would bring this version back.
-            self._compared = version if version == self._one(VERSION) else ""
+            self._compared = version if is_done and version == self._one(VERSION) else ""
         yield from self._follow()
 
     def _moved(self, **changes: Any) -> Record:
@@ -210,8 +212,8 @@ class Capture:
         if reason:
             self.warn(reason)
 
-    def _compare(self, now_ms: float) -> Iterator[Record]:
-        """Publish and copy what is new, and fail if the tables have lost what the log lacks."""
+    def _compare(self, now_ms: float) -> Generator[Record, None, bool]:
+        """Publish and copy what is new, or fail if a copy would differ. False if it must wait."""
         catalog = self.catalog
         catalog.read()
         catalog.withdraw(self._is_known)
@@ -234,10 +236,21 @@ class Capture:
             for pattern in self.config.table_include_list:
                 if not any(matches((pattern,), each.title) for each in catalog.tables.values()):
                     self.warn(f"no table matches {pattern} in table.include.list")
-        if changed:
+        tables = [catalog.tables[oid] for oid in changed]
+        plans = [(each, changed[each.oid], self._stale(each)) for each in tables]
+        if self._compared is not None and any(plan[2] for plan in plans) and self._is_held_up():
+            self.warn("a copy waits for an open transaction to end, or for a restart of the task")
+            return False
+        if plans:
             self._finish_stream()
-            plans = [(catalog.tables[oid], note) for oid, note in changed.items()]
-            yield from self._copy([(*each, self._stale(each[0])) for each in plans], now_ms)
+            yield from self._copy(plans, now_ms)
+        return True
+
+    def _is_held_up(self) -> bool:
+        """Whether a snapshot would wait for a long transaction, and delay all other changes."""
+        if oldest := self._one(OLDEST):
+            time.sleep(0.2)
+        return bool(oldest and oldest == self._one(OLDEST))
 
     def _changed(self, tables: list[Relation]) -> dict[int, Note]:
         """The new notes of the tables that need one."""

@@ -80,6 +80,9 @@ def limits(table: Relation, catalog: Catalog) -> list[str]:
         "detached or dropped, so the task compares the catalog": table.is_partitioned,
         "has a deferrable key: two rows can share it within a transaction, so a row that has the "
         "key of a deleted one is read from the table and sent again": table.is_deferrable,
+        "has no replica identity, so PostgreSQL refuses the updates that are published": not all(
+            each.has_identity for each in table.parts
+        ),
         "is in a publication without truncate": not catalog.publication.pubtruncate,
         f"has generated columns, which are left out, {unlike}": table.generated,
         f"has types that are sent as PostgreSQL's plain text, {unlike}": table.has_texts,
