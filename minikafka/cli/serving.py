@@ -79,14 +79,8 @@ def run_until_stopped(program: Program[object], server: Server) -> None:
     async def main() -> None:
         task = asyncio.create_task(run_async(program, server.configs()))
 
-        def stop() -> None:
-            task.cancel()
-            # Before Python 3.11.3, each timeout in a cancelled task cancels it again. The program
-            # could then not wait for anything while it stops, such as its last commit.
-            task.get_loop().call_soon(task.uncancel)
-
         def cancel(*_: object) -> None:
-            task.get_loop().call_soon_threadsafe(stop)
+            task.get_loop().call_soon_threadsafe(task.cancel)
 
         numbers = [each for each in STOP_SIGNALS if signal.getsignal(each) is not signal.SIG_IGN]
         handlers = {number: signal.signal(number, cancel) for number in numbers}

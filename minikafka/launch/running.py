@@ -61,9 +61,9 @@ class _Waiter:
     def release(self) -> None:
         if not self.future.done():
             with suppress(RuntimeError):  # the event loop is closed
-                self.future.get_loop().call_soon_threadsafe(self._complete)
+                self.future.get_loop().call_soon_threadsafe(self.complete)
 
-    def _complete(self) -> None:
+    def complete(self) -> None:
         if not self.future.done():
             self.future.set_result(None)
 
@@ -79,14 +79,27 @@ class _Runner(Sockets):
     async def wait(
         self, host: Driver | None, done: Callable[[], bool], timeout_ms: float | None
     ) -> bool:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(None if timeout_ms is None else timeout_ms / 1_000):
-                while True:
-                    waiter = _Waiter()
-                    if host is not None and host.check(done, waiter):
-                        return True
-                    await waiter.future
-        return host is not None and host.check(done, _Waiter())
+        # Before Python 3.11.3, `asyncio.timeout` cancels a cancelled task again. A program could
+        # then not wait for anything while it stops, such as its last commit.
+        waiter, is_expired = _Waiter(), False
+
+        def expire() -> None:
+            nonlocal is_expired
+            is_expired = True
+            waiter.complete()
+
+        loop = asyncio.get_running_loop()
+        timer = None if timeout_ms is None else loop.call_later(timeout_ms / 1_000, expire)
+        try:
+            while host is None or not host.check(done, waiter):
+                if is_expired:
+                    return False
+                await waiter.future
+                waiter = _Waiter()
+            return True
+        finally:
+            if timer is not None:
+                timer.cancel()
 
     async def blocking(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)

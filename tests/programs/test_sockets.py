@@ -126,3 +126,24 @@ def test_ctrl_c_closes_the_clients(address):
     with mk.Admin(address) as admin, mk.Consumer(address) as consumer:
         assert not admin.describe_consumer_groups(["interrupted"])["interrupted"].members
         assert list(consumer.end_offsets([("interrupted", 0)]).values()) == [1]
+
+
+def test_a_cancelled_program_can_wait_while_it_stops(address):
+    async def program(started, steps, app):
+        try:
+            started.set()
+            await app.sleep(600_000)
+        finally:
+            await app.sleep(1)
+            steps.append("stopped")
+
+    async def main():
+        started, steps = asyncio.Event(), []
+        task = asyncio.create_task(mk.run_async(partial(program, started, steps), address))
+        await started.wait()
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+        return steps
+
+    assert asyncio.run(main()) == ["stopped"]
