@@ -88,7 +88,7 @@ def test_two_tables_never_share_a_topic(postgres, read):
     fill(postgres, "eu.orders", "us.orders")
     for settings in (
         {"table_whitelist": "eu.orders,us.orders"},
-        {"table_whitelist": "orders"},
+        {"table_whitelist": "orders", "schema_pattern": "%"},
         {"schema_pattern": "%"},
     ):
         with pytest.raises(ConfigError, match=r"eu\.orders and us\.orders would share a topic"):
@@ -102,9 +102,9 @@ def test_other_schemas_are_read_only_on_request_and_the_log_says_so(postgres, re
     fill(postgres, "orders", "eu.orders", "us.users")
     assert read(postgres) == [("orders", 1)]
     assert "the tables in eu, us are not read" in caplog.text
-    assert read(postgres, table_whitelist="orders,users") == [("orders", 1), ("users", 3)]
-    with pytest.raises(RetriableError, match="the table columns does not exist"):
-        read(postgres, table_whitelist="columns")  # information_schema has such a view
+    assert read(postgres, table_whitelist="orders,us.users") == [("orders", 1), ("users", 3)]
+    with pytest.raises(RetriableError, match=r"users does not exist; did you mean us\.users"):
+        read(postgres, table_whitelist="users")
 
 
 def test_a_table_is_matched_as_the_database_does(db, read):

@@ -12,7 +12,7 @@ Differs: Times have microseconds and Debezium's types, unless `timestamp.granula
 Differs: Every field is optional, a `real` is a double, and a type that Confluent's connector leaves
 out or sends as bits is text. A decimal without a size keeps its own scale, and `best_fit` never
 rounds one.
-Differs: Without `schema.pattern` and `table.whitelist`, only the search path is read. The default
+Differs: Without `schema.pattern`, a table outside the search path needs its full name. The default
 incrementing column is the primary key, and the first reading includes negative ids and times.
 Differs: A table whose sequence has started again is read from its beginning.
 """
@@ -144,16 +144,17 @@ class Poller(Database):
         return set()
 
     def _need(self, name: str, catalog: list[Entry]) -> list[Entry]:
-        """Like `_find`, but a name without a schema prefers the wanted schemas."""
+        """Like `_find`, but a name without a schema means only the wanted schemas.
+
+        Otherwise a namesake would take a table's place while a migration renames it.
+        """
         found = sorted(self._find(name, catalog))
-        if "." not in name:
-            is_free = not self.config.schema_pattern
-            found = [it for it in found if it.is_wanted or (is_free and it.is_table)]
-        if not found:
-            names = {it.name.lower().replace("_", "."): it.name for it in catalog}
-            hint = f"; did you mean {names[near]}?" if (near := most_similar(name, names)) else ""
-            raise RetriableError(f"the table {name} does not exist{hint}")
-        return [it for it in found if it.is_wanted] or found
+        if wanted := [it for it in found if it.is_wanted or "." in name]:
+            return wanted
+        names = {it.name.lower().replace("_", "."): it.name for it in catalog if it.is_wanted}
+        near = found[0].spellings()[1] if found else names.get(most_similar(name, names) or "")
+        hint = f"; did you mean {near}?" if near else ""
+        raise RetriableError(f"the table {name} does not exist{hint}")
 
     def _read(self, name: str, place: Place, end: datetime) -> Iterator[Record]:
         topic, schema, table = place
