@@ -283,22 +283,25 @@ class Broker(Node):
         self.quorum = Raft(me, log, config, self)
         self.quorum.start(now)
 
-    def _open_partitions(self, now: int, lost_power: bool = False) -> Iterator[None]:
+    def _open_partitions(self, now: int, lost_power: bool | None = None) -> Iterator[None]:
         """Open the partitions assigned to this broker, a slice per step, so that it can serve
-        clients. The image may change between the steps.
+        clients. The image may change between the steps. A stand-alone broker does not know whether
+        it has `lost_power`.
         """
         config = stored(self.image.configs, self.static)[0].effective
         intervals = Intervals._make(getattr(config, name) for name in Intervals._fields)
         logs = LogDirectory(self.files, self.emit, intervals, now, self.rules)
-        yield from logs.load(lambda topic: config.topic(self.image.topic_configs(topic)), now)
+        yield from logs.load(
+            lambda topic: config.topic(self.image.topic_configs(topic)), now, lost_power is False
+        )
         self.layers, left_out = stored(self.image.configs, self.static)
         self.config = config = self.layers.effective
         for each in (*left_out, *left_out_of_topics(self.image.configs)):
             self.emit("config_left_out", **each._asdict())
         traced = self.trace is not None
         self.replicas = ReplicaManager(
-            logs, config, self.image, now, self.emit, traced, self.timers, self.changed, lost_power,
-            self._note_loss, self.rules,
+            logs, config, self.image, now, self.emit, traced, self.timers, self.changed,
+            bool(lost_power), self._note_loss, self.rules,
         )  # fmt: skip
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)

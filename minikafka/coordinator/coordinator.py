@@ -17,6 +17,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from minikafka.coordinator.context import C, CoordinatorContext, Emit, Reply, attempt
+from minikafka.node import MS
 from minikafka.replica.partition import Partition
 from minikafka.ruleset import OUR_RULES, RuleSet
 from minikafka.timers import Timers
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from minikafka.metadata.image import MetadataImage
 
 S = TypeVar("S", bound="ShardBase[Any, Any]")
+GAP_CHECK_MS = 500
 
 
 @lru_cache(maxsize=10_000)
@@ -58,6 +60,7 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
         self.partition_count = 0  # of the topic
         self.shards: dict[int, S] = {}
         self._loading: deque[S] = deque()
+        self._is_waiting = False  # for a log with missing records (log/gaps.py)
 
     def _create_shard(self, partition: Partition, now: int) -> S:
         raise NotImplementedError
@@ -88,16 +91,27 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
         shard.close(now, KafkaError(ErrorCode.NOT_COORDINATOR))
 
     def _load(self, now: int) -> None:
-        """Load a slice of one log in each turn, so that other requests are served in between."""
-        while self._loading:
-            shard = self._loading[0]
+        """Load a slice of one log in each turn, so that other requests are served in between.
+
+        A log with missing records would give an outdated state, so its shard waits.
+        """
+        for shard in [*self._loading]:
+            if shard.log.partition.log.missing:
+                continue
             is_empty = shard.log.log_end_offset == shard.log.partition.log.log_start_offset
             shard.load(now)
             if shard.is_loaded:
-                self._loading.popleft()
+                self._loading.remove(shard)
             if not is_empty:
                 self.timers.at(now + 1, self._load)
                 return
+        if self._loading and not self._is_waiting:
+            self._is_waiting = True
+            self.timers.at(now + GAP_CHECK_MS * MS, self._check_gaps)
+
+    def _check_gaps(self, now: int) -> None:
+        self._is_waiting = False
+        self._load(now)
 
     def advance(self, partition: Partition, now: int) -> None:
         """Complete the operations that this partition's high watermark now covers."""

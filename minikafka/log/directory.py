@@ -113,7 +113,9 @@ class LogDirectory:
             pass
         return directory
 
-    def load(self, config_of: Callable[[str], LogConfig], now: int) -> Iterator[None]:
+    def load(
+        self, config_of: Callable[[str], LogConfig], now: int, was_killed: bool = False
+    ) -> Iterator[None]:
         """Open all existing partitions, a slice per step. `config_of` gives a topic's config.
 
         `now` is in µs. A directory without a log is left unchanged, whatever its name.
@@ -146,6 +148,7 @@ class LogDirectory:
                 cleaned_to=self.cleaner.checkpointed.get(key),
                 rules=self.rules,
                 checksums=None if checksums is None else checksums.get(key, {}),
+                was_killed=was_killed,
             )
             read = log.segments if checksums is None else [] if clean else [log.active]
             work += 1 + sum(each.size_bytes for each in read) // RECOVERY_BYTES_PER_LOG

@@ -20,6 +20,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from minikafka.log.checkpoint import SEGMENT_GAPS, read_gaps, write_lines
+from minikafka.log.names import LOG_SUFFIX, STRAY_SUFFIX, aside, file_name
 from minikafka.record.errors import CorruptBatch
 
 if TYPE_CHECKING:
@@ -72,10 +73,37 @@ def find_missing(log: Log, now_ms: int) -> None:
 def give_up_missing(log: Log) -> None:
     """Go on without the missing records, because no other replica can have them."""
     first = log.missing[0]
-    _save(log, (log.gaps or {}) | {each.start: each.stop for each in log.missing})
-    log.missing = []
+    accept_gaps(log, log.missing)
     if first.start <= log.log_start_offset:
         log.advance_log_start_offset(first.stop, "records are missing")
+
+
+def accept_gaps(log: Log, gaps: list[range]) -> None:
+    """Let readers skip these missing records."""
+    _save(log, (log.gaps or {}) | {each.start: each.stop for each in gaps})
+    log.missing = [each for each in log.missing if each not in gaps]
+
+
+def last_good_offset(log: Log) -> int:
+    """Where to truncate a log with missing records. A segment that ends inside a batch goes too."""
+    segment = log.segments_from(log.complete_to)[0]
+    try:
+        return segment.load_tail()
+    except CorruptBatch:
+        return segment.base_offset
+
+
+def set_aside(log: Log, segments: list[Segment], now: int) -> None:
+    """Save the records of segments that the caller removes next. Empty files take their place."""
+    stray = aside(log.files, log.directory, now, STRAY_SUFFIX)
+    log.files.make_directory(stray)
+    for segment in reversed(segments):
+        segment.close()
+        name = file_name(segment.base_offset) + LOG_SUFFIX
+        log.files.rename(f"{log.directory}/{name}", f"{stray}/{name}")
+        log.files.open(f"{log.directory}/{name}").close()
+    reason = "the leader may lack some of these records; remove them if it has reported no loss"
+    log.emit_event("stray", directory=log.directory, renamed=stray, reason=reason)
 
 
 def _gaps(log: Log) -> dict[int, int]:

@@ -144,6 +144,7 @@ class Log:
         self.files = files
         self.unflushed_ends: list[int] = []  # offsets of `.unflushed` files: see recovery.py
         self.ends: EndOffsets | None = None  # set by `ReplicaManager` if the log is replicated
+        self.was_killed = False  # whether only the process has ended, so that no write was lost
         self.was_damaged = False  # whether recovery had to truncate it
         self.gaps: dict[int, int] | None = None  # those that may exist: see gaps.py
         self.missing: list[range] = []  # the offsets of lost segments
@@ -489,6 +490,9 @@ class Log:
             for segment in self.segments:
                 if segment.largest[0] >= timestamp:
                     found = segment.find_timestamp(timestamp, self.log_start_offset)
+                    if found is not None and found.offset >= self.complete_to:
+                        why = f"{self} has lost records before offset {found.offset}"
+                        raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, why)
                     if found is not None:
                         return found
         except RecordError as error:
@@ -584,6 +588,7 @@ class Log:
                 ErrorCode.OFFSET_OUT_OF_RANGE, f"{self.directory} ends at {self.log_end_offset}"
             )
         self.log_start_offset = offset
+        self.missing = [each for each in self.missing if each.stop > offset]
         self.epochs.truncate_from_start(offset)
         self.emit_event("log_start_offset", offset=offset, reason=reason)
         return True

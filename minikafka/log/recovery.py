@@ -16,8 +16,9 @@ A gap between two valid batches has two possible causes: compaction, or a closed
 its last batches before it was flushed. The log is truncated at a gap only if the gap is above a
 known recovery point, the topic is not compacted, and the log is not in the cleaner's checkpoint.
 In a compacted or replicated log, an empty file `<offset>.unflushed` records where a closed segment
-ends until its flush is complete, and the log is truncated if that segment is shorter. gaps.py
-judges the gaps that remain. Kafka accepts all gaps.
+ends until its flush is complete, and the log is truncated if that segment is shorter. If the
+power is known not to have failed, the later segments stay. gaps.py judges the gaps that remain.
+Kafka accepts all gaps.
 
 Other damage needs no truncation. Indexes, leader epochs and producer states are rebuilt from the
 batch headers. swap.py completes an interrupted compaction. The events `recovered`, `index_rebuilt`,
@@ -74,12 +75,14 @@ def open_log(
     cleaned_to: int | None = None,
     rules: RuleSet = OUR_RULES,
     checksums: Mapping[int, int] | None = MappingProxyType({}),
+    was_killed: bool = False,
 ) -> Log:
     """Open or create the log in `directory`. `now` is in µs.
 
     `clean` means that the log was closed cleanly, so only file sizes are checked. Otherwise
     every byte from `recovery_point` on (None: unknown) is checked, and an invalid tail is
     truncated. `checksums` are those of the transaction indexes; with None, all are rebuilt.
+    `was_killed` means that the power has not failed, so a gap is not the end of the log.
     """
     files.make_directory(directory)
     epochs, epochs_are_good = LeaderEpochs.load(files, directory, emit)
@@ -88,6 +91,7 @@ def open_log(
     log.log_start_offset = log_start_offset
     log.recovery_point = recovery_point or 0
     log.cleaned_to = cleaned_to
+    log.was_killed = was_killed
     if removals is not None:
         log.removals = removals
     _load(log, now, clean, epochs_are_good, recovery_point is not None)
@@ -208,7 +212,10 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
     point.
     """
     size_bytes = log.size_bytes
-    damage = None
+    reason = None
+    # A kill loses no write. gaps.py reports the loss, unless it would take it for compaction.
+    may_have_gaps = log.config.compact or log.cleaned_to is not None
+    keeps_later_segments = log.was_killed and (log.gaps is not None or not may_have_gaps)
     unflushed = log.segments_from(log.recovery_point)
     trusted = log.segments[: len(log.segments) - len(unflushed)]
     for segment, following in zip_longest(unflushed, unflushed[1:]):
@@ -220,7 +227,9 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
         if damage is None and is_short:
             damage = f"offset {scan.next_offset} is missing; the next segment begins at {end}"
         if damage is not None:
-            log.was_damaged = True
+            log.was_damaged, reason = True, reason or damage
+            if keeps_later_segments:
+                continue
             while log.active is not segment:
                 log.remove_segment(len(log.segments) - 1, "recovery", now)
             break
@@ -230,7 +239,7 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
             truncated_bytes=size_bytes - log.size_bytes,
             log_start_offset=max(log.log_start_offset, log.base_offsets[0]),
             offset=_load_tail(log),
-            reason=damage or "not closed cleanly; no damage found",
+            reason=reason or "not closed cleanly; no damage found",
         )
     return trusted
 

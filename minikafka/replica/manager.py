@@ -16,7 +16,8 @@ other replicas get their roles only after the broker has joined the cluster (`jo
 
 A replica with missing records (log/gaps.py) makes its broker register as after a power failure, so
 it leaves the ISR. Once it follows a leader, it truncates its log before the gap and copies the rest
-again. It leads only as a last resort, until broker/directories.py hands the partition over.
+again. It leads only as a last resort, until broker/directories.py hands the partition over. Its
+followers wait at the gap, because one that crossed it would pass for complete.
 
 One decision may create or delete thousands of logs. Roles change at once, but the directories are
 created and renamed in slices, one per turn. Until its log exists, a partition answers
@@ -36,7 +37,7 @@ from typing import TYPE_CHECKING
 
 from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition
 from minikafka.log.directory import LOGS_PER_TURN, LogDirectory
-from minikafka.log.gaps import give_up_missing
+from minikafka.log.gaps import accept_gaps, give_up_missing, last_good_offset, set_aside
 from minikafka.log.log import Log
 from minikafka.log.names import STRAY_SUFFIX
 from minikafka.metadata.image import (
@@ -51,7 +52,7 @@ from minikafka.node import MS
 from minikafka.replica.cluster import NO_EPOCH, Cluster
 from minikafka.replica.fetcher import Fetcher
 from minikafka.replica.isr_changes import IsrChanges
-from minikafka.replica.leadership import Proposal
+from minikafka.replica.leadership import Leadership, Proposal
 from minikafka.replica.partition import Partition
 from minikafka.replica.throttle import Throttle
 from minikafka.ruleset import OUR_RULES, RuleSet
@@ -288,8 +289,11 @@ class ReplicaManager:
         is_offline = image.directory(self.node_id) == LOST
         if self.node_id in (image.isr if is_offline else image.complete_replicas):
             return
-        offset = log.segments_from(log.complete_to)[0].base_offset
-        if offset < log.log_start_offset:
+        offset = last_good_offset(log)
+        starts_anew = offset < max(log.log_start_offset, log.cleaned_to or 0)  # see `truncate`
+        if len(image.complete_replicas) == 1:  # that leader may have a gap too
+            set_aside(log, log.segments_from(0 if starts_anew else log.missing[0].stop), now)
+        if starts_anew:
             log.start_anew_at(offset := log.log_start_offset, now)
         self.truncate(partition, offset, now)
         self.logs.checkpoint(now)
@@ -447,6 +451,8 @@ class ReplicaManager:
             follower.log_start_offset = start_offset
             self.changed(partition)  # DeleteRecords waits for this
         follower.broker_epoch = sender.replica_epoch
+        if partition.log.missing:
+            _maybe_accept_gap(partition.log, leadership)
         follower.is_within_lag = leadership.keeps_up(follower, log_end_offset, now, self._lag_ms)
         self._maybe_propose(
             partition, leadership.with_joined(node_id, partition.high_watermark), now
@@ -621,3 +627,10 @@ class ReplicaManager:
         name = self.logs.discard(log, now, STRAY_SUFFIX)
         if self.emit is not None:
             self.emit("stray", directory=log.directory, renamed=name, reason=reason)
+
+
+def _maybe_accept_gap(log: Log, leadership: Leadership) -> None:
+    """If all followers wait at gaps, no replica has the records of the last of these gaps."""
+    ends = [each.log_end_offset for each in leadership.followers.values()]
+    if all(any(end in gap for gap in log.missing) for end in ends):
+        accept_gaps(log, [gap for gap in log.missing if max(ends) in gap])

@@ -196,12 +196,13 @@ class Partition:
         Returns at most `max_bytes`, so the last batch may be cut off. The first is never cut: if it
         is too large, it is returned whole if `at_least_one` is set, and omitted otherwise.
 
-        A consumer gets KAFKA_STORAGE_ERROR for missing records, and retries until a replica that
-        has them leads.
+        A reader gets KAFKA_STORAGE_ERROR for missing records, and retries until a replica that has
+        them leads. With `read_committed` it gets that for all records, as markers may be missing.
         """
-        if self.log.missing and not is_follower and any(offset in it for it in self.log.missing):
-            why = f"this replica of {self} has lost offset {offset}"
-            raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, why)
+        for gap in self.log.missing:
+            if read_committed or offset in gap:
+                why = f"this replica of {self} has lost the offsets {gap[0]} to {gap[-1]}"
+                raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, why)
         end = self.readable_end(is_follower, read_committed)
         return self.log.read(offset, max_bytes, end=end, at_least_one=at_least_one)
 

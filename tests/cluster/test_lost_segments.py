@@ -26,8 +26,8 @@ class Cluster:
         sim.run(3_000)
         self.values = self.read()
 
-    def read(self):
-        with self.sim.consumer(auto_offset_reset="earliest") as consumer:
+    def read(self, **configs):
+        with self.sim.consumer(auto_offset_reset="earliest", **configs) as consumer:
             consumer.assign([TP])
             return [record.value for _ in range(20) for record in consumer.poll(300)]
 
@@ -151,3 +151,169 @@ def test_a_node_refuses_a_metadata_log_with_a_gap():
     broker.files.remove(f"__cluster_metadata-0/{names[1]}")
     with pytest.raises(OSError, match=r"a segment before offset \d+ is missing"):
         broker.restart()
+
+
+def stop_all(cluster):
+    """Broker 1 stops last, so with min.insync.replicas=1 no other is known to be complete."""
+    for host in reversed(cluster.hosts):
+        host.close()
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.parametrize(("first", "second"), [(2, 1), (2, 2), (0, 0), (1, 2)])
+def test_two_damaged_replicas_wait_for_the_intact_one(policy, first, second):
+    cluster = Cluster(min_isr=1, policy=policy)
+    stop_all(cluster)
+    for host, which in zip(cluster.hosts, (first, second), strict=False):
+        lose(host, which)
+        host.restart()
+        cluster.sim.run(5_000)
+    alone = cluster.read()
+    assert alone == cluster.values[: len(alone)], "no reader skips the gap"
+    cluster.hosts[2].restart()
+    cluster.check_every_replica()
+
+
+@pytest.mark.parametrize("which", [0, 2])
+def test_a_segment_that_all_replicas_have_lost_is_skipped(which):
+    cluster = Cluster(min_isr=1)
+    stop_all(cluster)
+    first, end = (int(path[4:24]) for path in segments(cluster.hosts[0])[which : which + 2])
+    for host in cluster.hosts:
+        lose(host, which)
+        host.restart()
+    del cluster.values[first:end]
+    cluster.check_every_replica()
+
+
+def test_a_replica_keeps_the_segment_before_its_gap():
+    cluster = Cluster(brokers=2, min_isr=1)
+    stop_all(cluster)
+    for which, host in enumerate(cluster.hosts, 1):
+        lose(host, which)
+        host.restart()
+    cluster.sim.run(10_000)
+    assert cluster.read() == cluster.values
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+def test_a_repair_never_deletes_the_last_copy_of_a_segment(policy):
+    cluster = Cluster(brokers=2, min_isr=1, policy=policy)
+    stop_all(cluster)
+    first, second = cluster.hosts
+    path = segments(second)[2]
+    last_copy = second.files.read(path)
+    for host, which in (first, 2), (second, 1):
+        lose(host, which)
+        host.restart()
+    cluster.sim.run(10_000)
+    (stray,) = [name for name in second.files.list() if name.endswith("-stray")]
+    assert second.files.read(path.replace("t-0", stray)) == last_copy
+    assert sorted(cluster.partition().in_sync_replicas) == [1, 2]
+
+
+def test_a_leader_without_an_abort_marker_shows_no_aborted_record():
+    cluster = Cluster(min_isr=1)
+    sim, first = cluster.sim, cluster.hosts[0]
+    with sim.producer(transactional_id="a") as producer, sim.producer() as plain:
+        producer.init_transactions()
+        producer.begin_transaction()
+        producer.send("t", b"aborted").result()
+        for step in range(30):
+            plain.send("t", b"plain").result()
+            if step == 15:
+                producer.abort_transaction()
+    stop_all(cluster)
+    (index,) = [name for name in first.files.list("t-0") if name.endswith(".txnindex")]
+    first.files.remove(f"t-0/{index.replace('txnindex', 'log')}")
+    first.restart()
+    sim.run(5_000)
+    assert b"aborted" not in cluster.read(isolation_level="read_committed")
+    for host in cluster.hosts[1:]:
+        host.restart()
+    sim.run(5_000)
+    assert cluster.read(isolation_level="read_committed") == cluster.values + 30 * [b"plain"]
+
+
+def test_a_coordinator_does_not_load_a_log_with_a_gap():
+    sim = mk.Simulator(1)
+    configs = {"offsets_topic_num_partitions": 1, "min_insync_replicas": 1}
+    hosts = sim.cluster(3, 1, **configs)[:3]
+    admin, offsets = sim.admin(), "__consumer_offsets"
+    admin.create_topics([mk.NewTopic("t", 1, 3)])
+    with sim.consumer(group_id="g", enable_auto_commit=False) as consumer:
+        for offset in 1, 2:
+            consumer.commit({TP: offset})
+            leader = admin.describe_topics([offsets])[offsets].partitions[0].leader
+            last = hosts[leader - 1]
+            log = last.node.replicas.partition(offsets, 0).log
+            lost = f"{log.active.path}.log"
+            log.roll(sim.now // 1000)
+    others = [host for host in hosts if host is not last]
+    for host in *others, last:
+        host.close()
+    last.files.remove(lost)
+    last.restart()
+    sim.run(5_000)
+    with pytest.raises(mk.KafkaError):
+        sim.admin().list_consumer_group_offsets("g")
+    for host in others:
+        host.restart()
+    sim.run(5_000)
+    assert sim.admin().list_consumer_group_offsets("g")[TP].offset == 2
+
+
+@pytest.mark.parametrize("how", ["all files", "its end"])
+def test_a_killed_leader_keeps_the_newest_segments_after_a_lost_one(how):
+    cluster = Cluster(min_isr=1)
+    cluster.sim.run(60_000)  # the recovery point is stored before the following records
+    with cluster.sim.producer(acks="all") as producer:
+        for value in cluster.values:
+            producer.send("t", value).result()
+    cluster.values *= 2
+    first, *others = cluster.hosts
+    for host in others:
+        host.close()
+    first.kill()
+    lose(first, -3, how)
+    first.restart()
+    cluster.sim.run(5_000)
+    for host in others:
+        host.restart()
+    cluster.check_every_replica()
+
+
+def test_a_search_by_time_does_not_skip_the_gap():
+    cluster = Cluster(min_isr=1)
+    with cluster.sim.consumer(auto_offset_reset="earliest") as consumer:
+        consumer.assign([TP])
+        records = [record for _ in range(5) for record in consumer.poll(300)]
+    stop_all(cluster)
+    first = cluster.hosts[0]
+    wanted = records[int(segments(first)[2][4:24]) + 4]
+    lose(first, 2)
+    first.restart()
+    cluster.sim.run(5_000)
+    with pytest.raises(mk.KafkaError, match="has lost"):
+        first.node.replicas.partition(*TP).log.offset_for_timestamp(wanted.timestamp_ms)
+
+
+@pytest.mark.parametrize("remedy", ["reassign", "delete records"])
+def test_an_operator_ends_the_wait_for_a_replica_that_does_not_return(remedy):
+    cluster = Cluster(min_isr=1)
+    stop_all(cluster)
+    first, end = (int(path[4:24]) for path in segments(cluster.hosts[0])[1:3])
+    for host in cluster.hosts[:2]:
+        lose(host, 1)
+        host.restart()
+    cluster.sim.run(5_000)
+    if remedy == "reassign":
+        for replicas in [1], [1, 2]:
+            cluster.admin.reassign_partitions({TP: replicas})
+            cluster.sim.run(2_000)
+    else:
+        first = 0
+        cluster.admin.delete_records({TP: end})
+    cluster.sim.run(5_000)
+    assert cluster.read() == cluster.values[:first] + cluster.values[end:]
+    assert sorted(cluster.partition().in_sync_replicas) == [1, 2]
