@@ -300,9 +300,10 @@ class ConfigTable:
         self.keys: dict[str, ConfigKey] = {key.name: key for key in keys}
         self._by_snake = {key.snake: key for key in self.keys.values()}
         for synonym, name in SYNONYMS.items():
-            if name in self.keys:
-                spellings = synonym, synonym.replace(".", "_")
-                self._by_snake |= dict.fromkeys(spellings, self.keys[name])
+            for key in self.keys.values():
+                if key.name.endswith(name):  # it may have a prefix, such as `source.cluster.`
+                    other = key.name.removesuffix(name) + synonym
+                    self._by_snake |= dict.fromkeys((other, other.replace(".", "_")), key)
 
     def __iter__(self) -> Iterator[ConfigKey]:
         return iter(self.keys.values())

@@ -19,6 +19,7 @@ import minikafka as mk
 from minikafka.broker.settings.file import open_listeners
 from minikafka.broker.storage.format import format_directory
 from minikafka.broker.storage.identity import Identity
+from minikafka.connect.connectors.mirror import MirrorConfig
 from minikafka.metadata.image import MetadataImage
 from minikafka.raft.voters import VoterSet
 from minikafka.record.batch import batches
@@ -83,6 +84,12 @@ def test_librdkafkas_spelling_of_the_mechanism_logs_in(name):
     sim.admin(**login).create_topics([mk.NewTopic("t")])
     assert sim.producer(**login).send("t", b"x").result().offset == 0
     assert sim.consumer(**login).end_offsets([("t", 0)]) == {("t", 0): 1}
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+def test_a_mirror_takes_librdkafkas_spelling_of_the_mechanism(side):
+    given = {"source.cluster.bootstrap.servers": "a:1", f"{side}.cluster.sasl.mechanisms": "PLAIN"}
+    assert MirrorConfig.of(given).client_configs(side)["sasl_mechanism"] == "PLAIN"
 
 
 @pytest.mark.parametrize(
