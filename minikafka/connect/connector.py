@@ -76,6 +76,8 @@ class Context:
         self._offsets, self._directories = offsets, directories
         self.all_offsets = all_offsets
         """Returns the partitions and current offsets of all sources in the worker's group."""
+        self.all_configs: Callable[[], list[dict[str, str]]] = list
+        """Returns the configs of all connectors in the worker's group."""
         self.rejected: list[tuple[Record, Exception]] = []
         self.has_lease: Callable[[], bool] = lambda: True
 

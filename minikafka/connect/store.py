@@ -208,6 +208,9 @@ class Store:
         entries = self.offsets.get(name, {})
         return [(json.loads(key), entries[key].value) for key in sorted(entries)]
 
+    def all_configs(self) -> list[dict[str, str]]:
+        return [self.get(f"connector-{name}") for name in self.names()]
+
     def all_offsets(self) -> list[tuple[Any, Any]]:
         return [each for name in self.names() for each in self.offsets_of(name)]
 

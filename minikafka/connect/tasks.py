@@ -116,7 +116,7 @@ class Loop:
         offsets = self.store.offsets_of(task.name)
         share = task.number, self.setup.task_count
         self.context = Context(task.name, *share, offsets, directories, self.store.all_offsets)
-        self.context.has_lease = task.has_lease
+        self.context.has_lease, self.context.all_configs = task.has_lease, self.store.all_configs
         for name in self.setup.key_files:  # a connector must not borrow any key on this machine
             self.context.path(name)
         self._admin = self.admin_like("admin")

@@ -176,11 +176,9 @@ class SqlSink(_Database, Sink):
             await self.call(self.database.write, accepted[start : start + self.config.batch_size])
 
     async def _allows(self, truncate: Record) -> bool:
-        store: Any = self.context.all_offsets.__self__  # type: ignore[attr-defined]
-        configs = [store.get(f"connector-{name}") for name in store.names()]
         own = {"connection.url": self.config.connection_url}
         own["table.name.format"] = self.config.table_name_format
-        if reason := await objection(truncate, self.app, own, configs):
+        if reason := await objection(truncate, self.app, own, self.context.all_configs()):
             self.context.reject(truncate, DataError(reason))
         return not reason
 
