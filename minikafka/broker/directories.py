@@ -24,7 +24,8 @@ from minikafka.wire.messages.assign_replicas_to_dirs import (
 )
 
 if TYPE_CHECKING:
-    from minikafka.broker.member import Member
+    from minikafka.broker.broker import Broker
+    from minikafka.broker.registration import Registration
     from minikafka.peers import Answered
 
 PAUSE_MS = 500
@@ -33,8 +34,14 @@ PAUSE_MS = 500
 class Directories:
     """`ask` sends a request to the active controller, or returns False if none is known."""
 
-    def __init__(self, member: Member, ask: Callable[[int, Any, Answered], bool]) -> None:
+    def __init__(
+        self,
+        member: Broker,
+        registration: Callable[[], Registration | None],
+        ask: Callable[[int, Any, Answered], bool],
+    ) -> None:
         self.member = member
+        self.registration = registration
         self.ask = ask
         self.is_watching = False
         """Whether a replica has had missing records, so that each change of its ISR matters."""
@@ -42,8 +49,8 @@ class Directories:
 
     def assign(self, now: int) -> None:
         """Report the replicas whose directory in the metadata is wrong, until none is left."""
-        member = self.member
-        if self._is_busy or member.registration is None or member.is_replaced:
+        member, registration = self.member, self.registration()
+        if self._is_busy or registration is None or member.is_replaced:
             return
         node_id, moved = member.static.node_id, dict[bytes, dict[bytes, list[PartitionData]]]()
         for topic, index, image in member.image.partitions_of(node_id):
@@ -64,7 +71,7 @@ class Directories:
             DirectoryData(directory, [TopicData(*each) for each in topics.items()])
             for directory, topics in moved.items()
         ]
-        body = AssignReplicasToDirsRequest(node_id, member.registration.epoch, directories)
+        body = AssignReplicasToDirsRequest(node_id, registration.epoch, directories)
         self._is_busy = True
         if not self.ask(now, body, self._on_response):
             self._on_response(now, None)

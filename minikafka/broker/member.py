@@ -113,7 +113,7 @@ class Member(Broker):
         self._has_caught_up = False
         self._is_serving = False
         self._was_replaced = False  # as of the previous metadata
-        self.directories = Directories(self, self._ask_active)
+        self.directories = Directories(self, lambda: self.registration, self._ask_active)
         self._refused_topics: set[str] = set()  # only internal topics, so at most three
         self._envelopes: dict[Channel, Request] = {}  # by the channel of the request inside
         self._deciding: dict[Channel, Forwarded] = {}
