@@ -276,7 +276,8 @@ class Chaos(Workload):
         given_up = [
             (topic.name, index)
             for topic, index, each in invariants.image.partitions()
-            if not each.complete_replicas
+            if each.leader < 0
+            and {*each.complete_replicas} <= invariants.unflushed
             and (topic.name, index, topic.topic_id) in invariants.unprotected
         ]
         if given_up:

@@ -127,6 +127,11 @@ def read_offsets(files: Files, path: str, emit: Emit = None) -> dict[TopicPartit
     return read_checked(files, path, _offsets, emit) or {}
 
 
+def has_offsets(files: Files, path: str) -> bool:
+    """Whether an offset checkpoint exists and is not damaged."""
+    return read_checked(files, path, _offsets) is not None
+
+
 def _offsets(data: bytes) -> dict[TopicPartition, int]:
     entries = _entries(data, 3)
     return {(topic, _number(index)): _number(offset) for topic, index, offset in entries}

@@ -35,7 +35,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition
+from minikafka.log.checkpoint import HIGH_WATERMARKS, Emit, TopicPartition, has_offsets
 from minikafka.log.directory import LOGS_PER_TURN, LogDirectory
 from minikafka.log.gaps import accept_gaps, give_up_missing, last_good_offset, set_aside
 from minikafka.log.log import Log
@@ -122,6 +122,7 @@ class ReplicaManager:
         self._waiting: list[Call] | None = None  # for the last slice; None if no slice is due
         self._topics: dict[TopicKey, dict[int, Partition]] = {}
         self._restored = self.logs.high_watermarks()
+        self._has_evidence = has_offsets(logs.files, HIGH_WATERMARKS)  # written at each `join`
         self.logs.high_watermark = lambda log: min(self._replicated_to(log), log.complete_to)
         self.logs.cleaner.configure(config)
         checkpointed, found = self._restored | logs.ends.read(), dict(logs.logs)
@@ -149,10 +150,8 @@ class ReplicaManager:
     def _lacks_records(self, image: PartitionImage, found: Log | None, stored: int | None) -> bool:
         """Compare the log that was `found` on disk with the `stored` offset that it has reached."""
         if found is None:
-            has_evidence = self.logs.files.exists(HIGH_WATERMARKS)  # written at each `join`
-            return stored is not None or (
-                self.node_id in image.complete_replicas and not has_evidence
-            )
+            is_expected = self.node_id in image.complete_replicas and not self._has_evidence
+            return stored is not None or is_expected
         if found.directory in self.logs.discarded:  # the topic was recreated, or its id is damaged
             return bool(stored) and self.node_id in image.complete_replicas
         return found.was_damaged or bool(found.missing) or found.log_end_offset < (stored or 0)
