@@ -76,6 +76,7 @@ class PostgresServer:
     def start(self):
         options = f"-h 127.0.0.1 -p {self.port} -k '' -c wal_level=logical -c fsync=off"
         options += " -c max_replication_slots=50 -c timezone=Asia/Seoul -c datestyle=German"
+        options += " -c max_prepared_transactions=1"
         self.run("pg_ctl", "start", "-w", "-l", "log", "-o", options)
 
     def stop(self, mode="immediate"):

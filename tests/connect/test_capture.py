@@ -9,6 +9,7 @@ import pytest
 from minikafka.config import ConfigError
 from minikafka.connect import RetriableError
 from minikafka.connect.connectors.databases import PostgresSource
+from minikafka.connect.connectors.postgres_catalog import VERSION
 from minikafka.connect.converters import converter, parse_json
 from tests.connect.capture_search import search
 from tests.connect.databases import Driver, postgres_server
@@ -205,6 +206,22 @@ def test_a_large_value_is_not_read_from_a_child_table(db, copy):
     assert made.poll()[0].value["after"]["big"] != "child"
 
 
+@pytest.mark.parametrize("key", ["", "DEFERRABLE"])
+@pytest.mark.parametrize("is_compared", [True, False])
+def test_a_dropped_column_does_not_hide_the_other_values(key, is_compared, db, copy):
+    made = copy(f"""CREATE TABLE t (id int PRIMARY KEY {key}, a text, b text);
+        ALTER TABLE t REPLICA IDENTITY {"FULL" if key else "DEFAULT"};
+        INSERT INTO t SELECT id, {LARGE("a")}, {LARGE("b")} FROM generate_series(1, 2) id""")
+    db(f"UPDATE t SET id = id + {1 if key else 5}; ALTER TABLE t DROP a")
+    if not is_compared:  # as if the column was dropped just after the comparison
+        capture = made.task.connector.database
+        capture._compared = capture._one(VERSION)
+        with pytest.raises(RetriableError, match="has changed while it was read"):
+            made.poll()
+        made.restart()
+    made.check()
+
+
 # --- what the log does not show ---
 @pytest.mark.parametrize("tables", [PLAIN, PARTITIONED], ids=["plain", "partitioned"])
 def test_rows_that_change_outside_the_log_are_sent_again(tables, db, copy):
@@ -241,6 +258,101 @@ def test_routine_work_sends_no_row_again(db, copy):
     assert made.ops() == []
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        "ALTER TABLE t ADD m float DEFAULT random()",
+        "ALTER TABLE t ADD m serial",
+        "ALTER TABLE t ADD m int GENERATED ALWAYS AS (n) STORED; ALTER TABLE t RENAME m TO g",
+        "CREATE DOMAIN positive int CHECK (VALUE > 0); ALTER TABLE t ADD m positive",
+        "ALTER TABLE t0 SET TABLESPACE slow",
+        "ALTER TABLE t ALTER id SET DEFAULT 0 & VACUUM FULL t",
+        "CLUSTER t0 USING t0_pkey & REINDEX TABLE CONCURRENTLY t & VACUUM FULL",
+    ],
+)
+def test_a_rewrite_is_no_truncate_and_no_new_key(change, db, copy):
+    with db.connect() as admin:
+        admin.execute("SET allow_in_place_tablespaces = on")
+        admin.execute("DROP TABLESPACE IF EXISTS slow")
+        admin.execute("CREATE TABLESPACE slow LOCATION ''")
+    made = copy(f"{PARTITIONED}; CREATE TABLE empty PARTITION OF t DEFAULT")
+    for each in change.split("&"):
+        db(each)
+    made.poll()
+    db("ALTER TABLE t DROP IF EXISTS g; UPDATE t SET n = 7")
+    made.check()
+
+
+def test_a_partition_may_be_altered_after_its_table_was_truncated(db, copy):
+    made = copy(PARTITIONED)
+    db("TRUNCATE t")
+    db("GRANT SELECT ON t1 TO public")
+    assert made.ops() == [("t", None)]
+
+
+def test_a_key_may_get_a_longer_limit(db, copy):
+    made = copy("CREATE TABLE t (id varchar(5) PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL")
+    db("ALTER TABLE t ALTER id TYPE varchar(9); INSERT INTO t VALUES ('123456789')")
+    assert made.ops() == [("c", "123456789")]
+
+
+@pytest.mark.parametrize("terms", ["", "CREATE PUBLICATION p FOR ALL TABLES"])
+def test_a_published_table_may_become_a_partition(terms, db, copy):
+    tables = f"{PARTITIONED}; CREATE TABLE t2 (LIKE t INCLUDING ALL); {terms}"
+    made = copy(tables, **(THEIRS if terms else {}))
+    db("INSERT INTO t2 VALUES (21, 0), (1, 0); DELETE FROM t2 WHERE id = 1")
+    db("ALTER TABLE t ATTACH PARTITION t2 DEFAULT")
+    made.check()
+    db("UPDATE t SET n = 4")
+    made.check()
+
+
+def test_an_interrupted_copy_of_a_partition_misses_no_delete(db, copy):
+    made = copy(f"{PARTITIONED}; CREATE PUBLICATION p FOR TABLE t", max_batch_size="1", **THEIRS)
+    while len(made.rows) < 2:
+        made.poll()
+    db("""CREATE TABLE t2 (LIKE t INCLUDING ALL); INSERT INTO t2 VALUES (21, 0), (22, 0);
+        ALTER TABLE t ATTACH PARTITION t2 DEFAULT""")
+    while 21 not in made.rows:
+        made.poll()
+    db("DELETE FROM t WHERE id = 21")
+    made.settings["max_batch_size"] = "100"
+    made.restart()
+    made.check()
+
+
+@pytest.mark.parametrize("terms", [None, "FOR ALL TABLES WITH (publish_via_partition_root)"])
+def test_the_partitions_of_an_excluded_table_are_excluded(terms, db):
+    db(f"{PARTITIONED}; CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (1)")
+    if terms:
+        db(f"CREATE PUBLICATION p {terms}")
+    settings = {"table.exclude.list": "public.t", "publication.name": "p"}
+    with Driver(PostgresSource, db.capture | settings) as task:
+        assert [each.topic for each in task.poll()] == ["shop.public.other"]
+
+
+def test_a_table_that_is_chosen_again_gets_a_warning(db, copy, caplog):
+    made = copy(f"{PLAIN}; CREATE TABLE other (id int PRIMARY KEY)")
+    for excluded in ("public.t", ""):
+        assert "captured before" not in caplog.text
+        made.settings["table.exclude.list"] = excluded
+        made.restart()
+        db("DELETE FROM t")
+        made.poll()
+    assert "public.t was captured before" in caplog.text
+
+
+def test_a_schema_with_a_dot_is_copied_once(db, copy):
+    db('DROP SCHEMA IF EXISTS "a.b" CASCADE; CREATE SCHEMA "a.b"')
+    try:
+        tables = PLAIN.replace(" t ", ' "a.b".t ')
+        made = copy(tables, schema_include_list="a.b")
+        made.restart()
+        assert made.ops() == []
+    finally:
+        db('DROP SCHEMA "a.b" CASCADE')
+
+
 def test_an_attached_partition_is_copied(db, copy, caplog):
     made = copy(PARTITIONED)
     assert "public.t is partitioned" in caplog.text
@@ -254,6 +366,7 @@ def test_an_attached_partition_is_copied(db, copy, caplog):
     [
         (PARTITIONED, "TRUNCATE t0", "public.t0 was truncated"),
         (PARTITIONED, "TRUNCATE t0; INSERT INTO t VALUES (2); ANALYZE t", "t0 was truncated"),
+        (PARTITIONED, "TRUNCATE t0; ALTER TABLE t ALTER n SET DEFAULT 1", "t0 was truncated"),
         (PARTITIONED, "DROP TABLE t0", "detached or dropped"),
         (PARTITIONED, "ALTER TABLE t DETACH PARTITION t0", "detached or dropped"),
         (PLAIN, SWAP, "public.t was replaced"),
@@ -291,6 +404,18 @@ def test_an_open_transaction_delays_only_the_copy_of_a_new_table(db, copy):
         slow.execute("INSERT INTO other VALUES (7)")
         db(f"{PLAIN}; INSERT INTO other VALUES (8)")
         assert made.ops() == [("c", 8)]
+    made.check()
+
+
+def test_a_prepared_transaction_delays_only_the_copy_of_a_new_table(db, copy):
+    made = copy("CREATE TABLE other (id int PRIMARY KEY)")
+    db("BEGIN; INSERT INTO other VALUES (7); PREPARE TRANSACTION 'slow'")
+    end = threading.Timer(5, db, ["ROLLBACK PREPARED 'slow'"])
+    end.start()
+    db(f"{PLAIN}; INSERT INTO other VALUES (8)")
+    ops = made.ops()
+    end.join()
+    assert ops == [("c", 8)]
     made.check()
 
 
@@ -342,6 +467,66 @@ def test_partitions_have_their_own_topics_if_the_publication_says_so(db, caplog)
     assert "lacks publish_via_partition_root" in caplog.text
 
 
+def test_a_partition_that_is_published_as_its_parent_is_refused(copy):
+    terms = "FOR TABLE t WITH (publish_via_partition_root)"
+    with pytest.raises(ConfigError, match=r"changes of public\.t0 as those of public\.t$"):
+        copy(
+            f"{PARTITIONED}; CREATE PUBLICATION p {terms}",
+            **NAMED | {"table_include_list": "public.t0"},
+        )
+
+
+@pytest.mark.parametrize("terms", ["ALL TABLES", "TABLES IN SCHEMA public", "TABLE t, other"])
+@pytest.mark.parametrize(("names", "topic"), [("", "t0"), ("public.t", "t")])
+def test_a_published_table_may_get_its_first_partition_later(terms, names, topic, db, copy):
+    root, first = PARTITIONED.split(";")[:2]
+    tables = f"{root}; CREATE TABLE other (id int PRIMARY KEY); CREATE PUBLICATION p FOR {terms}"
+    made = copy(tables, publication_name="p", table_include_list=names)
+    db(f"{first}; INSERT INTO t VALUES (1)")
+    assert {each.topic for each in made.poll()} == {f"shop.public.{topic}"}
+
+
+@pytest.mark.parametrize("change", ["OWNER TO ada", "SET (publish = 'insert, truncate')"])
+def test_a_publication_may_get_another_owner_or_truncate(change, ada, db, copy):
+    insert_only = "CREATE PUBLICATION p FOR TABLE t WITH (publish = 'insert')"
+    made = copy(f"{PLAIN}; {insert_only}", skipped_operations="u,d", **THEIRS)
+    db(f"ALTER PUBLICATION p {change}; INSERT INTO t VALUES (3)")
+    made.check()
+
+
+# --- a user with few rights ---
+@pytest.fixture
+def ada(db):
+    if not db("SELECT 1 FROM pg_roles WHERE rolname = 'ada'"):
+        db("CREATE USER ada REPLICATION; GRANT CREATE ON DATABASE postgres TO ada")
+    db("GRANT USAGE ON SCHEMA public TO ada")
+    return {"database.user": "ada", "publication_name": "p"}
+
+
+@pytest.mark.parametrize(
+    ("setup", "grant"),
+    [
+        ("CREATE PUBLICATION p FOR ALL TABLES", "GRANT SELECT ON t TO ada"),
+        ("", "ALTER TABLE t OWNER TO ada"),
+    ],
+)
+def test_a_new_table_waits_for_the_users_rights(setup, grant, ada, db, copy, caplog):
+    other = "CREATE TABLE other (id int PRIMARY KEY); ALTER TABLE other OWNER TO ada"
+    made = copy(f"{other}; {setup}", **ada)
+    db(f"{PLAIN}; INSERT INTO other VALUES (8)")
+    assert ("c", 8) in made.ops() and "public.t, so it is left out" in caplog.text
+    db(grant)
+    made.check()
+
+
+def test_the_right_to_read_a_table_is_enough_for_its_partitions(ada, db, copy):
+    terms = "FOR TABLE t WITH (publish_via_partition_root)"
+    made = copy(f"{PARTITIONED}; GRANT SELECT ON t TO ada; CREATE PUBLICATION p {terms}", **ada)
+    db("""CREATE TABLE t2 (LIKE t INCLUDING ALL); INSERT INTO t2 VALUES (21, 0);
+        ALTER TABLE t ATTACH PARTITION t2 DEFAULT""")
+    made.check()
+
+
 # --- Debezium's records ---
 @pytest.mark.parametrize(
     ("mode", "wanted"),
@@ -364,6 +549,17 @@ def test_the_unit_of_times(mode, wanted, db, caplog):
     value = parse_json(plain.to_bytes(record.value, record.value_schema).decode())
     assert list(value["after"].values()) == wanted
     assert ("sent in microseconds" in caplog.text) == (mode is None)
+
+
+def test_a_domain_has_one_schema_in_the_copy_and_in_the_log(db):
+    db("""CREATE DOMAIN moment timestamp(3); CREATE DOMAIN price numeric(9, 2);
+        CREATE DOMAIN fee price; CREATE TABLE t (a moment PRIMARY KEY, b price, c fee);
+        INSERT INTO t VALUES ('2024-01-01', 1, 2)""")
+    with Driver(PostgresSource, db.capture | {"time.precision.mode": "adaptive"}) as task:
+        (copied,) = task.poll()
+        db("UPDATE t SET b = b")
+        (changed,) = task.poll()
+    assert changed.value_schema == copied.value_schema
 
 
 def test_a_changed_key_has_debeziums_headers(db, copy):

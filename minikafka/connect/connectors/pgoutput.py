@@ -113,7 +113,7 @@ class Table:
             # Under a deferrable key, another row may have the key that was just deleted.
             is_shared = self.found and self.found.is_deferrable
             if other := is_shared and look_up(self, before, self.columns, source["txId"]):
-                yield self.record("c", None, other, source)
+                yield self.record("c", None, dict.fromkeys(self.columns) | other, source)
         if before and after and is_moved:
             headers = self._header("oldkey", before)
             yield self.record("c", None, after, source)._replace(headers=headers)

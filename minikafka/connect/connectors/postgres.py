@@ -42,7 +42,14 @@ from minikafka.connect.connectors.database_configs import SESSION
 from minikafka.connect.connectors.pgoutput import YEAR_2000_MS, Message, Row, Table
 from minikafka.connect.connectors.postgres_catalog import VERSION, Catalog, Relation, lost
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
-from minikafka.connect.connectors.postgres_drift import Drift, Note, filters, limits, note_of
+from minikafka.connect.connectors.postgres_drift import (
+    Drift,
+    Note,
+    filters,
+    has_joined,
+    limits,
+    note_of,
+)
 from minikafka.connect.connectors.postgres_stream import Stream
 
 log = logging.getLogger("minikafka.connect")
@@ -69,8 +76,13 @@ AWAIT_FLUSH = """SELECT pg_sleep(0.01) FROM pg_settings, generate_series(0, sett
 WHERE name = 'wal_writer_delay' AND NOT pg_is_in_recovery()
     AND pg_current_wal_flush_lsn() < (SELECT pg_current_wal_insert_lsn())"""
 """An asynchronous commit is visible at once, but takes up to three such delays to be flushed."""
-OLDEST = """SELECT backend_xid::text FROM pg_stat_activity WHERE backend_xid IS NOT NULL
-ORDER BY age(backend_xid) DESC LIMIT 1"""
+OLDEST = """SELECT transactionid::text FROM pg_locks WHERE locktype = 'transactionid'
+ORDER BY age(transactionid) DESC LIMIT 1"""
+"""Unlike pg_stat_activity, the locks also show a prepared transaction."""
+MODIFIER = """WITH RECURSIVE line AS (SELECT * FROM pg_type WHERE oid = %s
+    UNION ALL SELECT base.* FROM pg_type base JOIN line ON base.oid = line.typbasetype)
+SELECT coalesce(max(typtypmod), -1) FROM line"""
+"""The log lacks a domain's scale or precision, which decide the schema of its columns."""
 IS_VISIBLE = """SELECT txid_visible_in_snapshot(
     next + (%s::bigint - next << 32 >> 32), txid_current_snapshot())
 FROM txid_snapshot_xmax(txid_current_snapshot()) next"""
@@ -158,14 +170,14 @@ class Capture:
         """Yield what has happened since the last call. The first call includes the copy."""
         if self._compared is None:
             yield from self._start()
-        if (version := self._one(VERSION)) != self._compared:
-            try:
+        try:
+            if (version := self._one(VERSION)) != self._compared:
                 is_done = yield from self._compare(now_ms)
-            except (UndefinedTable, UndefinedColumn) as error:
-                raise RetriableError(f"a table has changed while it was read: {error}") from None
-            # If an entry was added meanwhile, its removal would bring this version back.
-            self._compared = version if is_done and version == self._one(VERSION) else ""
-        yield from self._follow()
+                # If an entry was added meanwhile, its removal would bring this version back.
+                self._compared = version if is_done and version == self._one(VERSION) else ""
+            yield from self._follow()
+        except (UndefinedTable, UndefinedColumn) as error:
+            raise RetriableError(f"a table has changed while it was read: {error}") from None
 
     def _moved(self, **changes: Any) -> Record:
         self.offset = self.offset | changes
@@ -198,7 +210,9 @@ class Capture:
             yield self._moved(lsn=lsn, **labels)
 
     def _is_wanted(self, label: str) -> bool:
-        return self.catalog.wants(*_title(label).split(".", 1))
+        title = _title(label)  # a dot can also be part of either name
+        dots = [at for at, each in enumerate(title) if each == "."]
+        return any(self.catalog.wants(title[:at], title[at + 1 :]) for at in dots)
 
     def _is_known(self, table: Relation) -> bool:
         return bool(self.notes.get(table.title, {}).get("oid") == table.oid)
@@ -238,6 +252,10 @@ class Capture:
                     self.warn(f"no table matches {pattern} in table.include.list")
         tables = [catalog.tables[oid] for oid in changed]
         plans = [(each, changed[each.oid], self._stale(each)) for each in tables]
+        for table, note, stale in plans:  # from here on, a new partition's changes are the table's
+            old = self.notes.get(table.title, {})
+            if stale and "parts" in old and (arrivals := note["parts"].keys() - old["parts"]):
+                yield self._noted(table.title, old | {"arrivals": sorted(arrivals)})
         if self._compared is not None and any(plan[2] for plan in plans) and self._is_held_up():
             self.warn("a copy waits for an open transaction to end, or for a restart of the task")
             return False
@@ -269,7 +287,7 @@ class Capture:
         for title, note in list(self.notes.items()):
             if title not in titles and note["oid"]:
                 now = self.catalog.relations.get(note["oid"])
-                if now and now.oid not in self.catalog.tables:
+                if now and not any(up.oid in self.catalog.tables for up in self.catalog.line(now)):
                     reason = f"{title} was renamed or attached, and {now.title} is not captured"
                     self._refuse(reason, is_removal=True)
                 self.warn(f"{title} was dropped or renamed, so its topic gets no more changes")
@@ -282,9 +300,13 @@ class Capture:
         if old and not self._is_known(table):
             self._refuse(f"{table.title} was replaced, or was missing for a while", is_removal=True)
             return [table]
+        if not old and self.context.offset(self.partition | {"table": table.title}):
+            self.warn(f"{table.title} was captured before; its topic lacks the deletes since then")
         if "parts" in old:  # the offsets of earlier releases have no notes
             drift = Drift(old, table, self.catalog)
             self._refuse(drift.gap())
+            if old["publication"] != drift.new["publication"]:
+                self.warn("the publication was altered; changes that it held back are not sent")
             self._refuse(drift.removal(), is_removal=True)
             if (stale := drift.stale()) and self.config.snapshot_mode == "initial":
                 self.warn(f"rows of {table.title} have changed outside the log, and are sent again")
@@ -381,7 +403,9 @@ class Capture:
                     source["ts_ms"] = YEAR_2000_MS + time_us // 1000
                 case b"Y":  # a type that is not built in; a domain has its base type's name
                     (oid,), namespace, name = message.take(">I"), message.text(), message.text()
-                    self._domains[oid] = "text" if namespace else name
+                    base = None if namespace else psycopg.postgres.types.get(name)
+                    modifier = self._one(MODIFIER, oid)
+                    self._domains[oid] = base.get_type_display(fmod=modifier) if base else "text"
                 case b"R":
                     yield from self._relation(message)
                 case b"I" | b"U" | b"D" if table := tables[message.take(">I")[0]]:
@@ -429,6 +453,9 @@ class Capture:
         line = catalog.line(found) if found else []
         found = next((each for each in line if each.oid in catalog.tables), found)
         note = self.notes.get(found.title, {}) if found and self._is_known(found) else {}
+        is_copy = self.config.snapshot_mode == "initial"
+        if is_copy and note and has_joined(line[0], found, catalog, note):
+            found, note = line[0], {}  # the change may be older, and the copy will have its rows
         if note:  # it may have had another name for a while
             schema, name = found.schema, found.name
         if identity == b"f" or (note and not keys) or (note and oid != found.oid):
@@ -453,7 +480,8 @@ class Capture:
 
     def _look_up(self, table: Table, row: Row, names: list[str], xid: int) -> Row:
         """These columns of the row with this key, as they are now. A newer change will follow."""
-        if not table.keys or not table.found:
+        names = [each for each in names if table.found and each in table.found.columns]
+        if not names or not table.keys or not {*table.keys} <= {*table.found.columns}:
             return {}
         self._await(xid)
         where = [SQL("{} = {}").format(Identifier(each), row[each]) for each in table.keys]
@@ -465,8 +493,8 @@ class Capture:
                 return dict(zip(names, values or (), strict=False))
         except InsufficientPrivilege as error:
             self._refuse(f"a value that the log lacks cannot be read: {error}")
-        except (UndefinedTable, UndefinedColumn, DataError):
-            pass  # the table has changed, so the next comparison copies it or fails
+        except DataError:
+            pass  # the key has another type now, so the next comparison fails
         return {}
 
 

@@ -16,6 +16,7 @@ from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any
 
+from psycopg.errors import InsufficientPrivilege
 from psycopg.rows import kwargs_row
 from psycopg.sql import SQL, Identifier
 
@@ -34,19 +35,18 @@ VERSION = """SELECT count(*) || ' ' || sum(xmin::text::int8) FROM (
     UNION ALL SELECT xmin FROM pg_enum UNION ALL SELECT xmin FROM pg_publication
     UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 'pg_publication'::regclass) entries"""
 """It changes with each entry that RELATIONS reads, and is cheap enough for every poll."""
-PUBLICATION = "SELECT *, oid || ' ' || xmin AS version FROM pg_publication WHERE pubname = %s"
+PUBLICATION = "SELECT *, xmin::text AS version FROM pg_publication WHERE pubname = %s"
 TERMS = """SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
 WHERE pubname = %s"""
+FILES = "SELECT relfilenode AS file, xmin::text AS writer FROM pg_class"
 RELATIONS = """
 SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS title,
     c.oid || ' ' || nspname || '.' || relname AS label, relkind = 'p' AS is_partitioned,
     relpersistence = 'p' AND relkind <> 'f' AS is_logged, relreplident = 'f' AS is_full,
-    relfilenode AS file, c.xmin::text AS writer, relnatts AS width, a.*,
-    -- TRUNCATE forgets the statistics, and gives the next number to an index's file.
-    -- VACUUM FULL and CLUSTER do neither.
-    reltuples < 0 OR relfilenode::int8 + 1 IN (SELECT relfilenode::int8 FROM pg_class)
-        AS looks_truncated,
-    inhparent AS parent, link.xmin::text AS attached,
+    relfilenode AS file, reltablespace AS space, c.xmin::text AS writer, relnatts AS width, a.*,
+    has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE')
+        AND NOT row_security_active(c.oid) AS is_readable,
+    reltuples < 0 AS lacks_statistics, inhparent AS parent, link.xmin::text AS attached,
     -- ATTACH PARTITION rewrites the entries of the columns, but not those of the system columns.
     (SELECT count(DISTINCT xmin || ' ' || cmin) = 1 FROM pg_attribute
         WHERE attrelid = c.oid AND relispartition) AS began_empty,
@@ -76,6 +76,8 @@ LATERAL (
     SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum)
             FILTER (WHERE attgenerated = ''), '{}') AS columns,
         coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
+        coalesce(max(attnum) FILTER (WHERE NOT atthasmissing
+            AND (atthasdef OR attidentity <> '' OR typtype = 'd')), 0) AS last_computed,
         bool_or(attgenerated <> '') AS generated,
         bool_or(typcategory = 'D' AND typname NOT IN ('date', 'timestamptz')) AS has_times,
         bool_or(typcategory NOT IN ('B', 'D', 'N', 'S') AND typname <> 'bytea'
@@ -116,7 +118,10 @@ class Catalog:
         terms = {(each.schemaname, each.tablename): each.terms for each in published}
         values = {"oid": found.oid if found else 0}
         self.relations = {each.oid: each for each in self.cursor.execute(RELATIONS, values)}
+        writers = {each.file: each.writer for each in self.cursor.execute(FILES)}
         for each in self.relations.values():
+            # TRUNCATE gives the next number to an index's file. A rewrite or VACUUM FULL does not.
+            each.truncater = writers.get(each.file + 1)
             each.children, each.terms = [], terms.get((each.schema, each.name))
         for each in self.relations.values():
             if parent := self.relations.get(each.parent):
@@ -129,10 +134,12 @@ class Catalog:
         below = [each for child in table.children for each in self._choose(child)]
         parts = [each for child in table.children for each in child.parts]
         table.parts = parts if table.is_partitioned else [table]
+        if below and matches(self.config.table_exclude_list, table.title):
+            return [each for each in below if each.terms or self.is_named(each)]
         if not self.wants(table.schema, table.name):
             return below
-        is_split = any(each.terms for each in below) and not self.publication.pubviaroot
-        if is_split and not self.is_named(table):
+        is_split = any(each.terms for each in below) if table.parts else self.is_published(table)
+        if is_split and not self.publication.pubviaroot and not self.is_named(table):
             self.warn(
                 f"the publication {self.name} lacks publish_via_partition_root, so each "
                 f"partition of {table.title} has a topic of its own"
@@ -146,12 +153,16 @@ class Catalog:
         return [relation, *(self.line(parent) if parent else ())]
 
     def is_published(self, table: Relation) -> bool:
-        if table.parts and all(each.terms for each in table.parts):
+        if table.terms or table.entry:
             return True
-        return bool(table.terms or table.entry)
+        if table.parts:
+            return all(each.terms for each in table.parts)
+        return bool(table.schema_entries or (self.publication and self.publication.puballtables))
 
     def obstacle(self, table: Relation) -> str | None:
         """Why the log cannot carry the table's changes."""
+        if parent := next((each for each in self.line(table)[1:] if each.terms), None):
+            return f"{self.name} publishes the changes of {table.title} as those of {parent.title}"
         for part in table.parts:
             if not part.is_logged:
                 return f"{part.title} is unlogged or foreign, so its changes are not in the log"
@@ -189,15 +200,23 @@ class Catalog:
             create = SQL("CREATE PUBLICATION {} WITH (publish_via_partition_root)")
             self.cursor.execute(create.format(Identifier(self.name)))
         for each in missing:
-            self._alter("ADD", each)
+            try:
+                self._alter("ADD", each)
+            except InsufficientPrivilege as error:  # a new table must not stop the others
+                if is_start:
+                    raise
+                self.warn(f"{each.title} cannot be published: {error}")
         if missing:
             self.read()
         return [each for each in self.tables.values() if self._admits(each, is_known, is_start)]
 
     def _admits(self, table: Relation, is_known: Callable[[Any], bool], is_start: bool) -> bool:
         if not (reason := self.obstacle(table)) and self.is_published(table):
-            return True
-        is_listed = is_start and self.adds and self.config.table_include_list
+            needs_copy = self.config.snapshot_mode == "initial" and not is_known(table)
+            if table.is_readable or not needs_copy or (is_start and not table.parent):
+                return True
+            reason = f"the user may not read all rows of {table.title}"
+        is_listed = is_start and self.adds and self.config.table_include_list and not table.parent
         is_refused = is_listed and all(each.is_logged for each in table.parts) and table.parts
         reason = reason or f"the publication {self.name} does not have {table.title}"
         if is_known(table):

@@ -33,10 +33,13 @@ def note_of(table: Relation, catalog: Catalog, old: Note) -> Note:
     for part in table.parts:
         line = catalog.line(part)
         entries = [each for up in line for each in (up.entry, *up.schema_entries) if each]
-        parts[_place(part, table, catalog)] = [part.file, entries]
+        parts[_place(part, table, catalog)] = [part.file, entries, part.space]
+    publication = catalog.publication
     return {
         "oid": table.oid,
-        "publication": catalog.publication.version,
+        "publication": [publication.oid, publication.version],
+        "owner": publication.pubowner,
+        "truncates": publication.pubtruncate,
         "keys": table.keys,
         "constraint": table.constraint,
         "is_full": table.is_full,
@@ -55,6 +58,13 @@ def _links(part: Relation, table: Relation, catalog: Catalog) -> list[Relation]:
 def _place(part: Relation, table: Relation, catalog: Catalog) -> str:
     """A partition's name in a note. It changes if the partition is detached and attached."""
     return " ".join([str(part.oid), *(each.attached for each in _links(part, table, catalog))])
+
+
+def has_joined(part: Relation, table: Relation, catalog: Catalog, note: Note) -> bool:
+    """Whether the partition was a table of its own, and the log may have changes from then."""
+    places = [*note.get("parts", ()), *note.get("arrivals", ())]
+    is_new = "parts" in note and _place(part, table, catalog) not in places
+    return is_new and not all(each.began_empty for each in _links(part, table, catalog))
 
 
 def filters(table: Relation, catalog: Catalog, skipped: tuple[str, ...]) -> Iterator[str]:
@@ -105,6 +115,7 @@ class Drift:
         kept = {place: part for place, part in parts.items() if place in old["parts"]}
         self.kept = list(kept)
         self.refiled = [part for place, part in kept.items() if part.file != old["parts"][place][0]]
+        self.moved = [part for place, part in kept.items() if part.space != old["parts"][place][2]]
         self.altered = {k for k, v in table.columns.items() if v != old["columns"].get(k)}
 
     def gap(self) -> str | None:
@@ -112,27 +123,33 @@ class Drift:
         old, new, title = self.old, self.new, self.table.title
         entries = [({*old["parts"][each][1]}, {*new["parts"][each][1]}) for each in self.kept]
         was_out = any(before and before.isdisjoint(now) for before, now in entries)
-        if was_out or old["publication"] != new["publication"]:
+        is_explained = old["owner"] != new["owner"] or old["truncates"] < new["truncates"]
+        is_same = old["publication"][0] == new["publication"][0] and is_explained
+        if was_out or not (is_same or old["publication"] == new["publication"]):
             return f"the publication {self.catalog.name} has changed for {title}"
-        # With REPLICA IDENTITY FULL, the log does not show that the key was missing for a while.
-        is_remade = old["constraint"] != new["constraint"] and old["is_full"] and new["is_full"]
-        is_rewritten = self.refiled and self.altered & {*old["keys"]}
-        if old["keys"] and (old["keys"] != new["keys"] or is_remade or is_rewritten):
+        is_remade = old["constraint"] != new["constraint"]
+        if self.altered & {*old["keys"]}:  # a new type remakes the constraint, and can alter values
+            is_suspect = bool(self.refiled) and (is_remade or self.table.odd_key)
+        else:  # with REPLICA IDENTITY FULL, the log does not show that the key was missing
+            is_suspect = is_remade and old["is_full"] and new["is_full"]
+        if old["keys"] and (old["keys"] != new["keys"] or is_suspect):
             return f"the key of {title} has changed"
         return None
 
     def removal(self) -> str | None:
         """How rows have left the table."""
-        table = self.table
-        if len(self.kept) < len(self.old["parts"]):
+        old, table = self.old, self.table
+        if len(self.kept) < len(old["parts"]):
             return f"a partition of {table.title} was detached or dropped"
-        if not table.is_partitioned and self.catalog.publication.pubtruncate:
+        if not table.is_partitioned and old["truncates"] and self.new["truncates"]:
             return None
-        emptied = [] if self.altered & {*self.old["columns"]} else [*self.refiled]
-        emptied += [each for each in self._born() if each.file != each.oid]
-        emptied = [each for each in emptied if each.looks_truncated]
+        refiled = [each for each in self.refiled if each not in self.moved]
+        refiled += [each for each in self._born() if each.file != each.oid]
+        # TRUNCATE also forgets the statistics, but an empty table has none after a rewrite either.
+        is_altered = self.altered & {*old["columns"]} or table.last_computed > old["width"]
+        emptied = [it for it in refiled if it.truncater or (it.lacks_statistics and not is_altered)]
         # One TRUNCATE of the whole table was sent, and has written all these entries.
-        if len({each.writer for each in emptied}) > self.old.get("truncated", 0):
+        if len({each.truncater or each.writer for each in emptied}) > old.get("truncated", 0):
             return f"the partition or table {emptied[0].title} was truncated, but not in the log"
         return None
 
@@ -162,4 +179,5 @@ class Drift:
         ):
             return [table]
         born = self._born() if table.terms else []
-        return [each for each in self.added if each not in born]
+        added = [each for each in self.added if each not in born]
+        return added if all(each.is_readable for each in added) else [table]
