@@ -4,7 +4,8 @@
     orders, repartitioned here            {"id":7}   ─► partition 0      the join finds no user
 
 A partition follows from a key's bytes and the producer's partitioner. A join compares decoded
-keys, and sees only its own partition. Each record's partition is therefore checked as it is read:
+keys, and sees only its own partition. Each record's partition is therefore checked, when the record
+reaches a join or a store:
 
 - If the program repartitions one side, the other side must be where Kafka's partitioner puts the
   serde's bytes. Otherwise the program stops.

@@ -11,8 +11,9 @@ A value therefore comes back as it was put in, also after its store was restored
 refused, and so is a subclass. Unlike pickle, this runs no code from a topic.
 
 A dataclass is stored with all its attributes, and is rebuilt without `__init__`, which might
-compute them again. A key is stored more briefly, because its text is its identity: a dataclass has
-only the arguments of `__init__`, and a datetime has its offset instead of its zone.
+compute them again. An attribute of another type is left to `__init__`, if that gives an equal one.
+A key is stored more briefly, because its text is its identity: a dataclass has only the arguments
+of `__init__`, and a datetime has its offset instead of its zone.
 
 Differs: Kafka Streams needs serdes for stores and internal topics, and has other formats there.
 """
@@ -24,6 +25,7 @@ import json
 from base64 import b64decode, b64encode
 from collections import Counter
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from enum import Enum
@@ -89,9 +91,18 @@ Tag = tuple[Callable[[Any], Any], Callable[[Any], Any]]
 """Converts a value to simpler ones, and back."""
 
 
+def _is_fixed(zone: Any) -> bool:
+    """Whether a zone of another library is a mere offset, so that `timezone` can replace it."""
+    with suppress(NotImplementedError, AttributeError):
+        return (
+            type(zone) is not ZoneInfo and not zone.dst(None) and zone.utcoffset(None) is not None
+        )
+    return False
+
+
 def _write_datetime(moment: datetime) -> Any:
     zone = moment.tzinfo
-    if zone is None or type(zone) is timezone:
+    if zone is None or type(zone) is timezone or _is_fixed(zone):
         return [moment.isoformat(), None, 1] if moment.fold else moment.isoformat()
     if type(zone) is not ZoneInfo or zone.key is None:
         raise TypeError(f"a store cannot hold the zone {zone!r}; use ZoneInfo(name) or timezone")
@@ -104,10 +115,11 @@ def _read_datetime(stored: Any) -> datetime:
     return moment.replace(tzinfo=ZoneInfo(zone) if zone else moment.tzinfo, fold=fold)
 
 
-def _write_object(value: Any) -> list[dict[str, Any]]:
-    """All attributes, also those in slots. The list tells them from the arguments of a key."""
+def _attributes(value: Any) -> dict[str, Any]:
+    """Those in slots too, but not the alias that `Box[int](…)` leaves in a generic object."""
     state: Any = object.__getstate__(value) or {}
-    return [{**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state]
+    state = {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state
+    return {name: item for name, item in state.items() if name != "__orig_class__"}
 
 
 def _read_object(kind: Any, stored: Any) -> Any:
@@ -154,7 +166,7 @@ def _tag_of(kind: Any) -> Tag:
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         if any(base.__module__ == "builtins" for base in kind.__mro__[:-1]):
             raise TypeError(f"{kind.__name__} extends a built-in type, whose content would be lost")
-        return _write_object, partial(_read_object, kind)
+        return _attributes, partial(_read_object, kind)
     if hasattr(kind, "_make"):
         return _write_named_tuple, kind._make
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -170,7 +182,7 @@ class Codec:
         self._readers = {f"${kind.__name__}": tag[1] for kind, tag in self._tags.items()}
         self._writers = {kind: tag[0] for kind, tag in self._tags.items()}
         self._key_writers = {
-            kind: _write_key_object if write is _write_object else write
+            kind: _write_key_object if write is _attributes else write
             for kind, write in self._writers.items()
         } | {datetime: datetime.isoformat}
         if len(self._readers) < len(self._tags):
@@ -208,7 +220,24 @@ class Codec:
         if kind not in self._tags:
             how = f"a dataclass, named tuple or enum needs StreamsBuilder(types=[{kind.__name__}])"
             raise TypeError(f"a store or internal topic cannot hold a {kind.__name__}; {how}")
+        if writers[kind] is _attributes:
+            return {f"${kind.__name__}": self._plain_object(value)}
         return {f"${kind.__name__}": self._plain(writers[kind](value), writers)}
+
+    def _plain_object(self, value: Any) -> Any:
+        """All attributes in a list, or else the arguments from which `__init__` rebuilds them."""
+        others = _attributes(value)
+        names = [it.name for it in dataclasses.fields(value) if it.init and it.name in others]
+        arguments = {name: others.pop(name) for name in names}
+        plain = self._plain(arguments, self._writers)
+        try:
+            return [plain | {name: self._plain(it, self._writers) for name, it in others.items()}]
+        except TypeError:
+            with suppress(TypeError, AttributeError):
+                rebuilt = type(value)(**self.loads(_to_json(plain)))
+                if all(getattr(rebuilt, name) == it for name, it in (arguments | others).items()):
+                    return plain
+            raise
 
     def _untagged(self, fields: dict[str, Any]) -> Any:
         name = next(iter(fields), "")

@@ -16,6 +16,7 @@ import sqlite3
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from minikafka.consumer.records import ConsumerRecord
@@ -75,6 +76,12 @@ class Task:
         self.placement = Placement(topology, config.application_id)
         """An instance gives all its tasks the same one."""
         self._counts = counts
+        self._watched = {
+            config.topic_name(topic): topic
+            for topic in topology.inputs.values()
+            if not topic.is_internal and self.placement.watches(topic, counts)
+        }
+        self._unchecked_key: Any = None  # of `record`, until an operator needs its placement
         self._sources: dict[str, tuple[Callable[[ConsumerRecord], Decoded], Forward, bool]] = {}
         self._heads: dict[str, Decoded | Exception] = {}  # the first record of each queue
 
@@ -99,6 +106,8 @@ class Task:
                 continue
             made = self._sink(node.writes) if node.writes else node.make(self, forward)
             functions = made if isinstance(made, Sequence) else [made] * len(node.parents)
+            if self._watched and (node.is_keyed or node.stores):
+                functions = [partial(self._check_and_call, each) for each in functions]
             for parent, function in reversed([*zip(node.parents, functions, strict=True)]):
                 children.setdefault(parent, []).append(function)
         self.is_running = True
@@ -150,6 +159,7 @@ class Task:
             key, value, timestamp_ms = decoded or decode(record)
             if timestamp_ms > self.time_ms:
                 self.time_ms = timestamp_ms
+            self._unchecked_key = key
             forward(key, value, timestamp_ms)
         except Exception as error:
             self._reject(record, error)
@@ -158,18 +168,22 @@ class Task:
         for punctuation in self.by_stream_time:
             punctuation.maybe_call(self.time_ms)
 
+    def _check_and_call(self, function: Forward, key: Any, value: Any, timestamp_ms: int) -> None:
+        """A record that a filter drops, such as a heartbeat, may be in any partition."""
+        record, read, self._unchecked_key = self.record, self._unchecked_key, None
+        if record is not None and read is not None and (topic := self._watched.get(record.topic)):
+            self.placement.on_read(topic, read, record, self._counts[topic.name])
+        function(key, value, timestamp_ms)
+
     def _decoder(self, topic: Topic) -> Callable[[ConsumerRecord], Decoded]:
         codec, extract = self.topology.codec, topic.timestamp
         read_key = topic.key_serde.deserialize if topic.key_serde else None
         read_value = topic.value_serde.deserialize if topic.value_serde else codec.loads
-        is_watched = not topic.is_internal and self.placement.watches(topic, self._counts)
 
         def decode(record: ConsumerRecord) -> Decoded:
             key: Any = record.key
             if key is not None:
                 key = read_key(key) if read_key else codec.key_of(text_of(key))
-            if is_watched and key is not None:
-                self.placement.on_read(topic, key, record, self._counts[topic.name])
             value = None if record.value is None else read_value(record.value)
             timestamp_ms = record.timestamp_ms if extract is None else extract(key, value)
             if type(timestamp_ms) is not int or not 0 <= timestamp_ms < LAST:

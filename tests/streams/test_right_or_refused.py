@@ -6,6 +6,9 @@ from collections import Counter, OrderedDict, defaultdict, namedtuple
 from dataclasses import InitVar, dataclass, field
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
+from functools import cached_property
+from typing import Generic, TypeVar
+from uuid import UUID
 from zlib import crc32
 from zoneinfo import ZoneInfo
 
@@ -65,7 +68,29 @@ class Zone(tzinfo):
         return timedelta(0)
 
 
-CODEC = Codec([Total, Cents, Scaled, Name, Noted, Right])
+class Offset(Zone):
+    """Like the zones that the parsers of dateutil and pydantic return."""
+
+    def dst(self, moment):
+        return None
+
+
+T = TypeVar("T")
+
+
+@dataclass
+class Trip(Generic[T]):
+    days: T
+
+    def __post_init__(self):
+        self.length = timedelta(self.days)
+
+    @cached_property
+    def id(self):
+        return UUID(int=self.days)
+
+
+CODEC = Codec([Total, Cents, Scaled, Name, Noted, Right, Trip])
 
 
 def changed(value, **attributes):
@@ -117,6 +142,21 @@ def test_a_value_comes_back_as_it_was(value):
 def test_a_value_that_would_change_is_refused(value):
     with pytest.raises(TypeError, match="cannot hold"):
         CODEC.dumps([value])
+
+
+def test_an_attribute_of_another_type_is_rebuilt_by_init_or_refused():
+    trip = Trip[int](2)
+    assert trip.id == UUID(int=2)
+    back = CODEC.loads(CODEC.dumps(trip))
+    assert (back, back.length, back.id) == (trip, timedelta(2), trip.id)
+    for other in changed(Trip(2), length=timedelta(3)), changed(Trip(2), note=1):
+        with pytest.raises(TypeError, match="cannot hold a timedelta"):
+            CODEC.dumps(other)
+
+
+def test_a_fixed_offset_of_another_library_is_kept():
+    moment = datetime(2026, 1, 1, tzinfo=Offset())
+    assert CODEC.loads(CODEC.dumps(moment)).isoformat() == moment.isoformat()
 
 
 def test_a_dataclass_that_extends_a_list_is_refused():
@@ -190,6 +230,11 @@ def windowed(builder):
     return builder.stream("orders", **JSON).join(users, max, JoinWindows(10, grace_ms=10))
 
 
+def filtered(builder):
+    users = builder.stream("users", **JSON).filter(lambda key, value: True).to_table()
+    return builder.stream("orders", **JSON).join(users.map_values(int), max)
+
+
 def repartitioned(builder):
     users = builder.stream("users", **JSON).repartition().to_table()
     return builder.stream("orders", **JSON).repartition().join(users, max)
@@ -202,7 +247,7 @@ KAFKAS = compact, None
 @pytest.mark.parametrize(
     ("build", "users"),
     [
-        *((build, (spaced, None)) for build in (SAME, direct, windowed)),
+        *((build, (spaced, None)) for build in (SAME, direct, windowed, filtered)),
         *((build, (compact, by_crc)) for build in (SAME, direct)),
         (rekeyed(lambda n: {"site": "eu", "id": n}), KAFKAS),
     ],
@@ -225,6 +270,20 @@ def test_a_join_that_would_miss_rows_stops_with_the_reason(build, users):
 def test_a_join_whose_sides_agree_finds_every_row(build, users, orders, warns, caplog):
     assert join(build, users, orders) == (12, None)
     assert ("unless all its inputs are partitioned alike" in caplog.text) == warns
+
+
+def test_a_record_that_never_reaches_the_join_may_be_in_any_partition(caplog):
+    sim, builder = world(orders=3, users=3, out=1), StreamsBuilder()
+    orders = builder.stream("orders", **JSON).filter(lambda key, value: key != "heartbeat")
+    orders.join(builder.table("users", **JSON), max).to("out", **JSON)
+    with sim.producer() as producer:
+        for partition in range(3):
+            producer.send("orders", b"0", b'"heartbeat"', partition=partition, timestamp_ms=2)
+        for time_ms, topic in (1, "users"), (2, "orders"):
+            producer.send(topic, b"1", b"7", timestamp_ms=time_ms)
+    process = sim.process(builder.program("app", **FAST))
+    sim.run(8_000)
+    assert (len(read(sim, "out")), process.error) == (1, None) and "heartbeat" not in caplog.text
 
 
 def test_a_key_that_the_other_side_can_never_have_is_refused():
