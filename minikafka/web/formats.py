@@ -62,7 +62,7 @@ async def read_body(request: Request, schema: str) -> dict[str, Any]:
     body = await read_json(request, _Json)
     body = {} if body is None else body
     check(body, OPENAPI["components"]["schemas"][schema], "body")
-    return dict(body)
+    return {name: each for name, each in body.items() if each is not None}
 
 
 def check(value: Any, schema: dict[str, Any], where: str) -> None:

@@ -312,6 +312,17 @@ def test_what_confluents_clients_send_is_accepted_or_explained(url, topic):
             assert code(response) == 404 and "only version 2" in response.json()["message"]
 
 
+def test_a_null_setting_of_a_consumer_counts_as_absent(url, broker, topic):
+    fill(broker, topic, b"1", b"2")
+    settings = {"auto.commit.enable": "false", "enable.auto.commit": None}
+    base = consumer(url, topic, **settings)
+    assert offsets(base) == [0, 1]
+    first = {"offsets": [{"topic": topic, "partition": 0, "offset": 0}]}
+    assert requests.post(f"{base}/offsets", json=first).status_code == 200
+    requests.delete(base)
+    assert offsets(consumer(url, topic, **settings)) == [1]
+
+
 def test_patterns_and_assignments(url, broker, topic):
     fill(broker, f"{topic}.{'a' * 60}", b"1")
     config = {"auto.offset.reset": "earliest", "auto.commit.enable": "false", "name": "a b?"}
