@@ -13,6 +13,7 @@ Differs: `ValueToKey` passes a tombstone whose key already has the fields, or th
 fails. `ReplaceField` still obeys `whitelist` and `blacklist`, which Kafka 4 ignores.
 Differs: `TimestampConverter` knows the unit of Debezium's times. Kafka takes it from
 `unix.precision`.
+Differs: `InsertField` replaces a field of the same name, and a map loses its schema. Kafka fails.
 Not done: predicates, nested field paths, and transforms other than those in `TRANSFORMS`.
 """
 
@@ -121,14 +122,18 @@ class FieldTransform(Transform, kind="transform"):
     ) -> Step:
         """A step that reads the fields of one side and writes `target`. A null passes unchanged."""
         cached, target, fill = per_schema(change_schema), target or side, self.filler()
+        note = notes()
 
         def step(record: Record) -> Record:
             value, schema = getattr(record, side), getattr(record, side + "_schema")
             if value is None:
                 return record
-            if not isinstance(value, dict) or (schema is not None and schema.type != "struct"):
+            if not isinstance(value, dict):
                 kind = type(value).__name__ if schema is None else schema.type
                 raise DataError(f"it needs fields, but the {side} is a {kind}")
+            if schema is not None and schema.type != "struct":
+                note(f"{type(self).__name__} takes a map with a schema, and drops the schema")
+                record, schema = _with_side(record, side, value, None), None
             try:
                 changed = schema and cached(schema)
                 value = change(fill(value, schema), record)
@@ -256,7 +261,13 @@ class InsertField(FieldTransform, kind="InsertField"):
                 found = {name: each for name, each in found.items() if each is not None}
             return value | found
 
-        return self.step(side, change, lambda schema: _extended(schema, more))
+        def change_schema(schema: Schema) -> Schema:
+            if more.keys() & dict(schema.fields).keys():
+                note("InsertField replaces a field that the schema already has")
+            return _with_fields(schema, dict(schema.fields) | more)
+
+        note = notes()
+        return self.step(side, change, change_schema)
 
 
 class ReplaceField(FieldTransform, kind="ReplaceField"):

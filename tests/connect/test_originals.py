@@ -150,6 +150,18 @@ def test_hoist_field_cast_and_timestamp_converter():
     assert chain("TimestampConverter$Value", **settings)(polled).value == {"at": "2024-01-02 03:04"}
 
 
+def test_what_earlier_releases_transformed_still_passes_and_is_logged(caplog):
+    row = Schema("struct", fields=(("site", Schema("int32")),))
+    insert = chain("InsertField$Value", static_field="site", static_value="eu")
+    record = insert(Record("t", {"site": None}, value_schema=row))
+    assert (record.value, record.value_schema.fields[0][1].type) == ({"site": "eu"}, "string")
+    texts = Schema("map", keys=Schema("string"), items=Schema("string"))
+    record = Record("t", {"id": "1"}, value_schema=texts)
+    assert chain("ExtractField$Value", field="id")(record) == Record("t", "1")
+    assert chain("Cast$Value", spec="id:int8")(record) == Record("t", {"id": 1})
+    assert "replaces a field" in caplog.text and "drops the schema" in caplog.text
+
+
 def test_a_tombstone_with_another_key_does_not_pass_value_to_key():
     step = chain("ValueToKey", fields="id")
     assert step(Record("t", None, {"id": 1})).key == {"id": 1}

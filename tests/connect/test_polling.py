@@ -220,6 +220,20 @@ def test_best_fit_has_confluents_types_or_logs_the_difference(postgres, source, 
     assert [line.split()[1] for line in caplog.messages] == ["t.c5", "t.list"]
 
 
+@pytest.mark.parametrize("mode", ["incrementing", "timestamp"])
+def test_the_other_differences_are_logged_when_they_apply(mode, postgres, read, caplog):
+    caplog.set_level("INFO", "minikafka.connect")
+    postgres("CREATE TABLE t (id int PRIMARY KEY, at timestamp, size real)")
+    postgres("INSERT INTO t VALUES (1, '2020-01-01', 1)")
+    read(postgres, mode, timestamp_column_name="at")
+    assert "is optional" in caplog.text and "t.size is sent as a double" in caplog.text
+    assert ("is the primary key" in caplog.text) == (mode == "incrementing")
+    assert "negative id" not in caplog.text
+    postgres("INSERT INTO t VALUES (-1, '1969-01-01', 1)")
+    assert read(postgres, mode, timestamp_column_name="at") == [("t", -1), ("t", 1)]
+    assert "negative id or a time before 1970" in caplog.text
+
+
 def test_a_sample_of_the_search(server):
     """tests/soak/test_polling_seeds.py has 500 seeds."""
     print(search(range(4), server))

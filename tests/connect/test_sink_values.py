@@ -39,6 +39,12 @@ IN_POSTGRES = [
     ("numeric(9,2)", "1.239", REFUSED),
     ("numeric(9,2)", Decimal("1.2300"), "1.23"),
     ("numeric(9,2)", "0.000", "0.00"),
+    ("numeric(9,2)", 0.1 + 0.2, "0.30"),
+    ("numeric(9,2)", 1.1 * 3, "3.30"),
+    ("numeric(9,2)", 0.30000000001, REFUSED),
+    ("numeric(20,2)", 1234567890123.456, REFUSED),
+    ("real", 0.1 + 0.2, "0.3"),
+    ("money", "$1,000.239", REFUSED),
     ("numeric(9)", 1.5, REFUSED),
     ("numeric(5,-2)", 1234, REFUSED),
     ("numeric(5,-2)", 1200, "1200"),
@@ -67,6 +73,16 @@ IN_POSTGRES = [
     ("date", "2024-01-02T00:00:00", "2024-01-02"),
     ("date", date(2024, 1, 2), "2024-01-02"),
     ("date", 20100, REFUSED),
+    ("date", 20240102, "2024-01-02"),
+    ("date", "20240102", "2024-01-02"),
+    ("date", "2024-01-02T00:00:00+09:00", "2024-01-02"),
+    ("date", "2024-01-02T03:00:00+09:00", REFUSED),
+    ("date", "2024-01-02T0304", REFUSED),
+    ("date", "Jan 2 2024 12:00:00 AM", "2024-01-02"),
+    ("date", "Jan 2 2024 12:00:00 PM", REFUSED),
+    ("time", "143000", "14:30:00"),
+    ("time", 143000, REFUSED),
+    ("time", "1/2/2024 03:04", REFUSED),
     ("time", "2024-01-02 03:04", REFUSED),
     ("time", "03:04:05+09", REFUSED),
     ("time(0)", "03:04:05.6", REFUSED),
@@ -76,6 +92,7 @@ IN_POSTGRES = [
     ("timestamp", "2024-01-02T03:04:05.123456789Z", REFUSED),
     ("timestamp", "2024-01-02T03:04:05.123456000Z", "2024-01-02 12:04:05.123456"),
     ("timestamp", "2024-01-02 03:04:05 Europe/Paris", REFUSED),
+    ("timestamp", "2024-01-02 03:04:05 UTC", REFUSED),
     ("timestamptz", "2024-01-01T09:00:00", "2024-01-01 00:00:00+00"),
     ("timestamptz", "Jan 1 2024 9:00", "2024-01-01 00:00:00+00"),
     ("timestamptz", "2024-01-01T09:00:00Z", "2024-01-01 09:00:00+00"),
@@ -116,6 +133,30 @@ def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, 
         found = connection.execute("SELECT v::text FROM t").fetchall()
     assert found == ([] if stored is REFUSED else [(stored,)]), messages
     assert len(messages) == (stored is REFUSED)
+
+
+def test_text_may_name_the_zone_utc_if_that_is_the_databases(server):
+    db = server.database()
+    db("CREATE TABLE t (at timestamp, clock time)")
+    texts = "2024-01-02 03:04:05 UTC", "Tue, 02 Jan 2024 03:04:05 GMT"
+    records = [Record("t", {"at": text, "clock": "03:04:05Z"}) for text in texts]
+    assert store(db, records, db_timezone="UTC") == []
+    moment = datetime(2024, 1, 2, 3, 4, 5)
+    assert db("SELECT * FROM t") == [(moment, moment.time())] * 2
+
+
+def test_differences_from_confluents_sink_are_logged_when_they_apply(tmp_path, caplog):
+    db, settings = Sqlite(tmp_path / "a.db"), {"insert_mode": "upsert", "pk_mode": "record_key"}
+    db("CREATE TABLE t (id int PRIMARY KEY, day date)")
+    for topic, row, words in [
+        ("t", {"day": "x"}, []),
+        ("t", {"day": date(2024, 1, 2)}, ["as ISO 8601 text", "shifts no date"]),
+        ("t", {}, ["keeps the columns"]),
+        ("new", {}, ["no defaults or NOT NULL"]),
+    ]:
+        caplog.clear()
+        store(db, [Record(topic, row, {"id": 1})] * 2, tmp_path, auto_create=True, **settings)
+        assert all(each in line for each, line in zip(words, caplog.messages, strict=True))
 
 
 def test_names_without_quotes_are_lower_case_in_postgres(server):

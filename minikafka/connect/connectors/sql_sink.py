@@ -13,6 +13,7 @@ record lacks. Its new tables have defaults, NOT NULL and PostgreSQL's arrays.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import UTC, date, time
 from decimal import Decimal
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -167,6 +168,10 @@ class Writer(Database):
     def _parameters(self, row: dict[str, Any], types: dict[str, str]) -> dict[str, Any]:
         found = {}
         for number, (name, declared) in enumerate(types.items()):
+            if self.is_sqlite and isinstance(row[name], date | time):
+                self.warn_once("times are stored as ISO 8601 text; Confluent's sink stores numbers")
+            if self.zone is not UTC and type(row[name]) in (date, time):
+                self.warn_once("db.timezone shifts no date or time of day, unlike in Confluent's")
             try:
                 found[f"p{number}"] = parameter(row[name], declared, self.zone, self.is_sqlite)
             except DataError as error:
@@ -223,6 +228,8 @@ class Writer(Database):
 
         if len(set(map(str.lower if self.is_sqlite else fold, first.row))) < len(first.row):
             raise DataError("two fields differ only in case, so the table has one column for them")
+        if self.is_sqlite and first.action == "upsert" and known.keys() - map(fold, first.row):
+            self.warn_once("an upsert keeps the columns that a record lacks, unlike Confluent's")
         if not known and not config.auto_create:
             raise RetriableError(f"the table {table} does not exist, and auto.create is false")
         if not known and not first.schemas:
@@ -244,6 +251,10 @@ class Writer(Database):
         self, schema: str | None, table: str, new: dict[str, Any], keys: Sequence[str] | None
     ) -> None:
         """Create a table with these keys, or add columns if `keys` is None."""
+        unlike = (
+            "no defaults or NOT NULL, and hold arrays as JSON, unlike those of Confluent's sink"
+        )
+        self.warn_once(f"new columns have {unlike}")
         run = self.connection.execute
         quote = self.connection.dialect.identifier_preparer.quote_identifier
         name = ".".join(quote(each) for each in (schema, table) if each)

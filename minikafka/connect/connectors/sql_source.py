@@ -45,6 +45,7 @@ from minikafka.connect.connectors.columns import (
 from minikafka.connect.connectors.database_configs import SqlSourceConfig
 from minikafka.connect.connectors.sql import Database, quoted
 from minikafka.connect.converters import EPOCH, MICROSECOND, STRING
+from minikafka.connect.originals import log
 from minikafka.connect.schema import Schema
 
 POSTGRES_CATALOG = """SELECT current_database(), nspname, relname,
@@ -87,6 +88,10 @@ class Poller(Database):
         super().__init__(config, context)
         self.config = config
         self._offsets: dict[str, Any] = {}  # by table; the query has the name ""
+        unlike = "%s: unlike in Confluent's connector, %s"
+        log.info(unlike, context.name, "a field is optional even if its column is NOT NULL")
+        if "incrementing" in config.mode and not config.incrementing_column_name:
+            log.info(unlike, context.name, "the incrementing column is the primary key")
         if not self.is_sqlite:
             sa.event.listen(self.connection, "before_cursor_execute", _read_text)
 
@@ -182,6 +187,9 @@ class Poller(Database):
             value, value_schema = shape.read(row)
             offset = None
             if order and row[width:] != following[width:]:
+                if not self._offsets[name] and self._is_negative(row[width]):
+                    early = "rows with a negative id or a time before 1970"
+                    self.warn_once(f"the first reading includes {early}, unlike Confluent's")
                 offset = self._offsets[name] = dict(zip(order, row[width:], strict=True))
                 if "incrementing" in offset:
                     offset["incrementing"] = self._id_of(offset["incrementing"])
@@ -235,6 +243,8 @@ class Poller(Database):
             return f"{unit}; timestamp.granularity=connect_logical gives Confluent's milliseconds"
         if schema.name == types.TIME and self.zone is not UTC:
             return "as the local time of day; Confluent's connector shifts it by db.timezone"
+        if declared == "float4" and not self.is_sqlite:
+            return "as a double; Confluent's connector sends a float"
         if schema.name == types.VARIABLE_DECIMAL:
             return "with each value's own scale; Confluent's connector uses one scale for all"
         if schema.name == types.DECIMAL and self.config.numeric_mapping == "best_fit":
@@ -305,6 +315,10 @@ class Poller(Database):
             why = f"Rows with ids up to {last}, the stored offset, are never read"
             self.warn_once(f"the next id of {table} may be below those that were read. {why}")
         return False
+
+    def _is_negative(self, raw: Any) -> bool:
+        is_id = self.config.mode == "incrementing"
+        return self._id_of(raw) < 0 if is_id else self._time_of(raw).year < EPOCH.year
 
     def _id_of(self, raw: Any) -> int:
         if type(raw) is int or (not self.is_sqlite and re.fullmatch(r"-?\d+", str(raw))):

@@ -22,6 +22,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime, time, tzinfo
 from decimal import Decimal
 from functools import lru_cache
+from math import isclose
 from typing import Any
 
 from minikafka.connect.connectors.columns import instant
@@ -32,6 +33,9 @@ NUMBER = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?\s*", re.ASCII | re.I
 PADDED = re.compile(r"\s*[+-]?0\d")
 """Such text is a code, like "007", and would lose its zeros as a number."""
 ZONE = re.compile(r":[\d.]+\s*([+-]\d|(?!bc|ad|am|pm)[a-z])", re.IGNORECASE)
+IN_UTC = re.compile(r"(:[\d.]+)\s*(Z|UTC|GMT|\+00(:?00)?)$")
+NO_TIME = re.compile(r"[+-]\d\d:\d\d$|\b12(:00)+ ?AM", re.IGNORECASE)
+"""In a date, an offset or the American way to write midnight is no time of day."""
 INTEGERS = "smallint", "integer", "bigint"
 
 
@@ -51,6 +55,9 @@ def parameter(value: Any, declared: str, zone: tzinfo, is_sqlite: bool) -> Any:
             value = int(value)
         text = value if isinstance(value, str) else json_text(value).strip('"')
         items = re.findall(r'[^{},"]+', text) if kind.endswith("[]") else [text]
+        # Only the noise of binary arithmetic may be rounded away: 0.1 + 0.2 fits where 0.3 does.
+        if isinstance(value, float) and isclose(float(f"{value:.12g}"), value, rel_tol=1e-15):
+            items = [f"{value:.12g}"]
         if isinstance(value, bytes) or not all(_fits(each, kind, sizes) for each in items):
             raise ArithmeticError
         return text
@@ -77,6 +84,10 @@ def _simple(value: Any, kind: str, zone: tzinfo, is_sqlite: bool) -> Any:
             if is_sqlite or moment.tzinfo:
                 value = instant(moment, zone)
     match value:
+        case str() if kind.startswith("time ") and re.fullmatch(r"\d{6}", value):
+            return f"{value[:2]}:{value[2:4]}:{value[4:]}"  # as a number, it might count seconds
+        case str() if zone is UTC and kind.endswith("without time zone") and not is_sqlite:
+            return IN_UTC.sub(r"\1", value)
         case datetime():
             is_local = "timestamp" in kind or kind == "date"
             if has_zone or (value.tzinfo and (is_sqlite or not is_local)):
@@ -97,6 +108,7 @@ def _has_more_places(text: str, places: int) -> bool:
 def _fits(text: str, kind: str, sizes: list[int]) -> bool:
     """Whether PostgreSQL stores this text as it is, unless it raises an error."""
     word = kind.removesuffix("[]").partition(" ")[0]
+    text = re.sub("[$,]", "", text) if word == "money" else text
     if word in (*INTEGERS, "numeric", "money", "real", "double") and NUMBER.fullmatch(text):
         number = Decimal(text)
         digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
@@ -108,12 +120,15 @@ def _fits(text: str, kind: str, sizes: list[int]) -> bool:
             is_kept = scale is None or not digits or len(digits) - 1 - number.adjusted() <= scale
         return is_kept and not PADDED.match(text)
     if word in ("date", "time", "timestamp", "interval"):
+        clock = NO_TIME.sub("", text)
         is_cut = _has_more_places(text, [*sizes, 6][0])
-        is_cut |= word == "date" and bool(re.search(r"[1-9]\d?:|:[\d.]*[1-9]", text))
-        is_cut |= word == "time" and bool(re.search(r"\d-\d+-\d", text))
+        is_cut |= word == "date" and bool(re.search(r"[1-9]\d?:|[:T][\d.]*[1-9]", clock))
+        is_cut |= word == "time" and bool(re.search(r"\d[-/]\d+[-/]\d", text))
         is_cut |= "without time zone" in kind and bool(ZONE.search(text))
-        # It would read 20100, which counts days since 1970, as the 100th day of 2020.
-        return not is_cut and (word == "interval" or not NUMBER.fullmatch(text))
+        # It would read 20100, which counts days since 1970, as the 100th day of 2020. A date
+        # such as 20240102 is too large for that.
+        is_count = NUMBER.fullmatch(text) and (word == "time" or not re.fullmatch(r"\d{8}", text))
+        return not is_cut and (word == "interval" or not is_count)
     if word == "character" and sizes:  # it cuts spaces, which only `character varying` counts
         return len(text) <= sizes[0] or "varying" not in kind
     return word != "name" or len(text.encode()) <= 63
