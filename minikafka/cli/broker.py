@@ -135,12 +135,9 @@ def broker(
     config = BrokerConfig.of(given).replace(
         without_effect={name: written[name] for name in without_effect if name in written}
     )
-    listeners = written.get("listeners") if listen is None or is_in_cluster else None
-    for mistake in open_listeners(written | {"listeners": listeners or given["listeners"]}):
-        warn(mistake)
     if "log.dirs" not in given and file is None:  # with a file, Kafka's default applies
         raise click.UsageError("specify a directory for the broker's files: --data DIR")
-    (data,) = config.log_dirs
+    (data,), listeners = config.log_dirs, config.every_listener
     if is_in_cluster:
         is_member = os.path.exists(os.path.join(data, METADATA_DIRECTORY, QUORUM_STATE))
         membership = cluster_file.membership_of(written, config.node_id, is_member=is_member)
@@ -148,7 +145,11 @@ def broker(
             is_member or not (membership.is_alone and membership.is_broker)
         ):
             without_effect = [name for name in without_effect if name not in cluster_file.USED]
+            listeners += membership.listeners
     node_id = config.node_id
+    opened = dict.fromkeys(f"{name}://{at.host}:{at.port}" for name, at, _ in listeners)
+    for mistake in open_listeners(written | {"listeners": ",".join(opened)}):
+        warn(mistake)
 
     metrics_at: list[str] = []
 

@@ -43,7 +43,7 @@ def test_the_same_seed_gives_the_same_cases_in_another_process() -> None:
 
 
 def test_every_way_of_mangling_and_every_api_comes() -> None:
-    row = list(islice(fuzz.cases(1), 30_000))
+    row = list(islice(fuzz.cases(1), 60_000))
     assert {case.how for case in row} == {"valid", *(each.__name__ for each in fuzz.MANGLERS)}
     assert len({case.api for case in row}) == len(fuzz.API_KEYS)
 

@@ -3,12 +3,12 @@
 import shutil
 import ssl
 import subprocess
-import sys
 from datetime import UTC, datetime
 from itertools import product
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
@@ -20,6 +20,7 @@ from minikafka.broker.settings.file import open_listeners
 from minikafka.broker.storage.format import format_directory
 from minikafka.broker.storage.identity import Identity
 from minikafka.connect.connectors.mirror import MirrorConfig
+from minikafka.cli.broker import broker
 from minikafka.metadata.image import MetadataImage
 from minikafka.raft.voters import VoterSet
 from minikafka.record.batch import batches
@@ -107,10 +108,10 @@ def test_which_listeners_are_open_to_everybody(settings, is_open):
     assert len([*open_listeners(settings)]) == is_open
 
 
-def test_the_command_warns_about_an_open_listener():
-    """Without a data directory, the command ends before it listens."""
-    command = [sys.executable, "-m", "minikafka", "broker", "--listen", "0.0.0.0:0"]
-    said = subprocess.run(command, capture_output=True, text=True).stderr
+def test_the_command_warns_about_an_open_listener(tmp_path, monkeypatch):
+    monkeypatch.setattr("minikafka.launch.serve.run_broker", lambda *arguments: None)
+    monkeypatch.setattr("minikafka.runtime.journal.show_on_stderr", lambda form: None)
+    said = CliRunner().invoke(broker, ["--listen", "0.0.0.0:0", "--data", str(tmp_path)]).output
     assert "anybody who can reach PLAINTEXT://0.0.0.0:0 may read and delete everything" in said
 
 
@@ -121,9 +122,9 @@ def test_a_foreign_certificate_is_a_listed_difference():
 
 @pytest.mark.parametrize("key", [38, 39, 40, 41])
 def test_the_token_apis_are_listed_and_refused(key, tmp_path):
-    broker = Conversation(tmp_path)
-    assert key in [each.api_key for each in broker.ask(REQUESTS[18](), 0).api_keys]
-    response = broker.ask(REQUESTS[key](), 2)
+    talk = Conversation(tmp_path)
+    assert key in [each.api_key for each in talk.ask(REQUESTS[18](), 0).api_keys]
+    response = talk.ask(REQUESTS[key](), 2)
     assert response.error_code == ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
 
 

@@ -16,6 +16,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.admin import NewTopic
 from minikafka.disk.files import RealFiles
 from minikafka.log.config import LogConfig
+from minikafka.log.gaps import accept_gaps
 from minikafka.log.log import Log
 from minikafka.log.recovery import open_log
 from minikafka.record.batch import HEADER_BYTES
@@ -346,6 +347,7 @@ def test_above_a_recovery_point_a_gap_is_a_hole(point: int | None) -> None:
             found.size_bytes - again.size_bytes,
             again.log_end_offset,
         )
+        accept_gaps(again, again.missing)  # as a broker does if it has the only replica
         for _ in range(6):
             time = FIRST_MS + random.randint(-1_000, 12_000)
             there, answer = again.offset_for_timestamp(time), asked(found, "timestamp", time)

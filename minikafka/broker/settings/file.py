@@ -195,7 +195,7 @@ def open_listeners(settings: Mapping[str, str]) -> Iterator[str]:
     anonymous = [] if settings.get("authorizer.class.name") else [*_without_login(settings)]
     for listener in elements(settings["listeners"]):
         name, _, address = listener.partition("://")
-        is_loopback = re.fullmatch(r"(127\.[\d.]+|\[::1\]|localhost):\d+", address.lower())
+        is_loopback = re.fullmatch(r"(127\.[\d.]+|\[?::1\]?|localhost):\d+", address.lower())
         if name.upper() in anonymous and not is_loopback:
             yield (
                 f"anybody who can reach {listener} may read and delete everything; "
