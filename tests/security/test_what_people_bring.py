@@ -19,8 +19,8 @@ import minikafka as mk
 from minikafka.broker.settings.file import open_listeners
 from minikafka.broker.storage.format import format_directory
 from minikafka.broker.storage.identity import Identity
-from minikafka.connect.connectors.mirror import MirrorConfig
 from minikafka.cli.broker import broker
+from minikafka.connect.connectors.mirror import MirrorConfig
 from minikafka.metadata.image import MetadataImage
 from minikafka.raft.voters import VoterSet
 from minikafka.record.batch import batches
