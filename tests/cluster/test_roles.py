@@ -111,10 +111,10 @@ def test_brokers_do_not_wait_long_for_controllers_that_are_gone() -> None:
 def test_a_controller_says_what_it_answers_and_who_the_others_are() -> None:
     sim, _, controllers = dedicated()
     versions = ask(sim, "controller-4:9093", ApiVersionsRequest("test", "1"))
-    # Apache Kafka's list without tokens (38 to 41) and DescribeUserScramCredentials (50).
+    # Apache Kafka's list without DescribeUserScramCredentials (50).
     assert [each.api_key for each in versions.api_keys] == [
-        *(1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 43, 44, 45, 46, 49, 51, 52, 53, 54, 55),
-        *(56, 57, 58, 59, 60, 62, 63, 64, 67, 70, 73, 80, 81, 82),
+        *(1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 41, 43, 44, 45, 46, 49, 51),
+        *(52, 53, 54, 55, 56, 57, 58, 59, 60, 62, 63, 64, 67, 70, 73, 80, 81, 82),
     ]
     features = {each.name: each.max_version for each in versions.supported_features}
     assert features["kraft.version"] == 1 and features["metadata.version"] == 30

@@ -148,6 +148,7 @@ def test_text_may_name_the_zone_utc_if_that_is_the_databases(server):
 def test_differences_from_confluents_sink_are_logged_when_they_apply(tmp_path, caplog):
     db, settings = Sqlite(tmp_path / "a.db"), {"insert_mode": "upsert", "pk_mode": "record_key"}
     db("CREATE TABLE t (id int PRIMARY KEY, day date)")
+    caplog.set_level("INFO", "minikafka.connect")
     for topic, row, words in [
         ("t", {"day": "x"}, []),
         ("t", {"day": date(2024, 1, 2)}, ["as ISO 8601 text", "shifts no date"]),

@@ -26,6 +26,7 @@ from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.database_configs import SqlSinkConfig, table_of
 from minikafka.connect.connectors.sql import Database, quoted
 from minikafka.connect.connectors.sql_values import parameter
+from minikafka.connect.originals import log
 from minikafka.connect.schema import DataError, Schema, per_schema
 from minikafka.connect.transforms import UNAVAILABLE, is_change
 
@@ -251,10 +252,8 @@ class Writer(Database):
         self, schema: str | None, table: str, new: dict[str, Any], keys: Sequence[str] | None
     ) -> None:
         """Create a table with these keys, or add columns if `keys` is None."""
-        unlike = (
-            "no defaults or NOT NULL, and hold arrays as JSON, unlike those of Confluent's sink"
-        )
-        self.warn_once(f"new columns have {unlike}")
+        unlike = "they have no defaults or NOT NULL, and hold arrays as JSON"
+        log.info("%s gets new columns; unlike in Confluent's sink, %s", table, unlike)
         run = self.connection.execute
         quote = self.connection.dialect.identifier_preparer.quote_identifier
         name = ".".join(quote(each) for each in (schema, table) if each)

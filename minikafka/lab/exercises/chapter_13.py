@@ -35,6 +35,7 @@ class Pipeline:
         reads = {"connector.class": "JdbcSource", "poll.interval.ms": 500, **source}
         reads.setdefault("timestamp.granularity", "connect_logical")  # the default logs a warning
         writes = {"connector.class": "JdbcSink", "topics": "orders", "auto.create": True, **sink}
+        writes.setdefault("fields.whitelist", "id,item")  # a time in SQLite logs a warning too
         reads["connection.url"], writes["connection.url"] = self.shop.url, self.copy.url
         self.worker = Worker(
             {"source": reads, "sink": writes},
