@@ -97,5 +97,6 @@ def caplog(caplog: pytest.LogCaptureFixture) -> pytest.LogCaptureFixture:
     logging.disable(logging.NOTSET)
     logger = logging.getLogger("minikafka")
     logger.setLevel(logging.NOTSET)
+    logging.getLogger("minikafka.connect").setLevel(logging.NOTSET)  # `minikafka connect` sets it
     logger.propagate = True
     return caplog
