@@ -17,7 +17,8 @@ file. There is no write buffer, because the page cache serves that purpose.
 Fetched records are not copied either. `slice` returns a `FileSlice`, which the driver passes to
 `sendfile`. A slice keeps its descriptor open, so a segment may be deleted or replaced while a
 response is being sent: Unix keeps a removed file until its last descriptor is closed. Windows
-does not, so a slice is a copy there.
+does not, so a slice is a copy there. A small slice of this turn's appends is also a copy, taken
+from the queue. That is what a waiting follower or consumer usually gets.
 
 Paths are relative to the data directory and separated by "/". `system.py` holds the system calls
 that differ between systems.
@@ -44,16 +45,11 @@ Bytes = bytes | bytearray | memoryview
 MAX_PIECES = 1000
 """The maximum number of buffers for one `pwritev`; the kernel's own limit (IOV_MAX) is 1024."""
 
+SMALL_QUEUE_BYTES = 4096
+"""Up to this size, copying queued appends is cheaper than reading them back from the file."""
+
 FLUSH_THREADS = 8
 METADATA_TOPIC = "__cluster_metadata"
-
-
-class Sendable(Protocol):
-    """An object that can stand in for a message's record bytes."""
-
-    def __len__(self) -> int: ...
-
-    def read(self) -> bytes: ...
 
 
 class File(Protocol):
@@ -76,7 +72,7 @@ class File(Protocol):
         ...
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
-        """Like `read`, but for sending: a real file returns only the location of the bytes."""
+        """Like `read`, but for sending: a real file may return only the location of the bytes."""
         ...
 
     def truncate(self, size: int) -> None:
@@ -309,6 +305,9 @@ class RealFile:
         return read_at(self._opened().number, count, position)
 
     def slice(self, position: int, count: int) -> bytes | FileSlice:
+        in_queue = position - self.written_bytes
+        if 0 <= in_queue < self.size_bytes - self.written_bytes <= SMALL_QUEUE_BYTES:
+            return b"".join(self.queue)[in_queue : in_queue + count]
         if position + count > self.written_bytes and self.queue:
             self.write_out()
         count = max(0, min(count, self.written_bytes - position))

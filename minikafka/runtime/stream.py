@@ -68,9 +68,6 @@ MAX_FRAMES = 32
 MAX_UNSENT_BYTES = 4 << 20
 """A connection is not read while it has more unsent response bytes than this."""
 
-SENDFILE_FROM_BYTES = 4096
-"""Below this size, reading a slice and sending it with its neighbours is cheaper than sendfile."""
-
 MAX_PIECES = 512
 """The maximum number of buffers per `sendmsg`; the kernel's own limit (IOV_MAX) is 1024."""
 
@@ -302,8 +299,6 @@ class Connection:
 
     def queue(self, parts: list[Any]) -> None:
         for part in parts:
-            if type(part) is FileSlice and len(part) < SENDFILE_FROM_BYTES:
-                part = part.read()
             self.out.append(part)
             size = len(part)
             self.unsent_bytes += size

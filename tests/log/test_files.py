@@ -13,7 +13,15 @@ from typing import Any
 
 import pytest
 
-from minikafka.disk.files import Bytes, Files, FileSlice, RealFiles, flush_later, flush_together
+from minikafka.disk.files import (
+    SMALL_QUEUE_BYTES,
+    Bytes,
+    Files,
+    FileSlice,
+    RealFiles,
+    flush_later,
+    flush_together,
+)
 from minikafka.simulator.disk import MemoryFiles
 
 from .helpers import data_of
@@ -163,9 +171,25 @@ def test_a_disk_that_takes_nothing_is_an_error(
         real.write_out()
 
 
+def test_a_small_slice_of_queued_appends_is_a_copy(real: RealFiles) -> None:
+    file, piece = real.open("f"), bytearray(b"cd")
+    file.append(b"ab")
+    real.write_out()
+    file.append(memoryview(piece))
+    file.append(b"ef")
+    slices = [file.slice(2, 4), file.slice(3, 2), file.slice(5, 100), file.slice(3, 0)]
+    assert real.read("f") == b"ab"
+    assert data_of(file.slice(1, 3)) == b"bcd"  # it begins in the file
+    piece[:] = b"xx"
+    assert slices == [b"cdef", b"de", b"f", b""]
+    file.append(bytes(SMALL_QUEUE_BYTES + 1))
+    assert isinstance(file.slice(6, 10), FileSlice)
+
+
 def test_a_slice_outlives_its_file(real: RealFiles) -> None:
     file = real.open("f")
     file.append(b"abcdef")
+    real.write_out()
     piece = file.slice(2, 3)
     assert isinstance(piece, FileSlice)
     file.close()
@@ -270,6 +294,7 @@ def test_slices_that_nobody_takes_leave_descriptors_for_others(tmp_path: Path) -
     for number, content in enumerate(contents):
         file = files.open(f"f{number}")
         file.append(content)
+        files.write_out()
         slices.append(file.slice(0, len(content)))
         assert files.open_count <= 4
     assert [data_of(piece) for piece in slices] == contents
