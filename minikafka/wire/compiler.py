@@ -214,6 +214,10 @@ class _Layouts(dict[int, Layout]):
 # ----------------------------------------------------------------- writing source
 
 
+SMALL_UVARINT = "(b[p], p + 1) if b[p] < 128 else uvarint(b, p)"
+"""Reads a varint, without a call if it has only one byte."""
+
+
 class _Source:
     """The source of a function, and the names that it uses."""
 
@@ -336,10 +340,10 @@ class _Decoder(_Source):
         out = self.helper()
         assert isinstance(out, _Decoder)
         with out.block(f"def {name}(b, p, end, o):"):
-            out("count, p = uvarint(b, p)")
+            out(f"count, p = {SMALL_UVARINT}")
             with out.block("for _ in range(count):"):
-                out("tag, p = uvarint(b, p)")
-                out("size, p = uvarint(b, p)")
+                out(f"tag, p = {SMALL_UVARINT}")
+                out(f"size, p = {SMALL_UVARINT}")
                 out("stop = p + size")
                 for position, field in enumerate(tagged):
                     with out.block(f"{'elif' if position else 'if'} tag == {field.tag}:"):
@@ -502,14 +506,20 @@ class _Encoder(_Source):
             self(f"refuse_value('{cls.__name__}.{field.name}', {value}, {self.version})")
 
     def is_default(self, cls: type[Struct], field: Field, value: str) -> str:
-        """An expression that is true for the default. Default structs are one shared object."""
+        """An expression that is true for the default.
+
+        A default struct is one shared object, in which every field has its own default.
+        """
         if field.default is None:
             return f"{value} is None"
         default = self.default(cls, field)
         if field.is_fresh:
             return f"({value} is not None and not {value})"
         if isinstance(field.kind, StructKind):
-            return f"({value} is {default} or {value} == {default})"
+            # `Struct.__eq__` is slow, and a follower sets a tagged struct in every fetch.
+            inner = field.kind.cls
+            same = (self.is_default(inner, each, f"{value}.{each.name}") for each in inner.FIELDS)
+            return f"({value} is {default} or {' and '.join([f'{value} is not None', *same])})"
         return f"{value} == {default}"
 
     def tags(self, cls: type[Struct], tagged: list[Field]) -> str:
