@@ -32,7 +32,6 @@ both that limit and min_bytes ends the wait in minikafka, but not in Kafka.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from minikafka.broker.needs import CLUSTER, TOPIC
@@ -55,6 +54,7 @@ if TYPE_CHECKING:
     from minikafka.broker.broker import Broker
     from minikafka.replica.partition import Partition
 
+NO_ERROR = int(ErrorCode.NONE)
 READ_COMMITTED = 1
 LEADER_VERSION = 16
 """Starting with this Fetch version, a client with a stale epoch is told the current leader."""
@@ -114,15 +114,15 @@ class DelayedFetch:
 
     # --- called by the purgatory (Delayed) ---
     def try_complete(self, now: int, keys: list[Partition]) -> bool:
-        may_be_ready = [
-            self._may_be_ready(partition, self.watched[partition]) for partition in keys
-        ]
-        if not any(may_be_ready):
+        may_be_ready = False
+        for partition in keys:
+            may_be_ready |= self._may_be_ready(partition, self.watched[partition])
+        if not may_be_ready:
             return False
         results = self.read(now)
-        if not self.is_ready(results):
+        if not self.is_ready():
             return False
-        self._complete(results, now, **self.early_reason or BYTES)
+        self._complete(results, now, self.early_reason or BYTES)
         return True
 
     def _may_be_ready(self, partition: Partition, changed: Wanted) -> bool:
@@ -151,10 +151,11 @@ class DelayedFetch:
 
     def expire(self, now: int) -> None:
         self.found.clear()
-        self._complete(self.read(now), now, reason="timeout")
+        self._complete(self.read(now), now, {"reason": "timeout"})
 
     def leave(self, now: int) -> None:
-        self._emit_completed(now, reason="closed")
+        if self.broker.trace is not None:
+            self._emit_completed(now, {"reason": "closed"})
 
     # --- the fetch itself ---
     def read(self, now: int) -> Results:
@@ -208,7 +209,7 @@ class DelayedFetch:
             self.unknown = unknown
         # A client that keeps fetching a deleted topic must not spin, so respond early only if a
         # partition has just disappeared, or if all are unknown.
-        if len(unknown) > len(self.unknown) or len(unknown) == self.context.count:
+        if unknown and (len(unknown) > len(self.unknown) or len(unknown) == self.context.count):
             self.early_reason = self.early_reason or unknown_reason
         if self.in_old_segment is not None and size < self.min_bytes:
             self.early_reason = self.early_reason or {
@@ -227,7 +228,7 @@ class DelayedFetch:
         ):
             self.context.on_idle(wanted, partition)
 
-    def is_ready(self, results: Results) -> bool:
+    def is_ready(self) -> bool:
         """Whether there is a reason to respond now."""
         can_grow = not self.early_reason and self.context.count > 0
         return self.deadline <= self.since or self._is_enough(can_grow)
@@ -239,7 +240,9 @@ class DelayedFetch:
                 sending.count(wanted.name or "", wanted.index, len(each.records or b""), now)
         quotas, request = self.broker.quotas, self.request
         size_bytes = 0 if self.is_follower else self.size_bytes
-        throttle_ms = quotas.charge(CONSUMER_BYTE_RATE, request, size_bytes, now)
+        throttle_ms = 0
+        if self.broker.image.quotas:
+            throttle_ms = quotas.charge(CONSUMER_BYTE_RATE, request, size_bytes, now)
         if throttle_ms > 0:
             quotas.refund(CONSUMER_BYTE_RATE, request, self.size_bytes, now)
             response = self.context.refuse()
@@ -271,17 +274,14 @@ class DelayedFetch:
         self.watched[partition] = wanted
         self.broker.purgatory.watch(self, partition)
 
-    def _complete(self, results: Results, now: int, **why: str) -> None:
-        self._emit_completed(now, **SESSION if self.context.is_superseded else why)
+    def _complete(self, results: Results, now: int, why: Fields) -> None:
+        if self.broker.trace is not None:
+            self._emit_completed(now, SESSION if self.context.is_superseded else why)
         self.broker.respond(now, self.request, self.build_response(results, now))
 
-    def _emit_completed(self, now: int, **why: str) -> None:
-        broker = self.broker
-        if broker.trace is not None:
-            waited_us = now - self.since
-            broker.emit(
-                "completed", api="Fetch", channel=str(self.channel), **why, waited_us=waited_us
-            )
+    def _emit_completed(self, now: int, why: Fields) -> None:
+        channel, waited_us = str(self.channel), now - self.since
+        self.broker.emit("completed", api="Fetch", channel=channel, **why, waited_us=waited_us)
 
     def _name(self, wanted: Wanted) -> str:
         """A partition's name in the trace. A topic that was never found may have only an id."""
@@ -303,21 +303,13 @@ class DelayedFetch:
         diverging = partition.diverging_epoch(wanted.offset, wanted.last_fetched_epoch)
         if self.is_follower and self.unknown is None and diverging is None:  # on the first read
             partition.log.check_holds(wanted.offset)
-            start_offset = wanted.follower_start_offset
-            self.broker.replicas.on_fetch(
-                partition, self.sender, wanted.offset, start_offset, self.since
-            )
-            wanted.replicated = partition
-        high_watermark = partition.high_watermark
+            self._note_progress(wanted, partition)
         read_committed = self.request.body.isolation_level == READ_COMMITTED
-        result = PartitionData(
-            partition_index=wanted.index,
-            high_watermark=high_watermark,
-            last_stable_offset=partition.last_stable_offset,
-            log_start_offset=partition.log.log_start_offset,
-            aborted_transactions=[] if read_committed else None,
-            records=b"",
-        )
+        stable, start = partition.last_stable_offset, partition.log.log_start_offset
+        # Keyword arguments would double the cost of this object.
+        result = PartitionData(wanted.index, NO_ERROR, partition.high_watermark, stable, start)
+        result.aborted_transactions = [] if read_committed else None
+        result.records = b""
         if self.rack:
             preferred = self.broker.replicas.preferred_replica(partition, self.rack, wanted.offset)
             if preferred is not None:
@@ -386,13 +378,17 @@ class DelayedFetch:
             return True
         if wanted.last_fetched_epoch != log.latest_epoch:
             return False
-        with suppress(KafkaError):  # the normal read finds the error again, and reports it
-            start_offset = wanted.follower_start_offset
-            self.broker.replicas.on_fetch(
-                partition, self.sender, wanted.offset, start_offset, self.since
-            )
-            return True
-        return False
+        try:
+            self._note_progress(wanted, partition)
+        except KafkaError:
+            return False  # the normal read finds the error again, and reports it
+        return True
+
+    def _note_progress(self, wanted: Wanted, partition: Partition) -> None:
+        """Tell the leader what the follower has, which may commit records. Raises KafkaError."""
+        offset, start_offset = wanted.offset, wanted.follower_start_offset
+        self.broker.replicas.on_fetch(partition, self.sender, offset, start_offset, self.since)
+        wanted.replicated = partition
 
     def _error_code(self, wanted: Wanted, error: KafkaError) -> ErrorCode:
         """The error code for the client. A topic that was found earlier is looked up by name."""

@@ -47,7 +47,7 @@ from minikafka.wire.messages.fetch import (
     PartitionData,
     ReplicaState,
 )
-from minikafka.wire.types import uuid_text
+from minikafka.wire.types import ZERO_UUID, uuid_text
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -58,6 +58,8 @@ TOPIC_ID_VERSION = 13
 
 MIN_EVICTION_MS = 120_000
 """A session created or used within this time is not evicted for a larger one."""
+
+_RANK = attrgetter("rank")
 
 
 class Wanted:
@@ -274,7 +276,7 @@ class IncrementalFetch(SessionlessFetch):
         return len(self.session.wanted)
 
     def active(self) -> Collection[Wanted]:
-        return sorted(self.session.active, key=attrgetter("rank"))
+        return sorted(self.session.active, key=_RANK)
 
     def on_idle(self, wanted: Wanted, partition: Partition) -> None:
         if not self.session.is_closed:
@@ -290,8 +292,10 @@ class IncrementalFetch(SessionlessFetch):
         if self.is_superseded:  # the client gave up on this request and sent another
             return self.refuse()
         session.parked = None
-        changed = [each for each in results if each[0].note_result(each[1])]
-        for wanted, partition in changed:
+        changed: Results = []
+        for wanted, partition in results:
+            if wanted.note_result(partition):
+                changed.append((wanted, partition))
             if partition.records:  # move it to the end, so that no partition starves
                 session.put_last(wanted)
         return response(session.session_id, changed)
@@ -422,11 +426,8 @@ def response(session_id: int, results: Results) -> FetchResponse:
         key = wanted.topic
         if key != last:
             last = key
-            topics.append(
-                FetchableTopicResponse(topic=key)
-                if isinstance(key, str)
-                else FetchableTopicResponse(topic_id=key)
-            )
+            name, topic_id = (key, ZERO_UUID) if isinstance(key, str) else ("", key)
+            topics.append(FetchableTopicResponse(name, topic_id))
         topics[-1].partitions.append(partition)
     return FetchResponse(session_id=session_id, responses=topics)
 

@@ -159,14 +159,14 @@ def check_copied(view: memoryview) -> Batches:
     try:
         while end - position >= HEADER_BYTES:
             header = read_header(view, position)
-            if position + header.size_bytes > end:
+            if (batch_end := position + header.size_bytes) > end:
                 break
             check_crc(view, position, header)
             if header.base_offset < next_offset:
                 raise CorruptBatch(f"expected offset {next_offset} or later, found {header}")
             next_offset = header.next_offset
             found.append((position, header))
-            position += header.size_bytes
+            position = batch_end
     except RecordError as error:
         raise KafkaError(ErrorCode.CORRUPT_MESSAGE, str(error)) from error
     return found

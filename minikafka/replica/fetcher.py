@@ -91,7 +91,8 @@ class Fetcher:
     def _mark_changed(self, partition: Partition) -> None:
         self.partitions[partition] = NOT_SENT
         self._changed[partition] = None
-        self._dropped.pop(self._key(partition), None)
+        if self._dropped:
+            self._dropped.pop(self._key(partition), None)
 
     def _forget(self, partition: Partition) -> None:
         self._changed.pop(partition, None)
@@ -125,21 +126,20 @@ class Fetcher:
             self._is_busy = True
             self.replicas.timers.at(now, self._send)
 
-    def _throttle(self, now: int) -> None:
+    def _throttle(self, now: int, excess_us: int) -> None:
         """Pause throttled partitions that are out of sync while the rate is too high."""
-        excess_us = self.replicas.copying.excess_us(now)
-        if excess_us > 0:
-            throttled = [
-                each
-                for each in self.partitions
-                if each not in self._paused
-                and self.replicas.copying.covers(each.topic, each.index)
-                and self.replicas.node_id not in each.isr
-            ]
-            self._pause(throttled, now, excess_us)
+        throttled = [
+            each
+            for each in self.partitions
+            if each not in self._paused
+            and self.replicas.copying.covers(each.topic, each.index)
+            and self.replicas.node_id not in each.isr
+        ]
+        self._pause(throttled, now, excess_us)
 
     def _send(self, now: int) -> None:
-        self._throttle(now)
+        if (excess_us := self.replicas.copying.excess_us(now)) > 0:
+            self._throttle(now, excess_us)
         self._is_busy = len(self.partitions) > len(self._paused)
         if not self._is_busy:
             return
@@ -171,17 +171,10 @@ class Fetcher:
             name, log = partition.topic, partition.log
             if name not in topics:
                 topics[name] = FetchTopic(name, self.replicas.topic_id(partition), [])
-            topics[name].partitions.append(
-                FetchPartition(
-                    partition=partition.index,
-                    current_leader_epoch=partition.leader_epoch,
-                    fetch_offset=log.log_end_offset,
-                    last_fetched_epoch=log.latest_epoch,
-                    log_start_offset=log.log_start_offset,
-                    partition_max_bytes=max_bytes,
-                )
-            )
-            self.partitions[partition] = partition.leader_epoch
+            epoch = self.partitions[partition] = partition.leader_epoch
+            start, end = log.log_start_offset, log.log_end_offset
+            wanted = FetchPartition(partition.index, epoch, end, log.latest_epoch, start, max_bytes)
+            topics[name].partitions.append(wanted)
         return list(topics.values())
 
     def _on_response(self, now: int, response: Any) -> None:
@@ -200,11 +193,10 @@ class Fetcher:
         self._session_id = response.session_id
         has_session = response.session_id != NO_SESSION
         self._session_epoch = self._session_epoch % LAST_EPOCH + 1 if has_session else FULL
-        results = deque(
-            (topic.topic or topic.topic_id, result)
-            for topic in response.responses
-            for result in topic.partitions
-        )
+        results: deque[tuple[TopicKey, PartitionData]] = deque()
+        for topic in response.responses:
+            for result in topic.partitions:
+                results.append((topic.topic or topic.topic_id, result))
         self._handle_results(results, now)
 
     def _handle_results(self, results: deque[tuple[TopicKey, PartitionData]], now: int) -> None:
@@ -232,7 +224,8 @@ class Fetcher:
             rewritten += found.log.epochs.saved != saved_epoch
         if was_truncated:
             self.replicas.logs.checkpoint_recovery_points(now)  # before any new appends
-        self._pause(failed, now)
+        if failed:
+            self._pause(failed, now)
         if out_of_range:
             self._request_start_offsets(out_of_range, now)
         if results:
@@ -243,7 +236,6 @@ class Fetcher:
 
     def _append(self, partition: Partition, result: PartitionData, now: int) -> bool:
         """Append the records, and update the high watermark. Returns False for invalid batches."""
-        high_watermark = partition.high_watermark
         if result.records:
             data: Any = result.records  # bytes; only outgoing records can be file slices
             try:
@@ -254,11 +246,11 @@ class Fetcher:
             self.replicas.copying.count(partition.topic, partition.index, len(data), now)
             del self.partitions[partition]
             self._mark_changed(partition)  # moves it to the end, with its new offset
-        partition.learn_high_watermark(result.high_watermark)
+        has_advanced = partition.learn_high_watermark(result.high_watermark)
         start_offset = min(result.log_start_offset, partition.high_watermark)
         if partition.log.advance_log_start_offset(start_offset, "leader"):
             self._mark_changed(partition)
-        if partition.high_watermark != high_watermark:
+        if has_advanced:
             self.replicas.changed(partition)
         return True
 

@@ -30,7 +30,7 @@ def handle(broker: Broker, now: int, request: Request) -> FetchResponse | None:
         return FetchResponse(error_code=error.code)
     fetch = DelayedFetch(broker, request, context, now)
     results = fetch.read(now)
-    if fetch.is_ready(results):
+    if fetch.is_ready():
         return fetch.build_response(results, now)
     fetch.park()
     return None
