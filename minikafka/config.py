@@ -439,10 +439,10 @@ class Config:
         """
 
     def __init__(self, **values: Any) -> None:
-        unknown = values.keys() - self.DEFAULTS.keys()
-        if unknown:
+        vars(self).update(self.DEFAULTS, **values)
+        if len(vars(self)) > len(self.DEFAULTS):
+            unknown = values.keys() - self.DEFAULTS.keys()
             raise TypeError(f"{type(self).__name__} has no {', '.join(sorted(unknown))}")
-        vars(self).update({**self.DEFAULTS, **values})
 
     def __setattr__(self, name: str, value: object) -> None:
         raise AttributeError(f"{type(self).__name__} is immutable; replace({name}=…) makes a copy")

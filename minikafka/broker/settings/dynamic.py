@@ -112,7 +112,8 @@ def _with(layers: Layers, is_per_broker: bool, name: str, text: str) -> Layers:
     (own if is_per_broker else all_brokers)[name] = text
     merged = {each: value for each, value in (all_brokers | own).items() if each in DYNAMIC}
     effective = layers.static.over(merged)
-    _check_local_retention(effective.topic({}), merged)
+    if any(each.startswith("log.local.retention.") for each in merged):
+        _check_local_retention(effective.topic({}), merged)
     return Layers(effective, own, all_brokers, layers.static)
 
 

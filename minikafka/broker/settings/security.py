@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from typing import Any
 
 from minikafka.config import ConfigError, at_least, int_, list_, one_of, password, string
 from minikafka.security.config import (
@@ -146,10 +147,10 @@ def is_for_listener(name: str) -> bool:
 def listener_config(
     name: str, protocol: str, common: Mapping[str, object], prefixed: Mapping[str, str]
 ) -> ListenerConfig:
-    """Combine a node's `common` configs with those for this listener. Raises ConfigError."""
-    values = {key.name: common[key.snake] for key in ListenerConfig.TABLE}
+    """Combine a node's parsed `common` configs with those for this listener. Raises ConfigError."""
+    values: dict[str, Any] = {key.snake: common[key.snake] for key in ListenerConfig.TABLE}
     if protocol == SASL_SSL:
-        values["ssl.client.auth"] = "none"  # KIP-684
+        values["ssl_client_auth"] = "none"  # KIP-684
     logins = {}
     for key, text in prefixed.items():
         found = PREFIXED.fullmatch(key)
@@ -158,5 +159,5 @@ def listener_config(
         if found[2]:
             logins[found[2].upper()] = text
         else:
-            values[found[3]] = text
-    return ListenerConfig.of(values).replace(name=name, protocol=protocol, logins=logins)
+            values |= ListenerConfig.TABLE.parse_given({found[3]: text})
+    return ListenerConfig(**values, name=name, protocol=protocol, logins=logins)
