@@ -88,9 +88,10 @@ class MemoryFile:
     def truncate(self, size: int) -> None:
         content = self._content
         self._disk.begin_operation(content)
-        self._remember(size, len(content.data))
+        if size < content.flushed_bytes:
+            content.undo.append((size, bytes(content.data[size : content.flushed_bytes])))
+            content.flushed_bytes = size
         del content.data[size:]
-        content.flushed_bytes = min(content.flushed_bytes, size)
 
     def flush(self) -> None:
         hardware = self._disk.hardware
@@ -126,11 +127,6 @@ class MemoryFile:
 
     def close(self) -> None:
         self._disk.queued.pop(self._content, None)
-
-    def _remember(self, start: int, end: int) -> None:
-        end = min(end, self._content.flushed_bytes)
-        if start < end:
-            self._content.undo.append((start, bytes(self._content.data[start:end])))
 
 
 class MemoryFiles:
@@ -217,14 +213,12 @@ class MemoryFiles:
 
     def remove(self, path: str) -> None:
         self.begin_operation()
-        if not self.exists(path):
+        if self._files.pop(path, None) is not None:
+            return
+        if path not in self._directories:
             raise FileNotFoundError(path)
         inside = path + "/"
-        self._files = {
-            name: content
-            for name, content in self._files.items()
-            if name != path and not name.startswith(inside)
-        }
+        self._files = {name: it for name, it in self._files.items() if not name.startswith(inside)}
         self._directories = {
             name for name in self._directories if name != path and not name.startswith(inside)
         }
