@@ -7,7 +7,7 @@ from typing import Any
 
 from minikafka.admin import NewTopic
 from minikafka.consumer.consumer import Consumer
-from minikafka.lab.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
+from minikafka.lab.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, compare, not_yet
 from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 
@@ -19,12 +19,7 @@ def _three_numbers(answer: tuple[Any, Any, Any]) -> Verdict:
         "position": (4, "It is the offset that the consumer reads next."),
         "lag": (6, "It is the high watermark minus the position."),
     }
-    for given, (name, (wanted, hint)) in zip(answer, hints.items(), strict=True):
-        if given is ...:
-            return not_yet(f"the {name} is missing. {hint}")
-        if given != wanted:
-            return not_yet(f"the {name} is not {given}. {hint}")
-    return accepted("log end 10, position 4, lag 6.")
+    return compare(answer, hints, "log end 10, position 4, lag 6.")
 
 
 def _reread(answer: Callable[[Consumer], None]) -> Verdict:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, compare, not_yet
 
 
 def _read_a_frame(answer: tuple[Any, Any, Any]) -> Verdict:
@@ -15,12 +15,7 @@ def _read_a_frame(answer: tuple[Any, Any, Any]) -> Verdict:
         "version": (1, "Read the two bytes after the API key."),
         "correlation id": (42, "It is four bytes long, most significant first."),
     }
-    for given, (name, (wanted, hint)) in zip(answer, hints.items(), strict=True):
-        if given is ...:
-            return not_yet(f"the {name} is missing. {hint}")
-        if given != wanted:
-            return not_yet(f"the {name} is not {given!r}. {hint}")
-    return accepted("it is a Metadata request, version 1, with correlation id 42.")
+    return compare(answer, hints, "it is a Metadata request, version 1, with correlation id 42.")
 
 
 def _cut_a_stream(answer: Callable[[bytes], tuple[list[bytes], bytes]]) -> Verdict:

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any
 from minikafka.lab.exercises.harm import Cafe, Replaced, RuleJudge
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.replay import Take, replay
+from minikafka.viz.scene import scene
 
 if TYPE_CHECKING:
     from minikafka.viz.widgets.theatre import Theatre
@@ -28,8 +30,6 @@ def who_leads(answer: Any) -> Verdict:
 
 def unclean_loss(sim: Simulator) -> Verdict:
     """08.2: an unclean election loses records, even though no follower was killed."""
-    from minikafka.viz.scene import scene
-
     trace = sim.trace
     if trace is None:
         return not_yet("this run has no trace.")
@@ -52,9 +52,6 @@ def unclean_loss(sim: Simulator) -> Verdict:
 
 def two_elections(answer: Theatre | str) -> Verdict:
     """08.3: the quorum leader changes twice, and no acknowledged record is lost."""
-    from minikafka.viz.replay import Take, replay
-    from minikafka.viz.scene import scene
-
     take = Take.parse(answer if isinstance(answer, str) else answer.token)
     trace = replay(str(take._replace(at_ms=None))).trace
     assert trace is not None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from textwrap import fill
@@ -52,3 +52,13 @@ def accepted(why: str) -> Verdict:
 
 def not_yet(why: str) -> Verdict:
     return Verdict(False, why)
+
+
+def compare(answer: Sequence[Any], hints: Mapping[str, tuple[Any, str]], praise: str) -> Verdict:
+    """Check the values of an answer in order. `hints` has each one's name, value and hint."""
+    for given, (name, (wanted, hint)) in zip(answer, hints.items(), strict=True):
+        if given is ...:
+            return not_yet(f"the {name} is missing. {hint}")
+        if given != wanted:
+            return not_yet(f"the {name} is not {given!r}. {hint}")
+    return accepted(praise)
