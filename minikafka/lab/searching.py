@@ -25,7 +25,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cache, partial
 from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -37,7 +37,7 @@ from minikafka.lab.workers import bar, fan_out, progress, seeds_of
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.machine import SimulatedBroker
-from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.simulator import Simulator, collecting_rarely
 from minikafka.trace import Event
 from minikafka.viz.replay import (
     Act,
@@ -47,10 +47,10 @@ from minikafka.viz.replay import (
     name_of,
     parse_acts,
     play,
-    scene_of,
     settings_text,
     with_settings,
 )
+from minikafka.viz.scene import losses
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.produce import ProduceRequest
 
@@ -172,11 +172,12 @@ class Trial:
                 raised.append(self.perform(sim))
 
         sim = play(watched, self.seed, self.acts, rules=self.rules)
-        scene, error = scene_of(sim), raised[0]
+        assert sim.trace is not None
+        (lost, duplicates), error = losses(sim.trace), raised[0]
         harms += failures.harms(sim)
-        for time, count in scene.lost[:1]:
+        for time, count in lost[:1]:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
-        for time, count in scene.duplicates[:1]:
+        for time, count in duplicates[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
         if error is not None and not (has_faults and isinstance(error, KafkaError)):
             harms.append(Harm(sim.now / MS, *_describe(error)))
@@ -417,6 +418,7 @@ def _starts(sim: Simulator) -> list[Event]:
     return sim.trace.of("batch_opened") or sim.trace.of("topic_created", "leads")
 
 
+@collecting_rarely()
 def _attempt(
     trial: Trial, first_ms: int, last_ms: int, seed: int
 ) -> tuple[tuple[Act, ...], Harm | None, bool]:
@@ -464,17 +466,22 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
         last = {act.program: act.what for act in acts if act.program}
         return {name for name, what in last.items() if what != "mend"}
 
+    @cache  # the shortest schedule has usually been played already
+    @collecting_rarely()
+    def harm_of(acts: tuple[Act, ...]) -> Harm | None:
+        return replace(trial, acts=acts).play()[1]
+
     def still_harms(acts: Sequence[Act]) -> bool:
         if unrepaired(acts) - unrepaired(before):  # even a correct program would miss its work
             return False
-        found = replace(trial, acts=tuple(acts)).play()[1]
+        found = harm_of(tuple(acts))
         return found is not None and found.kind == harm.kind
 
     before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
     if harm.kind != "stuck":  # without its repairs, any story is stuck
         before = shrink(before, still_harms)
     trial = replace(trial, acts=tuple(before))
-    if found := Finding(trial, trial.play()[1]):
+    if found := Finding(trial, harm_of(trial.acts)):
         return found
     raise ValueError(
         f"seed {trial.seed} did harm only once ({harm.words}); a story and its rules must keep no "

@@ -26,7 +26,7 @@ from minikafka.node import MS
 from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.program import App, Program
 from minikafka.ruleset import Rules
-from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.simulator import Simulator, collecting_rarely
 from minikafka.viz.replay import Act, check_acts, parse_acts, play, scene_of
 from minikafka.viz.theme import LIGHT
 
@@ -136,6 +136,7 @@ def sweep(
     return rows
 
 
+@collecting_rarely()
 def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) -> Row:
     settings, seed = combinations[run[0]], run[1]
     stopwatch = _Stopwatch()

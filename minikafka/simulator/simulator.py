@@ -28,7 +28,8 @@ a constant (network.py).
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from heapq import heapify, heappop, heappush
 from math import ceil, log
 from random import Random
@@ -78,6 +79,27 @@ _SCHEDULED_CALL = object()
 
 MAX_START_MS = 300_000
 """How long `cluster` waits. A fault that was scheduled earlier can keep a cluster from starting."""
+
+YOUNG_OBJECTS = 300_000
+"""More objects than a usual run keeps. A longer run is still collected, which bounds its memory."""
+
+
+@contextmanager
+def collecting_rarely() -> Iterator[None]:
+    """Keep Python's garbage collector from scanning a simulation that is still in use.
+
+    Most objects of a simulation live until it ends, and the collector would scan them once in each
+    generation. One collection after the run frees as much. As a decorator, this also outlasts the
+    function's variables. Only the outermost block changes the threshold, so threads may overlap.
+    """
+    before = gc.get_threshold()[0]
+    if is_raised := 0 < before < YOUNG_OBJECTS:  # 0 means that the program wants no collections
+        gc.set_threshold(YOUNG_OBJECTS)
+    try:
+        yield
+    finally:
+        if is_raised:
+            gc.set_threshold(before)
 
 
 class Deadlock(Exception):
@@ -177,7 +199,11 @@ class Simulator:
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
         if self.recording.current is not None:
             self.recording.stop("its program added a custom node")
-        return self._admit(lambda: node, listen, disk)
+        self._require_free(listen)
+        host = SimulatedHost(self, lambda: node, listen, disk)
+        if listen is not None:
+            self._hosts[listen] = host
+        return host
 
     @recorded
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
@@ -352,15 +378,6 @@ class Simulator:
         """Run a client for a `Process`."""
         return ProcessHost(self, node, process, on_turn)
 
-    def _admit(
-        self, make: Callable[[], Node], address: str | None, files: MemoryFiles | None
-    ) -> SimulatedHost:
-        self._require_free(address)
-        host = SimulatedHost(self, make, address, files)
-        if address is not None:
-            self._hosts[address] = host
-        return host
-
     def _require_free(self, address: str | None) -> None:
         if address in self._hosts:
             raise ValueError(f"{address} is already in use by {self._hosts[address]!r}")
@@ -502,9 +519,7 @@ class Simulator:
         function("call", call, "broker.crash")
         if not 0 <= milliseconds(delay_ms, "delay_ms") < LONGEST_MS:
             raise ValueError(f"delay_ms must be at least 0 and no more than {LONGEST_MS:,}")
-        self.pushed += 1
-        at = self.now + int(delay_ms * MS)
-        heappush(self._heap, (at, self.pushed, call, _SCHEDULED_CALL, NO_CAUSE))
+        self.push(self.now + int(delay_ms * MS), call, _SCHEDULED_CALL, NO_CAUSE)
 
     @recorded
     def arrivals(
@@ -538,8 +553,7 @@ class Simulator:
                 self.pushed += 1
                 heappush(heap, (at, self.pushed, arrive, _SCHEDULED_CALL, NO_CAUSE))
 
-        self.pushed += 1
-        heappush(heap, (int(due), self.pushed, arrive, _SCHEDULED_CALL, NO_CAUSE))
+        self.push(int(due), arrive, _SCHEDULED_CALL, NO_CAUSE)
         return end
 
     def run_until(self, done: Callable[[], bool] | None, timeout_ms: float | None = None) -> bool:
@@ -573,7 +587,9 @@ class Simulator:
                     if deadline == NEVER:
                         raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
                     if self.now < deadline:  # a blocking call may have passed the deadline
-                        self._advance(deadline)
+                        self.now = deadline
+                        if trace is not None:
+                            trace.now = deadline
                     return False
                 self.now, _, action, message, cause = heappop(heap)
                 if trace is not None:
@@ -592,12 +608,7 @@ class Simulator:
             if collecting:
                 gc.enable()
 
-    def _advance(self, time: int) -> None:
-        self.now = time
-        if self.trace is not None:
-            self.trace.now = time
-
-    def push(self, time: int, action: Callable[..., None], message: Any, cause: int) -> None:
+    def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
         self.pushed += 1
         heappush(self._heap, (time, self.pushed, action, message, cause))
 

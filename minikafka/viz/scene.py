@@ -35,7 +35,7 @@ from minikafka.viz.index import (
 )
 from minikafka.viz.journeys import SETUP_APIS, idea_of, words_of
 from minikafka.viz.programs import Programs
-from minikafka.viz.story import Story, tell
+from minikafka.viz.story import Story, find_logs, records_text, tell
 from minikafka.viz.transactions import not_committed
 from minikafka.wire.messages.produce import ProduceRequest
 
@@ -152,15 +152,27 @@ class Scene:
 
 def scene(trace: Trace) -> Scene:
     """Build the scene of a trace."""
-    return _SceneBuilder(trace).scene
+    return _SceneBuilder(trace).build()
+
+
+def losses(trace: Trace) -> tuple[list[Row], list[Row]]:
+    """Only `lost` and `duplicates` of a trace's scene. They depend on few kinds of event."""
+    builder = _SceneBuilder(trace)
+    for event in trace.of("append", "leads", "recovered", "topic_deleted", "batch_acknowledged"):
+        getattr(builder, f"on_{event.kind}")(event, event.what)
+    return builder.scene.lost, builder.scene.duplicates
 
 
 class _SceneBuilder:
+    """Reads a trace once. The method `on_<kind>` handles each kind of event."""
+
     def __init__(self, trace: Trace) -> None:
-        self.scene = scene = Scene()
-        scene.end = trace.now
-        self._index = Index(trace)
-        self._shown = {name for name in self._index.topics.values() if not name.startswith("__")}
+        self.scene = Scene(end=trace.now)
+        self._replicas = {
+            (broker, f"{topic}-{partition}"): Replica(broker, f"{topic}-{partition}")
+            for topic, partition, broker in find_logs(trace)
+        }
+        self._copies = Counter(name for _, name in self._replicas)
         self._safe: dict[str, list[Row]] = {}  # [offset, epoch] of acknowledged records
         self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
         self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
@@ -169,8 +181,6 @@ class _SceneBuilder:
         self._logs: dict[tuple[str, str], dict[int, int]] = {}  # the epoch at each offset
         self._trace = trace
         self._void = not_committed(trace)
-        programs = Programs(trace)
-        self._node, scene.programs, scene.beats = programs.node, programs.states, programs.beats
         self._losses: dict[int, Row] = {}  # the beats of lost records, by time
         self._min_isr: dict[str, str] = {}  # by topic
         self._deleted: set[str] = set()  # topic ids
@@ -178,12 +188,17 @@ class _SceneBuilder:
         self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
         self._read: dict[str, int] = {}  # partition -> the highest consumer position
         self._places: dict[tuple[str, int], int] = {}  # partition and batch -> its offset
+
+    def build(self) -> Scene:
+        scene, trace = self.scene, self._trace
+        self._index = Index(trace)
+        self._shown = {name for name in self._index.topics.values() if not name.startswith("__")}
+        programs = Programs(trace)
+        self._node, scene.programs, scene.beats = programs.node, programs.states, programs.beats
         nodes = {event.node for event in trace.of("quorum_role", "append", "topic_created")}
         for name in sorted(nodes, key=lambda name: (len(name), name)):
             (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
         self._read_logs(tell(trace, index=self._index))
-        self._replicas = {(each.broker, each.name): each for each in scene.replicas}
-        self._copies = Counter(each.name for each in scene.replicas)
         self._find_clients(trace)
         self._add_link_beats(trace)
         for ident, event in enumerate(trace):
@@ -205,6 +220,7 @@ class _SceneBuilder:
         for beat in [*self._losses.values()][:-1]:
             beat[2] += " so far"
         scene.beats = sorted([*scene.beats, *self._losses.values()], key=lambda beat: beat[0])
+        return scene
 
     # --- logs ---
     def _read_logs(self, story: Story) -> None:
@@ -216,7 +232,7 @@ class _SceneBuilder:
             return [[times[moment], value, *more] for moment, value in pairs]
 
         for lane in story.lanes:
-            replica = Replica(lane.broker, lane.name)
+            replica = self._replicas[lane.broker, lane.name]
             replica.log_start = rows(lane.log_start)
             replica.high_watermark = rows(lane.high_watermark)
             replica.log_end = rows(lane.log_end)
@@ -257,8 +273,7 @@ class _SceneBuilder:
 
     def _maybe_duplicate(self, event: Event, name: str, what: dict[str, Any]) -> None:
         """A producer builds a batch once. The same bytes in two requests are the same records."""
-        sent = self._trace.events[self._trace.events[event.cause].cause]
-        body = getattr(sent.what, "body", None)
+        body = getattr(self._sending(event).what, "body", None)
         if not isinstance(body, ProduceRequest):
             return
         base, count = what["base_offset"], what["last_offset"] + 1 - what["base_offset"]
@@ -268,8 +283,12 @@ class _SceneBuilder:
                     continue
                 if self._places.setdefault((name, id(data.records)), base) != base:
                     self._count("duplicates", count, event.time)
-                    words = f"{_records(count)} of {name} {_is(count)} written again"
+                    words = f"{records_text(count)} of {name} {_is(count)} written again"
                     self._beat(event.time, "write", words)
+
+    def _sending(self, event: Event) -> Event:
+        """The "sent" event of the message whose delivery has caused this event."""
+        return self._trace.events[self._trace.events[event.cause].cause]
 
     # --- nodes and links ---
     def _find_clients(self, trace: Trace) -> None:
@@ -404,7 +423,7 @@ class _SceneBuilder:
         if lost := len(records) - len(safe):
             self._count("lost", lost, time)
             total = self._counts["lost"]  # as on the counter, and one beat for each instant
-            words = f"{_records(total, 'acknowledged ')} {_is(total)} lost"
+            words = f"{records_text(total, 'acknowledged ')} {_is(total)} lost"
             self._losses[time] = [time, "lost", words]
 
     def on_topic_deleted(self, event: Event, what: dict[str, Any]) -> None:
@@ -449,13 +468,12 @@ class _SceneBuilder:
     def on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
         self._finish_batch(event, what)
         self._count("acknowledged", what["records"], event.time)
-        name, base = _name(what), what["base_offset"]
-        response = self._trace.events[event.cause].what
-        if base >= 0 and isinstance(response, Response):  # acks=0 gives no offset
-            log = self._logs.get((self._server(response), name), {})
+        name, base, sent = _name(what), what["base_offset"], self._sending(event)
+        if base >= 0 and isinstance(sent.what, Response):  # acks=0 gives no offset
+            log = self._logs.get((sent.node, name), {})
             records = [[offset, log.get(offset)] for offset in range(base, base + what["records"])]
             self._count_lost(name, records, event.time)  # the sender may be a deposed leader
-            if replica := self._replicas.get((self._server(response), name)):
+            if replica := self._replicas.get((sent.node, name)):
                 replica.acknowledged.append([event.time, base + what["records"]])
 
     def _server(self, message: Request | Response) -> str:
@@ -562,9 +580,8 @@ class _SceneBuilder:
             return "Fetch" if parts and api == FOLLOWER_FETCH else "", offset
         heads = [head for part in parts for _, head in batches(part.records or b"")]
         count = sum(head.record_count for head in heads if not head.is_control)
-        return _records(count) if count else "marker" if any(
-            head.is_control for head in heads
-        ) else "", ""
+        marker = "marker" if any(head.is_control for head in heads) else ""
+        return records_text(count) if count else marker, ""
 
     def _record_contact(self, event: Event, is_response: bool) -> None:
         """Record contact between the quorum leader and a follower."""
@@ -577,10 +594,6 @@ def _end(intervals: list[Row], event: Event, to: str) -> None:
     for interval in intervals:
         if interval[1] is None and interval[2:] == [event.node, to]:
             interval[1] = event.time
-
-
-def _records(count: int, kind: str = "") -> str:
-    return f"{count} {kind}record{'s' * (count != 1)}"
 
 
 def _is(count: int) -> str:

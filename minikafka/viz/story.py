@@ -221,6 +221,32 @@ def tell(trace: Trace, *, topics: list[str] | None = None, index: Index | None =
     return _StoryBuilder(trace, topics, index or Index(trace)).build()
 
 
+def find_logs(trace: Trace, topics: list[str] | None = None) -> list[tuple[str, int, str]]:
+    """The topic, the partition and the broker of each log in a run. `topics` is as for `tell`."""
+    replicas = _find_replicas(trace)
+    logs = {(*place, broker) for place, brokers in replicas.items() for broker in brokers}
+    for _, node, kind, _, what in trace.of(*CREATED, "append", "high_watermark", "recovered"):
+        if kind in CREATED:
+            places = ((what["topic"], partition) for partition in range(what["partitions"]))
+            logs |= {(*place, node) for place in places if place not in replicas}
+        else:
+            logs.add((what["topic"], what["partition"], node))
+    return sorted(log for log in logs if _is_shown(log[0], topics))
+
+
+def _is_shown(topic: str, topics: list[str] | None) -> bool:
+    return topic in topics if topics is not None else not topic.startswith("__")
+
+
+def _find_replicas(trace: Trace) -> dict[tuple[str, int], set[str]]:
+    """The brokers in each partition. Only cluster traces have these events."""
+    found: dict[tuple[str, int], set[str]] = {}
+    for event in trace.of("leads", "isr_changed", "follows"):
+        brokers = found.setdefault((event.what["topic"], event.what["partition"]), set())
+        brokers |= {event.node, *map(broker_name, event.what.get("isr", ()))}
+    return found
+
+
 class _Produced(NamedTuple):
     """The records of one produce request for one partition."""
 
@@ -251,7 +277,7 @@ class _StoryBuilder:
             what = trace.events[append].what
             self.appending.add((delivery, what["topic"], what["partition"]))
         # (topic, partition) of a cluster -> the brokers that have it
-        self.replicas = self._find_replicas()
+        self.replicas = _find_replicas(trace)
         # (broker, partition's name, base offset) -> index into the lane's batches
         self.places: dict[tuple[str, str, int], int] = {}
         # (client, topic, partition) -> the broker that it last asked about that partition
@@ -286,35 +312,11 @@ class _StoryBuilder:
             found.append(HashedKey(_text(key) or "", f"{murmur2(key):08x}", place))
         return found
 
-    def _find_replicas(self) -> dict[tuple[str, int], set[str]]:
-        """The brokers in each partition. Only cluster traces have these events."""
-        found: dict[tuple[str, int], set[str]] = {}
-        for event in self.trace.of("leads", "isr_changed", "follows"):
-            brokers = found.setdefault((event.what["topic"], event.what["partition"]), set())
-            brokers |= {event.node, *map(broker_name, event.what.get("isr", ()))}
-        return found
-
     def _make_lanes(self) -> None:
         """Create all lanes first, sorted by name, so that none appears during playback."""
-        keys = set()
-        for place, brokers in self.replicas.items():
-            if self.is_shown(place[0]):
-                keys |= {(*place, broker) for broker in brokers}
-        for event in self.trace.of(*CREATED, "append", "high_watermark", "recovered"):
-            what = event.what
-            if not self.is_shown(what["topic"]):
-                continue
-            if event.kind in CREATED:
-                keys |= {(what["topic"], p, event.node) for p in range(what["partitions"])
-                         if (what["topic"], p) not in self.replicas}  # fmt: skip
-            else:
-                keys.add((what["topic"], what["partition"], event.node))
-        for topic, partition, broker in sorted(keys):
+        for topic, partition, broker in find_logs(self.trace, self.topics):
             self.lanes[broker, topic, partition] = len(self.story.lanes)
             self.story.lanes.append(Lane(broker, topic, partition))
-
-    def is_shown(self, topic: str) -> bool:
-        return topic in self.topics if self.topics is not None else not topic.startswith("__")
 
     def lane_of(self, event: Event) -> tuple[int, Lane] | tuple[int, None]:
         what = event.what
@@ -447,7 +449,7 @@ class _StoryBuilder:
 
     def _created(self, event: Event, verb: str) -> None:
         topic, count = event.what["topic"], event.what["partitions"]
-        if not self.is_shown(topic):
+        if not _is_shown(topic, self.topics):
             return
         is_known = self.partition_counts.get(topic) == count and (topic, 0) in self.replicas
         self.partition_counts[topic] = count
@@ -495,7 +497,7 @@ class _StoryBuilder:
         base, last, size = (event.what[k] for k in ("base_offset", "last_offset", "size_bytes"))
         is_copy = lane.follows.at(self.story.last) is not None
         produced = None if is_copy else self._request_of(ident, lane)
-        count, where = _records(last + 1 - base), span(base, last + 1)
+        count, where = records_text(last + 1 - base), span(base, last + 1)
         text = f"{self._label(lane)}: {count} at {where}, {size_text(size)}"
         if is_copy:
             text = f"{event.node} has copied {where} of {lane.name}"
@@ -642,7 +644,7 @@ class _StoryBuilder:
         decoded = _decoded(buffer)
         self._note_keys(decoded, partition)
         records = [[_text(record.key), _text(record.value)] for record in decoded]
-        text = f"{event.node} sends {_records(len(records))} to {self._label(lane)}"
+        text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
         flights = self.story.flights
         flights.lane.append(index)
         flights.label.append(_wordings(event.node, records))
@@ -757,13 +759,14 @@ def size_text(size_bytes: int) -> str:
     return f"{size_bytes} B"
 
 
-def _records(count: int) -> str:
-    return "1 record" if count == 1 else f"{count} records"
+def records_text(count: int, kind: str = "") -> str:
+    """`1 record`, `2 records`. `kind` is an adjective with a space after it."""
+    return f"{count} {kind}record{'s' * (count != 1)}"
 
 
 def _wordings(sender: str, records: list[list[str | None]]) -> list[str]:
     """The possible labels for a produce request, longest first."""
-    short = f"{sender} · {_records(len(records))}"
+    short = f"{sender} · {records_text(len(records))}"
     keys = list(dict.fromkeys(key for key, _ in records if key is not None))
     named = [f"{short} · {', '.join(keys)}"] if 0 < len(keys) <= 4 else []
     return [*named, short, sender]

@@ -11,7 +11,6 @@ This way, the reader sees a fault without waiting for the rest of the run.
 
 from __future__ import annotations
 
-import gc
 import json
 import re
 from collections.abc import Callable, Sequence
@@ -19,7 +18,7 @@ from typing import Any, NamedTuple
 
 import traitlets
 
-from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.simulator import Simulator, collecting_rarely
 from minikafka.viz.decisions import Decision
 from minikafka.viz.details import add_details
 from minikafka.viz.forks import Acts, Forks
@@ -179,14 +178,8 @@ class Stage(Widget):
 
     @traitlets.observe("request")
     def _on_request(self, _: object = None) -> None:
-        collecting = gc.isenabled()
-        gc.disable()  # a collection would scan every run's trace, so defer it until we respond
-        try:
-            with self.hold_sync():
-                self.response = {"id": self.request.get("id"), "error": "", **self._respond()}
-        finally:
-            if collecting:
-                gc.enable()
+        with collecting_rarely(), self.hold_sync():  # a collection would delay the response
+            self.response = {"id": self.request.get("id"), "error": "", **self._respond()}
 
     def _respond(self) -> dict[str, str]:
         try:

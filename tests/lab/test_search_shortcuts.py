@@ -1,0 +1,79 @@
+"""The work that a search avoids must not change its results, or the program's own settings."""
+
+import gc
+import weakref
+
+import pytest
+
+import minikafka as mk
+from minikafka.lab import museum, search, sweep
+from minikafka.simulator.simulator import YOUNG_OBJECTS
+from minikafka.viz.replay import play
+from minikafka.viz.scene import losses, scene
+
+
+def alone(sim, after=id):
+    sim.broker()
+    sim.admin().create_topics([mk.NewTopic("t")])
+    till = sim.producer()
+    sim.arrivals(0.02, lambda: till.send("t", b"tea"))
+    sim.run(500)
+    after(sim)
+
+
+@pytest.fixture
+def thresholds():
+    before = gc.get_threshold()
+    yield
+    gc.set_threshold(*before)
+
+
+@pytest.mark.parametrize("name", [*museum.EXHIBITS][:4])
+def test_the_losses_are_those_of_the_whole_scene(name):
+    exhibit = museum.EXHIBITS[name]
+    trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace
+    whole = scene(trace)
+    assert losses(trace) == (whole.lost, whole.duplicates) != ([], [])
+
+
+def test_the_losses_of_an_only_replica_are_counted():
+    trace = play(alone, 7, ["500 ms: power off broker-1", "510 ms: restart broker-1"]).trace
+    assert losses(trace)[0] == scene(trace).lost != []
+
+
+def test_shrinking_plays_no_schedule_twice(monkeypatch):
+    played = []
+
+    def noted(story, seed, acts, **options):
+        played.extend([acts] if acts else [])
+        return play(story, seed, acts, **options)
+
+    monkeypatch.setattr("minikafka.lab.searching.play", noted)
+    found = museum.EXHIBITS["retries without sequence numbers"].search(workers=1)
+    assert found.trial.acts in played and len(played) == len({*played})
+
+
+@pytest.mark.parametrize(("own", "during"), [(500, YOUNG_OBJECTS), (0, 0), (10**7, 10**7)])
+def test_the_collector_gets_its_settings_back_even_after_an_error(thresholds, own, during):
+    def fails(sim):
+        assert gc.get_threshold() == (during, 7, 8)
+        raise KeyError
+
+    gc.set_threshold(own, 7, 8)
+    with pytest.raises(KeyError):
+        sweep(alone, {"after": [fails]}, seeds=1, workers=1)
+    assert gc.get_threshold() == (own, 7, 8) and gc.isenabled()
+
+
+def test_a_search_frees_each_run_before_the_next_but_one(thresholds):
+    alive, counts = weakref.WeakSet(), []
+
+    def counted(sim):
+        alive.add(sim)
+        counts.append(len(alive))
+        sim.cluster(brokers=3)
+        sim.run(500)
+
+    gc.set_threshold(700)
+    assert not search(counted, seeds=8, workers=1)
+    assert len(counts) == 9 and max(counts) <= 3  # the run without faults stays
