@@ -61,8 +61,9 @@ lab: ready
 	@$(BIN)/minikafka lab $(ARGS)
 
 # Linter and type checker are tests too (tests/test_project.py), so one summary says it all.
-# Cells of one notebook share a kernel, so a file must stay with one worker.
-PYTEST := $(BIN)/pytest --nbval -n 2 --dist loadfile
+# Cells of one notebook share a kernel, so a file must stay with one worker. The files run in
+# their order, so that the servers of a folder end with it.
+PYTEST := $(BIN)/pytest --nbval -n 3 --dist loadfile --no-loadscope-reorder -m 'not soak'
 MACHINES := record wire log quorum replica group broker clients
 SLOW := test_worlds.py test_crash_states.py test_codec_kio.py test_*against_apache_kafka.py \
 	test_groups.py test_group_properties.py test_odd_configs.py test_warnings.py test_pace.py \
@@ -75,9 +76,8 @@ check: ready
 test: ready
 	$(PYTEST) $(ARGS)
 
-# One test at a time, because some of them measure how long a broker is silent.
 soak: ready
-	$(BIN)/pytest -s --timeout 7200 $(sort $(wildcard tests/soak/test_*.py)) $(ARGS)
+	@$(BIN)/python tools/soak.py $(ARGS)
 
 notebooks: ready
 	$(BIN)/python tools/notebooks.py $(ARGS)

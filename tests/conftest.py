@@ -1,4 +1,9 @@
-"""Shared server fixtures and the skip policy.
+"""Shared server fixtures, samples and the skip policy.
+
+Of a large matrix, `make test` runs a sample, and `make soak` the rest. Plain `pytest` runs both.
+
+    @pytest.mark.sample(where=lambda seed: seed < 10)
+    @pytest.mark.parametrize("seed", range(200))
 
 Some tests need programs that may not be installed (kcat, Chromium, Java), and skip with a clear
 reason without them. On machines that should have them all, `MINIKAFKA_NO_SKIP=1` turns every skip
@@ -7,6 +12,8 @@ into a failure, so a missing program cannot be mistaken for a pass.
 
 from __future__ import annotations
 
+import gc
+import inspect
 import logging
 import os
 import signal
@@ -19,6 +26,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from minikafka.bench.servers import ApacheKafka, Server, Unavailable, keep_classes
+from minikafka.viz.chromium import chromium, executable
 
 # How long an example takes depends on what else the machine does.
 settings.register_profile("busy", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -54,7 +62,40 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[type[
             stack.callback(server.kill)
             return server
 
+        def stop() -> None:
+            running.cache_clear()
+            stack.close()
+
+        running.stop = stop
         yield running
+
+
+def a_browser() -> Iterator[object]:
+    """Chromium. Playwright's event loop runs until it ends, and no other can start meanwhile."""
+    pytest.importorskip("playwright", reason="needs playwright")
+    if executable() is None:
+        pytest.skip("needs Chromium (apt-get install chromium)")
+    with chromium() as running:
+        yield running
+
+
+browser = pytest.fixture(a_browser, scope="module", name="browser")
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark the cases outside a sample for `make soak`. A sample names the parameters it needs."""
+    given = item.callspec.params if hasattr(item, "callspec") else {}
+    for mark in item.iter_markers("sample"):
+        where = mark.kwargs["where"]
+        names = given.keys() & inspect.signature(where).parameters.keys()
+        if not where(**{name: given[name] for name in names}):
+            item.add_marker("soak")
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector from walking through 12,000 collected tests again and again."""
+    gc.collect()
+    gc.freeze()
 
 
 NO_SKIP = os.environ.get("MINIKAFKA_NO_SKIP") == "1"

@@ -13,6 +13,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+from collections.abc import Container
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -28,14 +29,15 @@ from minikafka.lab.course import CHAPTERS
 from notebooks import NOTEBOOKS, ROOT, run
 
 
-def main(arguments: list[str] | None = None) -> int:
+def main(arguments: list[str] | None = None, only: Container[str] | None = None) -> int:
+    """With `only`, write just the notebooks' pages that have these file names."""
     parser = argparse.ArgumentParser(description="Write the course as web pages.")
     parser.add_argument("--folder", type=Path, default=ROOT / "build" / "site")
     parser.add_argument("--no-kernel", action="store_true", help="leave out the browser kernel")
     options = parser.parse_args(arguments)
     folder = options.folder
     try:
-        pages = places()
+        pages = {page: at for page, at in places().items() if only is None or at.file in only}
         site = start(folder, NOTEBOOKS)
     except (OSError, TranslationError) as error:
         sys.exit(str(error))

@@ -20,6 +20,7 @@ from minikafka.record.compression import Compression
 COUNT = 3_000
 
 
+@pytest.mark.sample(where=lambda codec: codec == "lz4")
 @pytest.mark.parametrize("codec", ["none", "lz4"])
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_every_library_does_what_it_is_told(library: str, codec: str) -> None:

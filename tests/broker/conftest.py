@@ -25,7 +25,7 @@ def broker(tmp_path: Path) -> Conversation:
     return Conversation(tmp_path)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def judge(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Judge]:
     patient = {"connections_max_idle_ms": "86400000"}  # other tests run in between
     kafka = ApacheKafka(tmp_path_factory.mktemp("kafka"), **patient)

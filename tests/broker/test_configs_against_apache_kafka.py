@@ -173,6 +173,7 @@ def test_a_topic_takes_what_it_takes_in_apache_kafka(judge: Judge, topic: str, n
     judge.agree(lambda peer: CreateTopicsRequest(wishes, validate_only=True), 4)
 
 
+@pytest.mark.sample(where=lambda resource: resource == "1")
 @pytest.mark.parametrize("resource", ["", "1"])
 @pytest.mark.parametrize("name", [name for name in BrokerConfig.TABLE.keys if name not in OUR_OWN])
 def test_a_running_broker_takes_what_apache_kafka_takes(

@@ -113,6 +113,7 @@ def use(broker: Conversation, topic: str) -> None:
 
 
 # --- what is set while it runs ---
+@pytest.mark.sample(where=lambda resource: resource == "1")
 @pytest.mark.parametrize("resource", ["", "1"])
 @pytest.mark.parametrize("name", sorted(DYNAMIC))
 def test_what_a_running_broker_accepts_is_in_force_and_still_there_after_a_restart(

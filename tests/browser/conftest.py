@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from minikafka.bench.lab import jupyterlab
-from minikafka.viz.chromium import chromium, executable
+from minikafka.viz.chromium import executable
 
 ROOT = Path(__file__).parent.parent.parent
 
 
-@pytest.fixture(scope="session", autouse=True)
+@pytest.fixture(scope="package", autouse=True)
 def needs_a_browser() -> None:
     """Checked first, to avoid the slow startup of JupyterLab and the site if there is no
     browser.
@@ -24,26 +24,19 @@ def needs_a_browser() -> None:
         pytest.skip("needs Chromium (apt-get install chromium)")
 
 
-# Per module: Playwright's loop must have ended before another folder's tests start theirs.
-@pytest.fixture(scope="module")
-def browser() -> Iterator[object]:
-    with chromium() as running:
-        yield running
-
-
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def progress_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The file in which the notebooks of `lab` save progress."""
     return tmp_path_factory.mktemp("progress") / "progress.json"
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def lab_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A copy of the notebooks."""
     return shutil.copytree(ROOT / "notebooks", tmp_path_factory.mktemp("lab") / "notebooks")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def lab(lab_folder: Path, progress_file: Path) -> Iterator[str]:
     """JupyterLab in `lab_folder`. Its URL has a placeholder for a notebook's path."""
     own = {

@@ -233,6 +233,7 @@ def test_nothing_was_asked_from_outside_and_nothing_went_wrong(session: Session)
     assert not session.complaints
 
 
+@pytest.mark.soak
 def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     browser: Any, lab: str, progress_file: Path
 ) -> None:
@@ -266,6 +267,7 @@ def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     page.close()
 
 
+@pytest.mark.soak
 def test_a_reader_reads_a_rule_and_writes_one(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

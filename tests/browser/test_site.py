@@ -1,6 +1,7 @@
 """Every page of the course site works from a file server or a folder, with no external requests.
 
-The site is built once. Set MINIKAFKA_SCREENS to a folder to save screenshots of all pages.
+The site is built once, with the pages that the selected tests need.
+Set MINIKAFKA_SCREENS to a folder to save screenshots of all pages.
 """
 
 from __future__ import annotations
@@ -21,6 +22,8 @@ import pytest
 
 pytest.importorskip("nbclient", reason="needs nbclient to execute notebooks")
 
+from website import places
+
 import minikafka as mk
 from minikafka import lab
 from minikafka.lab.course import CHAPTERS
@@ -30,18 +33,25 @@ from minikafka.trace import KINDS
 ROOT = Path(__file__).parent.parent.parent
 SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS)]
+SAMPLE = "index.html", "index.ko.html", "00_the_whole_game.html", "02_segments_and_indexes.html"
 PLAYED = ".mk-widget[data-moment]:has(.mk-play)"
 STEPPED = ".mk-widget:not([data-moment]):has(.mk-step)"
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
 
 
-@pytest.fixture(scope="session")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The output folder of `make site`."""
+@pytest.fixture(scope="module")
+def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The output folder of `make site`. For the sample, the other pages are empty files."""
     folder = tmp_path_factory.mktemp("site")
-    command = [sys.executable, "tools/website.py", "--folder", str(folder)]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    selected = [item for item in request.session.items if item.path == request.path]
+    only = None if any(item.get_closest_marker("soak") for item in selected) else SAMPLE
+    build = f"import website; exit(website.main(['--folder', {str(folder)!r}], {only}))"
+    done = subprocess.run(
+        [sys.executable, "-c", build], cwd=ROOT / "tools", capture_output=True, text=True
+    )
     assert done.returncode == 0, done.stdout + done.stderr
+    for name in places() if only else ():
+        (folder / f"{name.name}.html").touch()
     (folder / "build.log").write_text(done.stderr)
     return folder
 
@@ -51,7 +61,7 @@ class Quiet(SimpleHTTPRequestHandler):
         pass
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def server(folder: Path) -> Iterator[str]:
     """The folder, served by a minimal file server."""
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=folder)) as running:
@@ -86,6 +96,7 @@ class Visit:
         assert self.wrong == []
 
 
+@pytest.mark.sample(where=lambda name: name in (*PAGES[:2], "events.html"))
 @pytest.mark.parametrize("name", [*PAGES, "index.ko.html", "api.html", "events.html"])
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
     """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
@@ -199,6 +210,7 @@ def test_answers_fold_and_exercises_say_what_they_need(browser: Any, server: str
     visit.leave()
 
 
+@pytest.mark.sample(where=lambda way: way == "predict")
 @pytest.mark.parametrize("way", ["predict", "ask"])
 def test_an_answer_unfolds_the_outputs_that_tell_it(browser: Any, server: str, way: str) -> None:
     """Only for the question about a search in chapter 02."""

@@ -83,6 +83,7 @@ def write(path: Path, *cells: str) -> None:
     nbformat.write(notebook, path)
 
 
+@pytest.mark.soak
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {

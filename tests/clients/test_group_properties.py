@@ -76,6 +76,7 @@ class Program:
         return group.generation < 0 or last.get(group.member_id) == "member_left"
 
 
+@pytest.mark.sample(where=lambda seed: seed < 2)
 @pytest.mark.parametrize("kinds", [*KINDS, "range consumer", "cooperative consumer"])
 @pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 5])
 def test_every_record_is_read_and_every_partition_has_one_reader(seed: int, kinds: str) -> None:

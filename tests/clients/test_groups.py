@@ -247,6 +247,7 @@ def test_a_subscribed_topic_may_be_created_later(group: Group) -> None:
 # --- time ----------------------------------------------------------------------------------
 
 
+@pytest.mark.sample(where=lambda seed: seed < 2)
 @pytest.mark.parametrize("seed", range(12))
 def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
     """Exact to the microsecond in virtual time, regardless of group activity."""

@@ -20,6 +20,7 @@ from .test_producer import ProducerBench, header_of, produced
 BUFFER_BYTES = 4 << 20
 
 
+@pytest.mark.sample(where=lambda size_bytes: size_bytes == 1_000)
 @pytest.mark.parametrize(
     ("codec", "size_bytes"),
     [("none", 10), ("none", 100), ("none", 1_000), ("none", 50_000), ("lz4", 100), ("gzip", 1_000)],

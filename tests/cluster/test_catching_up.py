@@ -24,6 +24,7 @@ def change_something(admin, random, topics):
             admin.reassign_partitions({(name, 0): random.sample([1, 2, 3, 4], 3)})
 
 
+@pytest.mark.sample(where=lambda seed: seed < 3)
 @pytest.mark.parametrize("snapshot_bytes", [100, 1 << 20])
 @pytest.mark.parametrize("seed", range(12))
 def test_a_broker_ends_up_with_the_logs_and_configs_of_the_metadata(seed, snapshot_bytes):

@@ -194,6 +194,7 @@ def test_a_leader_without_a_listener_of_that_name_cannot_be_found() -> None:
     }
 
 
+@pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(6))
 def test_dedicated_controllers_survive_what_brokers_survive(seed: int) -> None:
     """Every second fault of a story happens to a controller instead of a broker."""

@@ -27,6 +27,7 @@ def of_seed(seed):
     return Chaos(seed, faults, setup=setup)
 
 
+@pytest.mark.sample(where=lambda seed: seed < 4 or seed == TRANSACTION_SEED)
 @pytest.mark.parametrize("seed", [*range(20), *range(TRANSACTION_SEED, TRANSACTION_SEED + 5)])
 def test_a_cluster_survives(seed):
     assert of_seed(seed).outcome() is None, f"minikafka chaos --swarm --seeds {seed}"

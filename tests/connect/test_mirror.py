@@ -269,6 +269,7 @@ def play(seed):
         require_no_skip(originals[0], copies[0], offset, translated)
 
 
+@pytest.mark.sample(where=lambda seed: seed == 2)
 @pytest.mark.parametrize("seed", [2, 72])  # in 72, a broker leaves while groups are listed
 def test_faults_lose_nothing_and_no_group_skips(seed):
     play(seed)

@@ -30,6 +30,7 @@ def test_a_sample_of_the_cases(tmp_path):
     assert counts["same"] > 0.7 * len(sample)
 
 
+@pytest.mark.soak
 def test_a_sample_for_the_older_settings_of_deletes(tmp_path):
     sample = [each for each in cases.older_unwraps() if len(each["transforms"][0]) <= 3][::2]
     counts = judge.check(sample, tmp_path, is_older=True)
@@ -169,6 +170,7 @@ def test_a_tombstone_with_another_key_does_not_pass_value_to_key():
         step(Record("t", None, {"name": "x"}))
 
 
+@pytest.mark.soak
 def test_the_recipe_for_apaches_worker_with_debezium(tmp_path):
     """The page's files and its command. Only the addresses change, and Maven has the jars."""
     page = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")

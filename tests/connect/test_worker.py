@@ -154,6 +154,7 @@ def run_with_faults(seed):
         reached[task] = max(reached[task], number + 1)
 
 
+@pytest.mark.sample(where=lambda seed: seed == 1)
 @pytest.mark.parametrize("seed", [1, 2])
 def test_faults_lose_no_record(seed):
     run_with_faults(seed)
@@ -332,6 +333,7 @@ def change_tasks_max(seed, counts, frozen_ms, recreates=False):
     assert not other.connectors.store.switches
 
 
+@pytest.mark.sample(where=lambda seed: seed == 1)
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize("counts", [(1, 2), (2, 1), (2, 3, 1)])
 def test_a_change_of_tasks_max_leaves_no_stale_row(seed, counts):

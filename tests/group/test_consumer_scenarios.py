@@ -129,6 +129,7 @@ heartbeat {c}|heartbeat {n}|leave {c}|leave {n}|remove {s}|commit {c} 0@1|wait 1
 fail-over|disk refuses|disk works|disk works|disk works|topic t 0|topic t 3"""
 
 
+@pytest.mark.sample(where=lambda seed: seed < 3)
 @pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 4])
 def test_requests_of_both_protocols_in_any_order_leave_nothing_behind(seed: int) -> None:
     random, story = Random(seed), ConsumerStory()

@@ -10,6 +10,7 @@ import struct
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -23,6 +24,9 @@ QUICK_RETURN = {
     ApacheKafka: {"broker_session_timeout_ms": "2000", "broker_heartbeat_interval_ms": "200"}
 }
 
+ours_first = pytest.mark.sample(where=lambda server_class=Minikafka: server_class is Minikafka)
+"""For tests in which Apache Kafka only validates the test: that half runs in `make soak`."""
+
 
 @pytest.fixture(scope="session", params=[Minikafka, ApacheKafka], ids=["minikafka", "apache"])
 def server_class(request: pytest.FixtureRequest) -> type[Server]:
@@ -31,7 +35,14 @@ def server_class(request: pytest.FixtureRequest) -> type[Server]:
     return kind
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package", autouse=True)
+def stops_shared_servers(shared: Any) -> Iterator[None]:
+    """No later folder needs them, and an idle JVM still takes time from the other tests."""
+    yield
+    shared.stop()
+
+
+@pytest.fixture(scope="package")
 def server(server_class: type[Server], shared: Callable[[type[Server]], Server]) -> Server:
     """A running broker that the tests of a session share; each uses topics of its own."""
     return shared(server_class)
@@ -58,7 +69,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[int, Server]]:
         yield cluster.nodes
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def kafka_tool() -> Iterator[Callable[..., str]]:
     """Runs an Apache Kafka tool by class name and returns its output. All tools share one
     process.

@@ -18,6 +18,9 @@ import pytest
 from minikafka.bench.servers import Server
 
 from . import calls
+from .conftest import ours_first
+
+pytestmark = ours_first
 
 TRANSCRIPT = """\
 topic: 2 partitions

@@ -9,6 +9,9 @@ import pytest
 from minikafka.bench.servers import Server
 
 from .clients import CLIENTS, Client, Sent
+from .conftest import ours_first
+
+pytestmark = ours_first
 
 CODECS = {"none": 0, "gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 
@@ -24,6 +27,7 @@ def codecs_in(batches: bytes) -> set[int]:
     return found
 
 
+@pytest.mark.sample(where=lambda codec: codec in ("none", "zstd"))
 @pytest.mark.parametrize("codec", CODECS)
 def test_everybody_reads_what_everybody_has_sent(server: Server, codec: str) -> None:
     topic = f"codec-{codec}"

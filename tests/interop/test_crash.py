@@ -23,6 +23,10 @@ from random import Random
 
 from minikafka.bench.servers import Server
 
+from .conftest import ours_first
+
+pytestmark = ours_first
+
 TIMEOUT_S = 120
 # Apache Kafka takes seconds to come back (a JVM, and the old broker session that has to
 # run out), so it is killed less often.

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from minikafka.bench.servers import Server
+from minikafka.bench.servers import ApacheKafka, Server
 from minikafka.disk.files import RealFiles
 from minikafka.log.config import LogConfig
 from minikafka.log.recovery import open_log
@@ -39,9 +39,10 @@ def complaints(printed: str) -> list[str]:
     """The lines in which the tool reports a mismatch.
 
     4.3.1 also finds a gap before the first record of every file that does not begin at
-    offset 0 ("-1 is followed by 1650"), in its own files as well.
+    offset 0 ("-1 is followed by 1650"), in its own files as well. All tools share one JVM,
+    where another tool may have left an admin client that warns about its broker.
     """
-    lines = [line.strip() for line in printed.splitlines()]
+    lines = [line.strip() for line in printed.splitlines() if "[AdminClient " not in line]
     return [
         line
         for line in lines
@@ -127,6 +128,7 @@ def test_our_log_opens_the_directory(partition: Path, tmp_path: Path) -> None:
         log.close(NOW)
 
 
+@pytest.mark.sample(where=lambda server_class: server_class is ApacheKafka)
 def test_the_segment_browser_finds_in_it_what_our_log_finds(
     own_server: Server, partition: Path, tmp_path: Path
 ) -> None:

@@ -23,6 +23,10 @@ from minikafka.wire.messages import REQUESTS
 from minikafka.wire.messages.add_partitions_to_txn import AddPartitionsToTxnTransaction
 from minikafka.wire.types import joined
 
+from .conftest import ours_first
+
+pytestmark = ours_first
+
 METADATA, API_VERSIONS, CREATE_TOPICS = 3, 18, 19
 SURPLUS = b"\0\1\xff"
 

@@ -28,8 +28,10 @@ import pytest
 from minikafka.bench.servers import ApacheKafka, Minikafka, Server, Unavailable, java
 
 from .calls import HERE, built_in_go, installed_for_node, needs
-from .conftest import QUICK_RETURN
+from .conftest import QUICK_RETURN, ours_first
 from .members import HEARTBEAT_MS, SESSION_MS
+
+pytestmark = ours_first
 
 PARTITIONS = 4
 SETTLED_WITHIN_S = 180

@@ -20,6 +20,10 @@ from minikafka.producer.producer import Producer
 from minikafka.wire.connection import encode_request
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 
+from .conftest import ours_first
+
+pytestmark = ours_first
+
 MB = 1_000_000
 
 

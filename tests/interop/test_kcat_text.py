@@ -11,6 +11,9 @@ import pytest
 from minikafka.bench.servers import Minikafka, Server
 
 from .clients import Kcat
+from .conftest import ours_first
+
+pytestmark = ours_first
 
 SIZE_BYTES = 50_000_000
 WORDS = ["order", "table", "coffee", "paid", "open", "cancelled", "größer", "–", "GET /menu", "200"]

@@ -42,6 +42,8 @@ NODES = (1, 2, 3)
 METADATA = "__cluster_metadata-0"
 EARLY_TOPICS = 20
 
+pytestmark = pytest.mark.sample(where=lambda cluster="": cluster == "minikafka")
+
 
 @pytest.fixture(scope="module", params=CLUSTERS)
 def cluster(
@@ -204,6 +206,7 @@ def test_kafkas_decoder_reads_the_snapshots_of_all(cluster: Cluster, tool: Tool)
         assert "metadata.version" in told and "Could not" not in told
 
 
+@pytest.mark.soak
 def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) -> None:
     """Both kinds lead the partitions and coordinate the group; then brokers stop, and die."""
     create(cluster, TOPIC, [[1, 2, 3], [2, 3, 1], [3, 1, 2]], **{"min.insync.replicas": "2"})

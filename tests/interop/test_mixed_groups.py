@@ -212,6 +212,7 @@ def check_reading(address: str, topic: str, members: list[Member]) -> None:
     assert readers == owners
 
 
+@pytest.mark.sample(where=lambda leader, assignor: assignor == [*leader.assignors][-1])
 @pytest.mark.parametrize(
     ("leader", "assignor"), [(kind, assignor) for kind in CLIENTS for assignor in kind.assignors]
 )

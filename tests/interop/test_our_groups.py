@@ -214,6 +214,7 @@ class JavaMember:
         self._reader.join(PATIENCE_S)
 
 
+@pytest.mark.sample(where=lambda assignor: assignor == "CooperativeSticky")
 @pytest.mark.parametrize("assignor", ["Range", "Sticky", "CooperativeSticky"])
 def test_a_java_consumer_shares_with_ours(
     server: Server, groups: Callable[[Server], Group], assignor: str

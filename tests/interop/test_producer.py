@@ -165,6 +165,7 @@ def test_records_that_the_broker_refuses_are_told_apart_from_their_neighbours(
     assert "as its batch had invalid records" in str(errors[0]) == str(errors[2])
 
 
+@pytest.mark.sample(where=lambda server_class: server_class is Minikafka)
 def test_a_broker_that_is_killed_gets_nothing_twice_and_misses_nothing(own_server: Server) -> None:
     topic = a_topic(own_server)
     values = [b"%d" % number for number in range(6_000)]

@@ -17,6 +17,10 @@ from minikafka.bench.servers import Server
 from tests.broker.judge import wait_until
 from tests.cli.test_broker import Started
 
+from .conftest import ours_first
+
+pytestmark = ours_first
+
 TOOLS = "org.apache.kafka.tools"
 
 
@@ -296,6 +300,7 @@ log.dirs={directory}
 """
 
 
+@pytest.mark.soak
 def test_a_controller_joins_a_cluster_that_kafkas_tool_has_formatted(
     tmp_path: Path, kafka_tool: Callable[..., str]
 ) -> None:

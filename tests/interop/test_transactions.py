@@ -22,6 +22,7 @@ from tests.cli.conftest import Call, Done
 from tests.cli.conftest import call as call
 
 from . import transactions as clients
+from .conftest import ours_first
 from .test_files import complaints
 from .transactions import check, check_together, read
 
@@ -79,6 +80,7 @@ def stable_values(server: Server, topic: str) -> list[bytes]:
     return read(server.address, topic, b"end")[:-1]
 
 
+@ours_first
 def test_kafka_transactions_tool(server: Server, kafka_tool: Callable[..., str]) -> None:
     def tool(*arguments: str) -> list[dict[str, str]]:
         """The rows of the table that the tool prints."""

@@ -146,7 +146,7 @@ def test_without_npm_the_pages_are_built_without_the_kernel(
     monkeypatch.setattr(website, "run", lambda edition: v4.new_notebook())
     monkeypatch.setattr("kernel.build.CACHE", tmp_path / "cache")
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert website.main(["--folder", str(tmp_path / "site")]) == 0
+    assert website.main(["--folder", str(tmp_path / "site")], only=["index.html"]) == 0
     assert "npm is not installed" in capsys.readouterr().err
     assert 'id="run"' not in (tmp_path / "site/index.html").read_text(encoding="utf-8")
     assert not list((tmp_path / "cache").iterdir())

@@ -94,6 +94,9 @@ def sealed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> N
         monkeypatch.setattr(log_module, "flush_later", lambda files: lambda: False)
 
 
+@pytest.mark.sample(
+    where=lambda flushed, sealed: flushed == 44 or (flushed, sealed) == (22, "not yet")
+)
 @pytest.mark.parametrize("flushed", [0, 5, 22, 44])
 def test_the_log_may_end_at_any_byte(flushed: int) -> None:
     crashed = Crashed(flushed)
@@ -104,6 +107,7 @@ def test_the_log_may_end_at_any_byte(flushed: int) -> None:
             check(crashed.survivors({**others, path: kept}), crashed.recovery_point)
 
 
+@pytest.mark.sample(where=lambda flushed, sealed: (flushed, sealed) == (22, "not yet"))
 @pytest.mark.parametrize("flushed", [0, 22])
 def test_each_file_may_end_elsewhere(flushed: int) -> None:
     crashed = Crashed(flushed)

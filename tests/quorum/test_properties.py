@@ -207,6 +207,7 @@ class Story:
         self.random.choice(happenings)()
 
 
+@pytest.mark.sample(where=lambda seed: seed < 10)
 @pytest.mark.parametrize("has_elr", [True, False], ids=["elr", "no-elr"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_partitions_stay_sound(seed: int, has_elr: bool) -> None:

@@ -12,7 +12,6 @@ import minikafka as mk
 from minikafka.cli.reach import ask
 from minikafka.properties import read_properties
 from tests.cli.conftest import call  # noqa: F401
-from tests.viz.conftest import browser  # noqa: F401
 
 from .classroom import (
     BASE,
@@ -45,8 +44,9 @@ def read(configs, topic):
         return [record.value for record in eventually(lambda: consumer.poll(1_000))]
 
 
+@pytest.mark.soak
 @needs_linux
-def test_a_small_class_does_the_activity(browser, tmp_path):  # noqa: F811
+def test_a_small_class_does_the_activity(browser, tmp_path):
     pytest.importorskip("starlette", reason="needs the rest extra")
     cluster, _ = do_the_activity(tmp_path, 2, browser.new_page())
     assert not any(password in cluster.text for password in passwords(tmp_path).values())

@@ -12,14 +12,13 @@ import pytest
 import minikafka as mk
 from minikafka import alarms
 from minikafka.bench.cluster_servers import Cluster
-from tests.viz.conftest import browser  # noqa: F401
 
 from .watching import eventually, kill_the_controller_under_a_page, scrape, watching
 
 pytest.importorskip("starlette", reason="needs the rest extra")
 
 
-def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):  # noqa: F811
+def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):
     page, errors = browser.new_page(), []
     page.on("pageerror", errors.append)
     with Cluster(tmp_path, offsets_topic_num_partitions="3") as cluster:
@@ -74,7 +73,7 @@ def test_each_node_of_a_cluster_serves_the_alarms_of_its_role(tmp_path, call):
     assert alarms.OFFLINE.metric not in broker and alarms.UNDER_MIN_ISR.metric not in controller
 
 
-def test_the_theatre_shows_the_alarms(browser):  # noqa: F811
+def test_the_theatre_shows_the_alarms(browser):
     pytest.importorskip("anywidget", reason="needs the lab extra")
     from minikafka.viz import Theatre
     from minikafka.viz.page import page

@@ -100,6 +100,7 @@ def play(seed: int, steps: int = 60, loss: float = 0.02, broker: type[Broker] = 
     return world
 
 
+@pytest.mark.sample(where=lambda seed: seed < 20)
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_what_was_acknowledged_survives(seed: int) -> None:
     play(seed)

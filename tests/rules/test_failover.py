@@ -28,6 +28,7 @@ def test_a_shorter_silence_for_a_dead_process_is_carried_out():
     assert 2_500 <= failover_ms(Shop({"max_silence_ms": patient})) <= 4_600
 
 
+@pytest.mark.sample(where=lambda seed: seed < 2)
 @pytest.mark.parametrize("controllers", [0, 1])
 @pytest.mark.parametrize("seed", range(6))
 def test_kafkas_timing_replaces_a_killed_leader_after_7_to_13_seconds(seed, controllers):

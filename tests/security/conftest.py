@@ -66,7 +66,7 @@ def credentials():
             yield scram.credential(user, mechanism, b"salt", salted, 4096)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def secured(pem):
     with mk.local_broker(**listener_configs(pem)) as driver:
         with driver.entered() as now:
@@ -93,7 +93,7 @@ SECURE = [
 """Each protocol, with each of its mechanisms."""
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def apache(pem, tmp_path_factory):
     """The addresses of an Apache Kafka with the same listeners and users."""
     server = ApacheKafka(tmp_path_factory.mktemp("apache"))

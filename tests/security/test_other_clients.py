@@ -75,6 +75,7 @@ def java_file(kafka, user, mechanism, folder, password=None):
     return "--bootstrap-server", str(kafka), "--command-config", str(path)
 
 
+@pytest.mark.sample(where=lambda tls, mechanism: tls and mechanism == "SCRAM-SHA-256")
 @pytest.mark.parametrize(("tls", "mechanism"), WAYS)
 def test_java(brokers, kafka_tool, tmp_path, tls, mechanism):  # noqa: F811
     kafka = brokers(tls, mechanism)
@@ -122,6 +123,7 @@ def test_kafka_configs_and_kafka_acls_let_a_new_user_in(brokers, kafka_tool, tmp
         kafka_tool("org.apache.kafka.tools.TopicCommand", *wrong, "--list")
 
 
+@pytest.mark.sample(where=lambda kind: kind == "PKCS12")
 @pytest.mark.parametrize("kind", ["JKS", "PKCS12"])
 def test_the_message_about_a_java_keystore_has_a_command_that_works(tmp_path, monkeypatch, kind):
     needs("keytool", "openssl")

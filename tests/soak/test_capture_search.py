@@ -2,8 +2,12 @@
 
 from collections import Counter
 
+import pytest
+
 from tests.connect.capture_search import search
 from tests.connect.databases import postgres_server
+
+pytestmark = pytest.mark.simulated
 
 SEEDS = range(500)
 

@@ -11,21 +11,28 @@ from minikafka.cli.chaos import play
 from minikafka.lab.story import TRANSACTION_SEED, invent_swarm, story_text
 from tests.cluster import bugs
 
+pytestmark = pytest.mark.simulated
+
 COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80}
 HUNDRED_SEEDS = "from minikafka.cli.chaos import play\nfor seed in range(100): play(seed, True)"
 
 
+def chaos(first, *options):
+    """Play a hundred seeds. An interrupted soak continues with the next hundred."""
+    options = *options, "--seeds", f"{first}:{first + 100}", "--processes", "1"
+    subprocess.run([sys.executable, "-m", "minikafka", "chaos", *options], check=True)
+
+
 @pytest.mark.parametrize(
-    "options",
-    [
-        "--swarm --seeds 0:2000",
-        "--swarm --seeds 3000:4500",
-        "--swarm --seeds 5000:5500",
-        "--seeds 0:1000",
-    ],
+    "first", [*range(0, 2_000, 100), *range(3_000, 4_500, 100), *range(5_000, 5_500, 100)]
 )
-def test_all_seeds_pass(options):
-    subprocess.run([sys.executable, "-m", "minikafka", "chaos", *options.split()], check=True)
+def test_the_swarm_seeds_pass(first):
+    chaos(first, "--swarm")
+
+
+@pytest.mark.parametrize("first", range(0, 1_000, 100))
+def test_the_plain_seeds_pass(first):
+    chaos(first)
 
 
 def test_a_hundred_seeds_reach_most_lines(tmp_path):

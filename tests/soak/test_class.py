@@ -4,11 +4,10 @@ Screenshots of the projector, and the text of each terminal, are in the test's t
 """
 
 from tests.real.classroom import do_the_activity, needs_linux
-from tests.viz.conftest import browser  # noqa: F401
 
 
 @needs_linux
-def test_twenty_participants_do_the_activity(browser, tmp_path):  # noqa: F811
+def test_twenty_participants_do_the_activity(browser, tmp_path):
     page = browser.new_page(viewport={"width": 1920, "height": 1080})
 
     def look(moment):

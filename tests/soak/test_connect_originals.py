@@ -9,6 +9,8 @@ from tests.connect import cases, judge
 from tests.connect.cases import LONG, TEXT, pair, step, typed
 from tests.connect.judge import case
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("kind", [*cases.KINDS, cases.older_unwraps])
 def test_every_case(kind, tmp_path):

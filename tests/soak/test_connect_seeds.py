@@ -6,6 +6,8 @@ import pytest
 
 from tests.connect.test_worker import change_tasks_max, run_with_faults
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("seed", range(1, 301))
 def test_faults_lose_no_record(seed):

@@ -4,6 +4,8 @@ import pytest
 
 from tests.connect.test_database_pipelines import copy_with_faults
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("seed", range(100, 400))
 def test_the_tables_end_equal(seed, tmp_path):

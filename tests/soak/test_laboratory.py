@@ -35,6 +35,7 @@ def safe_failover(sim):
     failover(sim)
 
 
+@pytest.mark.simulated
 @pytest.mark.parametrize("exhibit", SEARCHABLE, ids=lambda exhibit: exhibit.name)
 def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
     found = exhibit.search(500)
@@ -42,6 +43,7 @@ def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
     assert found.harm.kind == exhibit.play().harm.kind
 
 
+@pytest.mark.simulated
 @pytest.mark.parametrize(
     "story", [museum.shop, museum.changing_leaders, museum.steady_quorum, safe_failover]
 )

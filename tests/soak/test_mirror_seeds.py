@@ -4,6 +4,8 @@ import pytest
 
 from tests.connect.test_mirror import play
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("seed", range(300))
 def test_faults_lose_nothing_and_no_group_skips(seed):

@@ -1,11 +1,14 @@
 """A copy by polling equals its source, or a task has failed with the cause."""
 
+import pytest
+
 from tests.connect.databases import postgres_server
 from tests.connect.polling_search import search
 
+pytestmark = pytest.mark.simulated
 
-def test_500_seeds(capsys):
+
+def test_500_seeds():
     with postgres_server() as server:
         summary = search(range(500), server)
-    with capsys.disabled():
-        print(f"\npolling: {summary}")
+    print(f"\npolling: {summary}")

@@ -4,6 +4,8 @@ import pytest
 
 from tests.programs.test_exactly_once import run_with_faults
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 @pytest.mark.parametrize("version", [1, 2])

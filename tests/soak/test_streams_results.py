@@ -4,6 +4,8 @@ import pytest
 
 from tests.streams.judge import TOPOLOGIES, case, comparable, name_of, ours, theirs
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("topology", TOPOLOGIES, ids=name_of)
 def test_the_results_are_those_of_kafka_streams(topology, tmp_path):

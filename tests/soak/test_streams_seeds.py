@@ -4,6 +4,8 @@ import pytest
 
 from tests.streams.story import check, check_at_least_once
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("first", range(0, 500, 50))
 def test_exactly_once_gives_the_serial_results(first, tmp_path):

@@ -25,7 +25,6 @@ from tests.real.watching import (
     shows,
     watching,
 )
-from tests.viz.conftest import browser  # noqa: F401
 
 
 class Ours(MinikafkaNode):
@@ -52,7 +51,7 @@ class Apache(ApacheNode):
         return scrape((self.directory / "alarms.txt").as_uri())
 
 
-def test_the_page_shows_apache_kafka_lose_its_controller(browser, tmp_path):  # noqa: F811
+def test_the_page_shows_apache_kafka_lose_its_controller(browser, tmp_path):
     page = browser.new_page()
 
     def look(moment):
@@ -116,7 +115,7 @@ def test_the_same_failures_raise_the_same_alarms(kind, tmp_path):
         assert watcher.view()["alarms"]["UncleanLeaderElections"] == 1
 
 
-def test_the_cost_and_the_delay_at_3000_partitions(browser, tmp_path):  # noqa: F811
+def test_the_cost_and_the_delay_at_3000_partitions(browser, tmp_path):
     with Cluster(tmp_path) as cluster, mk.Admin(cluster.address) as admin:
         for number in range(30):
             admin.create_topics([mk.NewTopic(f"topic-{number:02}", 100, 3)])

@@ -49,6 +49,7 @@ def tasks(program, name):
     return [task.id for task in program[name].statistics().tasks if task.is_running]
 
 
+@pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(3))
 def test_exactly_once_gives_the_serial_results_under_faults(seed, tmp_path):
     """tests/soak/test_streams_seeds.py has 500 seeds."""
@@ -328,6 +329,7 @@ def test_restoring_needs_no_memory_for_windows_that_have_expired():
     assert size_bytes < 300_000
 
 
+@pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(2))
 def test_at_least_once_loses_nothing(seed, tmp_path):
     check_at_least_once(seed, tmp_path)

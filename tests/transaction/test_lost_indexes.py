@@ -49,6 +49,7 @@ def rebuilt(sim):
     return [event.what["base_offset"] for event in sim.trace if event.kind == "index_rebuilt"]
 
 
+@pytest.mark.sample(where=lambda hours: hours == 0)
 @pytest.mark.parametrize("hours", [0, 25])
 @pytest.mark.parametrize("endings", [("index",), ("index", ".snapshot", "-checkpoint")])
 def test_all_indexes_are_missing(endings, hours):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -14,9 +14,9 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Trace
-from minikafka.viz.chromium import chromium, executable
 from minikafka.viz.story import Story, tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from tests.conftest import a_browser
 
 BROKER = "broker-1"
 INDEXED = (3, 9)
@@ -201,11 +201,4 @@ def story(trace: Trace) -> Story:
     return tell(trace)
 
 
-# Per module: Playwright's loop must have ended before another folder's tests start theirs.
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Any]:
-    pytest.importorskip("playwright", reason="needs playwright")
-    if executable() is None:
-        pytest.skip("needs Chromium (apt-get install chromium)")
-    with chromium() as running:
-        yield running
+browser = pytest.fixture(a_browser, scope="package", name="browser")

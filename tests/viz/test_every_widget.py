@@ -136,6 +136,12 @@ def opened(tab: Opened) -> Opened:
     return tab
 
 
+def turn(number: int) -> Any:
+    """`make test` gives each widget one of the six checks in a browser, and `make soak` all."""
+    return pytest.mark.sample(where=lambda widget: [*WIDGETS].index(widget) % 6 == number)
+
+
+@turn(4)
 def test_nobody_is_kept_out(opened: Opened) -> None:
     """Checks names, roles and contrast with axe. Only contrast differs in the dark theme."""
     opened.unfold()
@@ -152,6 +158,7 @@ FOCUSED = """() => {
 }"""
 
 
+@turn(1)
 def test_the_keyboard_reaches_every_control_and_shows_where_it_is(opened: Opened) -> None:
     opened.unfold()
     controls = opened.page.locator(
@@ -170,6 +177,7 @@ def test_the_keyboard_reaches_every_control_and_shows_where_it_is(opened: Opened
     assert len(reached) == controls - roving - max(0, radios - 1)
 
 
+@turn(2)
 def test_nothing_is_cut_off(opened: Opened) -> None:
     """This also holds on a projector, and when the window narrows while the widget is open."""
     opened.unfold()
@@ -203,6 +211,7 @@ CLICKABLE = ".mk-widget button:visible, .mk-widget input[type=checkbox]:visible"
 COUNT_CLICKS = "node => { node.clicks = 0; node.addEventListener('click', () => node.clicks++); }"
 
 
+@turn(3)
 def test_space_never_undoes_what_was_just_clicked(opened: Opened) -> None:
     """A clicked button does not keep the focus; one that is reached with the keyboard does."""
     opened.stop_clock()  # Space starts the playback, and painting it would slow down every click
@@ -234,6 +243,7 @@ IN_A_NOTEBOOK = """() => {
 }"""
 
 
+@turn(0)
 def test_a_notebook_hears_its_own_keys_and_no_others(opened: Opened) -> None:
     """The keys that run or leave the focused cell work from every control of a widget."""
     opened.unfold()
@@ -289,6 +299,7 @@ def looks(opened: Opened) -> list[list[str]]:
     return found
 
 
+@turn(5)
 def test_other_style_sheets_of_a_page_change_nothing(opened: Opened) -> None:
     """Covers the style sheets of the site and of all widgets, which may load in any order."""
     alone = looks(opened)

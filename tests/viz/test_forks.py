@@ -57,6 +57,7 @@ def compacted(sim: mk.Simulator) -> None:
     sim.run(8_000)
 
 
+@pytest.mark.sample(where=lambda story: story is failover)
 @pytest.mark.parametrize("story", [failover, compacted])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_forks_from_checkpoints(story: Any, seed: int, monkeypatch: Any) -> None:
@@ -160,6 +161,7 @@ def program(sim: mk.Simulator) -> list[Any]:
     return seen
 
 
+@pytest.mark.soak
 def test_a_simulation_forks_as_if_its_program_ran_again(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 400)
     sim = mk.Simulator(7, network=LINK)

@@ -59,6 +59,7 @@ def assert_fits(opened: Opened) -> None:
     opened.close()
 
 
+@pytest.mark.sample(where=lambda chapter: chapter == "00")
 @pytest.mark.parametrize("chapter", ["00", "01", "02", "03", "04", "05", "20"])
 def test_picture_and_play_bar_fit_a_screen(
     browser: Any, chapter: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -148,6 +148,7 @@ def test_reduced_motion_plays_in_steps(browser: Any, file: str) -> None:
     opened.close()
 
 
+@pytest.mark.sample(where=lambda width: width == 520)
 @pytest.mark.parametrize("width", [520, 760, 1280])
 def test_lays_itself_out_for_the_width_it_is_given(browser: Any, file: str, width: int) -> None:
     opened = Opened(browser, file, viewport={"width": width, "height": 900})
@@ -161,6 +162,7 @@ def test_lays_itself_out_for_the_width_it_is_given(browser: Any, file: str, widt
     opened.close()
 
 
+@pytest.mark.sample(where=lambda scheme: scheme == "dark")
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_follows_the_system_and_obeys_the_page(browser: Any, widget: LogStrip, scheme: str,
                                                tmp_path: Path) -> None:  # fmt: skip
@@ -331,6 +333,7 @@ def test_ctrl_and_the_wheel_zoom_around_the_pointer(two: Opened) -> None:
     assert ends_out_of_sight(two) == 1
 
 
+@pytest.mark.soak
 def test_the_lens_goes_along_the_log_by_keys_and_takes_the_window_with_it(two: Opened) -> None:
     for _ in range(6):
         two.press("+")

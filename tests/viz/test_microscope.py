@@ -462,6 +462,7 @@ def test_with_a_kernel_every_slider_draws_a_new_run(browser: Any, tmp_path: Path
     opened.close()
 
 
+@pytest.mark.sample(where=lambda scheme: scheme == "light")
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_with_all_its_sliders_it_keeps_nobody_out(
     browser: Any, tmp_path: Path, scheme: str

@@ -94,6 +94,7 @@ PROBLEMS = """async () => {
 }"""
 
 
+@pytest.mark.sample(where=lambda seed: seed == SEEDS[0])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_picture_fits_and_no_texts_overlap(browser: Any, seed: int, tmp_path: Path) -> None:
     opened = Opened.of(browser, Theatre(random_run(seed)[0]), tmp_path)

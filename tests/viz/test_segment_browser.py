@@ -146,6 +146,7 @@ def test_a_file_that_goes_while_the_directory_is_read() -> None:
 # -- what is found ------------------------------------------------------------------------------
 
 
+@pytest.mark.sample(where=lambda interval: interval == 500)
 @pytest.mark.parametrize("interval", [0, 500, 1_000_000], ids=["dense", "sparse", "empty"])
 def test_each_offset_is_found_where_the_log_finds_it(interval: int) -> None:
     """Every offset, before the start and beyond the end too; also with no index entry at all."""
@@ -171,6 +172,7 @@ def test_each_offset_is_found_where_the_log_finds_it(interval: int) -> None:
         assert place is not None and answer["found"]["position"] == place.position
 
 
+@pytest.mark.sample(where=lambda interval: interval == 500)
 @pytest.mark.parametrize("interval", [0, 500, 1_000_000], ids=["dense", "sparse", "empty"])
 def test_each_timestamp_is_found_where_the_log_finds_it(interval: int) -> None:
     config = LogConfig(segment_bytes=5_000, index_interval_bytes=interval)
@@ -328,6 +330,7 @@ def lose(files: MemoryFiles, log: Log, random: Random) -> None:
             files.replace(path, data[:begin] + data[begin + sizes[which] :])
 
 
+@pytest.mark.sample(where=lambda point: point == 60)
 @pytest.mark.parametrize("point", [None, 0, 60])
 def test_above_a_recovery_point_a_gap_is_a_hole(point: int | None) -> None:
     """Offset and time lookups in the remaining data also match those of the recovered log."""

@@ -56,6 +56,7 @@ def boxes(picture: Picture) -> Iterator[tuple[float, float, float, float, str]]:
 # ---- the picture without a browser -------------------------------------------------------
 
 
+@pytest.mark.sample(where=lambda events, width: (events, width) == (20, 560))
 @pytest.mark.parametrize("width", [560, 866])
 @pytest.mark.parametrize(("events", "brokers", "clients"), WORLDS)
 def test_no_words_leave_the_picture_or_hit_each_other(

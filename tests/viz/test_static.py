@@ -185,6 +185,7 @@ def test_what_is_out_of_sight_is_said_at_the_edge(long_story: Story) -> None:
     assert f"LEO {lane.log_end.last}" in shown, "a window stands at the end of its log"
 
 
+@pytest.mark.sample(where=lambda offsets: offsets == 40)
 @pytest.mark.parametrize("offsets", [5, 12, 40, 130, 600, 3_000])
 def test_nothing_leaves_the_picture_at_any_zoom(long_story: Story, offsets: int) -> None:
     for number in range(0, long_story.last, 701):

@@ -81,6 +81,7 @@ def test_a_frame_of_somebodys(messages: dict[str, Any]) -> None:
     assert "unread" in WireExplorer(frame[:-3]).text()
 
 
+@pytest.mark.sample(where=lambda frame: frame.startswith(b"GET"))
 @pytest.mark.parametrize("frame", [b"", b"\0\0", b"GET / HTTP/1.1\r\n\r\n", b"\0\0\0\4\0\x63\0\0"])
 def test_what_nobody_understands_is_shown_all_the_same(
     browser: Any, frame: bytes, tmp_path: Path
@@ -271,6 +272,7 @@ def test_what_a_version_adds_drops_and_shortens(opened: Any) -> None:
     assert opened.locator(".mk-new, .mk-gone").count() == 0
 
 
+@pytest.mark.sample(where=lambda width: width == 620)
 @pytest.mark.parametrize("width", [620, 900, 1280])
 def test_nothing_runs_out_of_the_widget(opened: Any, width: int) -> None:
     opened.set_viewport_size({"width": width, "height": 900})

@@ -112,6 +112,7 @@ def test_each_setting_is_compared():
     assert {each.name for each in PostgresConfig.TABLE} - compared == {"database.password"}
 
 
+@pytest.mark.sample(where=lambda settings: settings is SETTINGS[0])
 @pytest.mark.parametrize("settings", SETTINGS, ids=lambda each: "=".join(min(each.items())))
 def test_the_records_are_debeziums(settings, both):
     tables = f"{TABLES}; CREATE PUBLICATION everything FOR ALL TABLES"
@@ -121,6 +122,7 @@ def test_the_records_are_debeziums(settings, both):
         assert list(map(shared, ours[topic])) == list(map(shared, theirs[topic])), topic
 
 
+@pytest.mark.soak
 def test_the_documented_differences(both):
     tables = """CREATE TABLE t (id int PRIMARY KEY, at timestamp(3), list int[], span interval,
             cost money, n numeric(5), must int NOT NULL, maybe int DEFAULT 7,
