@@ -38,6 +38,8 @@ pytest_plugins = ["pytester"]
 # interrupt theirs.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
+SLOW_TO_START = "tests/broker/", "tests/browser/", "tests/interop/", "tests/security/"
+
 SHARED = {
     "connections_max_idle_ms": "86400000",  # other tests may run for long in between
     "log_cleaner_backoff_ms": "100",
@@ -90,6 +92,19 @@ def pytest_itemcollected(item: pytest.Item) -> None:
         names = given.keys() & inspect.signature(where).parameters.keys()
         if not where(**{name: given[name] for name in names}):
             item.add_marker("soak")
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
+    """With `--dist loadfile`, a folder whose servers are slow to start stays with one worker."""
+    from xdist.scheduler import LoadFileScheduling
+
+    class ByFolder(LoadFileScheduling):
+        def _split_scope(self, nodeid: str) -> str:
+            file = super()._split_scope(nodeid)
+            return next((each for each in SLOW_TO_START if file.startswith(each)), file)
+
+    return ByFolder(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_collection_finish() -> None:

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 import signal
 import subprocess
 import sys
@@ -135,7 +134,7 @@ class Lane:
 
     def __init__(self, config: pytest.Config) -> None:
         self._path: Path = config.getoption("soak")
-        self._is_worker = "PYTEST_XDIST_WORKER" in os.environ
+        self._is_worker = hasattr(config, "workerinput")
         self._results = stored_results(self._path.parent)
         self._passed = {test for test, each in self._results.items() if each.outcome == "passed"}
         self._reports: dict[str, list[pytest.TestReport]] = defaultdict(list)

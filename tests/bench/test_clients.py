@@ -128,6 +128,7 @@ def test_the_report_is_a_table() -> None:
 
 
 # --- the whole -----------------------------------------------------------------------
+@pytest.mark.soak
 def test_a_small_run_fills_every_row() -> None:
     plan = Plan(1, (100,), ("lz4",), beside_apache=False, most_records=300)
     steps: list[None] = []

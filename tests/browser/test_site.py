@@ -33,7 +33,7 @@ from minikafka.trace import KINDS
 ROOT = Path(__file__).parent.parent.parent
 SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS)]
-SAMPLE = "index.html", "index.ko.html", "00_the_whole_game.html", "02_segments_and_indexes.html"
+SAMPLE = PAGES[:2]
 PLAYED = ".mk-widget[data-moment]:has(.mk-play)"
 STEPPED = ".mk-widget:not([data-moment]):has(.mk-step)"
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
@@ -96,7 +96,7 @@ class Visit:
         assert self.wrong == []
 
 
-@pytest.mark.sample(where=lambda name: name in (*PAGES[:2], "events.html"))
+@pytest.mark.sample(where=lambda name: name in (*SAMPLE, "events.html"))
 @pytest.mark.parametrize("name", [*PAGES, "index.ko.html", "api.html", "events.html"])
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
     """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
@@ -210,7 +210,7 @@ def test_answers_fold_and_exercises_say_what_they_need(browser: Any, server: str
     visit.leave()
 
 
-@pytest.mark.sample(where=lambda way: way == "predict")
+@pytest.mark.soak
 @pytest.mark.parametrize("way", ["predict", "ask"])
 def test_an_answer_unfolds_the_outputs_that_tell_it(browser: Any, server: str, way: str) -> None:
     """Only for the question about a search in chapter 02."""
@@ -227,6 +227,7 @@ def test_an_answer_unfolds_the_outputs_that_tell_it(browser: Any, server: str, w
     visit.leave()
 
 
+@pytest.mark.soak
 def test_the_opening_plays_unless_the_reader_wants_less_motion(browser: Any, server: str) -> None:
     visit = Visit(browser, server, "index.html", reduced_motion="reduce")
     page = visit.page

@@ -156,6 +156,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         notebook.page.close()
 
 
+@pytest.mark.soak
 def test_without_quickjs_widgets_are_live(browser: Any, lab: str, lab_folder: Path) -> None:
     segments = 'SegmentBrowser("orders-0", files=broker.files)'
     setup = SETUP.replace("sim.broker()", "global broker; broker = sim.broker()")

@@ -38,6 +38,7 @@ def test_a_shrunk_story_passes(name):
     assert of_file(name).outcome() is None
 
 
+@pytest.mark.sample(where=lambda name: name in ("unnoticed_gap", "epoch_not_raised"))
 @pytest.mark.parametrize(("name", "check"), bugs.FOUND_AS.items())
 def test_a_shrunk_story_fails_with_its_bug(name, check, monkeypatch):
     getattr(bugs, name)(monkeypatch)

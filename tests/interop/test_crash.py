@@ -21,6 +21,8 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
+import pytest
+
 from minikafka.bench.servers import Server
 
 from .conftest import ours_first
@@ -158,6 +160,7 @@ def lose_power(partition: Path, random: Random) -> int:
     return max(int(segment.stem), whole_batches_end(log[:cut]))
 
 
+@pytest.mark.soak
 def test_what_was_not_flushed_ends_in_a_clean_prefix(own_server: Server) -> None:
     random = Random(11)
     create_topic(own_server, "cut")

@@ -245,6 +245,7 @@ def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) ->
             until(lambda name=f"{topic}-{index}": are_equal(cluster, name))
 
 
+@pytest.mark.soak
 def test_transactions_span_both_kinds_and_survive_a_move_between_them(cluster: Cluster) -> None:
     """Each broker leads a partition, and in turn takes over the coordinator's open transactions.
 

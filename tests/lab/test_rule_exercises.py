@@ -139,6 +139,7 @@ WRONG = [
 ]
 
 
+@pytest.mark.sample(where=lambda exercise: exercise == "06.1")
 @pytest.mark.parametrize("exercise", RULES)
 def test_right_rules_pass_however_they_are_written(exercise):
     for rule in getattr(RuleSet, RULES[exercise].name), RIGHT[exercise]:

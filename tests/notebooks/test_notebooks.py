@@ -194,6 +194,7 @@ def test_a_notebook_has_the_cells_of_its_script(path: Path) -> None:
     assert written == [(cell["cell_type"], source(cell)) for cell in cells(path)]
 
 
+@pytest.mark.soak
 def test_a_second_build_gives_the_same_file() -> None:
     """One notebook is enough, because nbval compares the outputs of all of them."""
     pytest.importorskip("nbclient", reason="needs nbclient to build notebooks")

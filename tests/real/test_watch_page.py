@@ -18,6 +18,7 @@ from .watching import eventually, kill_the_controller_under_a_page, scrape, watc
 pytest.importorskip("starlette", reason="needs the rest extra")
 
 
+@pytest.mark.soak
 def test_the_page_goes_on_when_its_broker_is_killed(browser, tmp_path):
     page, errors = browser.new_page(), []
     page.on("pageerror", errors.append)

@@ -60,7 +60,7 @@ class Line:
         self.sock.close()
 
 
-@pytest.fixture(params=["minikafka", "apache"])
+@pytest.fixture(params=["minikafka", pytest.param("apache", marks=pytest.mark.soak)])
 def listeners(request):
     if request.param == "apache":
         return request.getfixturevalue("apache")

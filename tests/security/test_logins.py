@@ -58,6 +58,7 @@ def refusal(address, **configs):
     return raised.value
 
 
+@pytest.mark.sample(where=lambda listeners: listeners == "minikafka")
 @pytest.mark.parametrize(("protocol", "mechanism"), SECURE[1:])
 @pytest.mark.parametrize("wrong", ["sasl_password", "sasl_username"])
 def test_a_wrong_password_or_user_is_refused(listeners, pem, protocol, mechanism, wrong):
@@ -67,6 +68,7 @@ def test_a_wrong_password_or_user_is_refused(listeners, pem, protocol, mechanism
     assert "cannot log in as" in str(error)
 
 
+@pytest.mark.sample(where=lambda listeners: listeners == "minikafka")
 @pytest.mark.parametrize(("used", "needed"), list(itertools.permutations(PROTOCOLS, 2)))
 def test_a_wrong_protocol_is_named(listeners, pem, used, needed, caplog):
     configs = client_configs(pem, used)

@@ -10,6 +10,7 @@ from minikafka.lab.story import SECURITY_SEED
 QUIET = {"security": "true", "tail.ms": "1000"}
 
 
+@pytest.mark.sample(where=lambda seed: seed == SECURITY_SEED)
 @pytest.mark.parametrize("seed", range(SECURITY_SEED, SECURITY_SEED + 2))
 def test_a_seed_passes(seed):
     assert play(seed, True) == (seed, None)

@@ -148,6 +148,7 @@ def test_a_commit_that_times_out_must_be_repeated(shop):
     assert shop.read() == [b"a", b"a"]
 
 
+@pytest.mark.sample(where=lambda delay_ms: delay_ms == 0)
 @pytest.mark.parametrize("result", ["Commit", "Abort"])
 @pytest.mark.parametrize("state", ["Ongoing", "Prepare", "Complete"])
 @pytest.mark.parametrize("delay_ms", [0, 1])

@@ -133,6 +133,7 @@ def test_look_for_states_facts_of_the_run() -> None:
         assert words in search.look_for[0][1]
 
 
+@pytest.mark.soak
 def test_still_pictures_and_charts_follow_the_theme(browser: Any) -> None:
     from plotly.graph_objects import Bar, Figure
     from plotly.offline import get_plotlyjs

@@ -104,6 +104,7 @@ def test_without_quickjs_only_the_still_picture_is_missing(
     assert set(data) == {VIEW, "text/plain"} and "quickjs-ng" in data["text/plain"]
 
 
+@pytest.mark.soak
 def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.MonkeyPatch) -> None:
     variables: dict[str, Any] = {}
     with monkeypatch.context() as without:
@@ -113,6 +114,7 @@ def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.Monkey
     assert round(variables["search"].answer["read"], -2) == 200, "as the chapter reveals"
 
 
+@pytest.mark.sample(where=lambda chapter: chapter.startswith("00"))
 @pytest.mark.parametrize("chapter", ["00_the_whole_game", "01_the_log", "03_the_wire"])
 def test_without_confluent_kafka_a_chapter_says_so_and_continues(
     chapter: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -1,0 +1,65 @@
+"""`make test` and `make soak` share the tests between them, and a soak continues where it was."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parent.parent
+FILES = {
+    "pyproject.toml": f"""
+        [tool.pytest.ini_options]
+        testpaths = ["tests"]
+        pythonpath = [{str(ROOT / "tools")!r}]
+        norecursedirs = ["soak"]
+        addopts = "-p xdist -p timeout"
+        markers = ["soak", "sample", "simulated"]
+    """,
+    "tests/test_matrix.py": """
+        import pytest
+
+        @pytest.mark.sample(where=lambda seed: seed < 2)
+        @pytest.mark.parametrize("seed", range(5))
+        def test_seed(seed):
+            open("runs.txt", "a").write(f"{seed} ")
+    """,
+    "tests/soak/test_long.py": """
+        import os, pytest
+
+        @pytest.mark.simulated
+        def test_long():
+            assert os.path.exists("mended"), "not mended yet"
+    """,
+}
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs nice")
+def test_a_soak_runs_the_rest_and_repeats_only_what_has_not_passed(pytester, monkeypatch):
+    for name, text in FILES.items():
+        (path := pytester.path / name).parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text.replace("\n        ", "\n"), encoding="utf-8")
+    (pytester.path / "tests/conftest.py").write_bytes((ROOT / "tests/conftest.py").read_bytes())
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTEST_XDIST_AUTO_NUM_WORKERS", "1")
+    runs = pytester.path / "runs.txt"
+
+    def soak():
+        done = subprocess.run(
+            [sys.executable, ROOT / "tools/soak.py"], capture_output=True, text=True, env=os.environ
+        )
+        rows = [line.split() for line in done.stdout.splitlines() if " min  " in line]
+        return done.returncode, {row[0]: " ".join(row[4:]) for row in rows}
+
+    pytester.runpytest_subprocess("-m", "not soak").assert_outcomes(passed=2, deselected=3)
+    parts = {"tests/soak/test_long.py": "1 failed", "tests/test_matrix.py": "3 passed"}
+    assert soak() == (1, parts | {"all": "1 failed, 3 passed"})
+    (output,) = pytester.path.glob("build/soak/*/tests-soak-test_long.py.txt")
+    assert "not mended yet" in output.read_text(encoding="utf-8")
+    (pytester.path / "mended").touch()
+    assert soak() == (0, parts | {"tests/soak/test_long.py": "1 passed", "all": "4 passed"})
+    assert runs.read_text() == "0 1 2 3 4 "
+    (pytester.path / "tests/changed.py").touch()
+    assert soak()[0] == 0
+    assert runs.read_text() == "0 1 2 3 4 2 3 4 "
