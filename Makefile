@@ -64,7 +64,7 @@ lab: ready
 # Cells of one notebook share a kernel, so a file must stay with one worker. The files run in
 # their order, so that the servers of a folder end with it.
 PYTEST := $(BIN)/pytest --nbval -n 3 --dist loadfile --no-loadscope-reorder -m 'not soak'
-MACHINES := record wire log quorum replica group broker clients
+MACHINES := record wire $(addprefix engine/,log raft metadata controller replica group broker clients)
 SLOW := test_worlds.py test_crash_states.py test_codec_kio.py test_*against_apache_kafka.py \
 	test_groups.py test_group_properties.py test_odd_configs.py test_warnings.py test_pace.py \
 	test_ending.py test_producer_memory.py

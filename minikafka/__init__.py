@@ -23,59 +23,59 @@ from minikafka import moved
 from minikafka.version import __version__ as __version__
 
 if TYPE_CHECKING:
-    from minikafka.admin import Acl, Admin, NewTopic
-    from minikafka.broker.broker import Broker
-    from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
-    from minikafka.config import ConfigError
-    from minikafka.consumer.consumer import Consumer, Wakeup
-    from minikafka.consumer.member import CommitFailed
-    from minikafka.consumer.membership import SubscriptionPattern
-    from minikafka.launch.running import run, run_async
-    from minikafka.launch.serve import local_broker
+    from minikafka.engine.admin import Acl, Admin, NewTopic
+    from minikafka.engine.broker.broker import Broker
+    from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
+    from minikafka.engine.config import ConfigError
+    from minikafka.engine.consumer.consumer import Consumer, Wakeup
+    from minikafka.engine.consumer.member import CommitFailed
+    from minikafka.engine.consumer.membership import SubscriptionPattern
+    from minikafka.engine.launch.running import run, run_async
+    from minikafka.engine.launch.serve import local_broker
+    from minikafka.engine.producer.errors import TransactionError
+    from minikafka.engine.producer.producer import Producer
+    from minikafka.engine.program import App
+    from minikafka.engine.runtime.capture import Capture
+    from minikafka.engine.runtime.tcp import Sockets
     from minikafka.node import Channel, Node
-    from minikafka.producer.errors import TransactionError
-    from minikafka.producer.producer import Producer
-    from minikafka.program import App
     from minikafka.ruleset import RuleError
-    from minikafka.runtime.capture import Capture
-    from minikafka.runtime.tcp import Sockets
     from minikafka.simulator.hardware import Hardware, Link
     from minikafka.simulator.simulator import Simulator
     from minikafka.trace import Trace
     from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 
-sys.meta_path.append(moved.Finder())
+sys.meta_path.insert(0, moved.Finder())
 
 _MODULES = {
-    "Acl": "admin",
-    "Admin": "admin",
-    "App": "program",
+    "Acl": "engine.admin",
+    "Admin": "engine.admin",
+    "App": "engine.program",
     "AuthenticationError": "wire.errors",
-    "Broker": "broker.broker",
-    "Capture": "runtime.capture",
+    "Broker": "engine.broker.broker",
+    "Capture": "engine.runtime.capture",
     "Channel": "node",
-    "CommitFailed": "consumer.member",
-    "ConfigError": "config",
-    "Consumer": "consumer.consumer",
+    "CommitFailed": "engine.consumer.member",
+    "ConfigError": "engine.config",
+    "Consumer": "engine.consumer.consumer",
     "ErrorCode": "wire.errors",
     "Hardware": "simulator.hardware",
     "KafkaError": "wire.errors",
     "Link": "simulator.hardware",
-    "NewTopic": "admin",
+    "NewTopic": "engine.admin",
     "Node": "node",
-    "OffsetAndMetadata": "client.arguments",
-    "Producer": "producer.producer",
+    "OffsetAndMetadata": "engine.client.arguments",
+    "Producer": "engine.producer.producer",
     "RuleError": "ruleset",
     "Simulator": "simulator.simulator",
-    "Sockets": "runtime.tcp",
-    "SubscriptionPattern": "consumer.membership",
-    "TopicPartition": "client.arguments",
+    "Sockets": "engine.runtime.tcp",
+    "SubscriptionPattern": "engine.consumer.membership",
+    "TopicPartition": "engine.client.arguments",
     "Trace": "trace",
-    "TransactionError": "producer.errors",
-    "Wakeup": "consumer.consumer",
-    "local_broker": "launch.serve",
-    "run": "launch.running",
-    "run_async": "launch.running",
+    "TransactionError": "engine.producer.errors",
+    "Wakeup": "engine.consumer.consumer",
+    "local_broker": "engine.launch.serve",
+    "run": "engine.launch.running",
+    "run_async": "engine.launch.running",
 }
 
 __all__ = [
@@ -114,6 +114,8 @@ __all__ = [
 def __getattr__(name: str) -> Any:
     home = _MODULES.get(name)
     if home is None:
+        if loaded := sys.modules.get(moved.new_name(f"{__name__}.{name}")):
+            return loaded  # a subpackage under its old name
         ours = [known for known in _MODULES if known in name]  # KafkaProducer, AdminClient, …
         hint = f"; it is called {ours[0]} here" if ours else ""
         if name in ("bootstrap_servers", "topic", "group", "stop", "kill", "restart"):

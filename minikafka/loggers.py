@@ -144,3 +144,16 @@ class Loggers:
         self.unwanted = frozenset(
             kind for kind, (name, level) in EVENTS.items() if level < self.level(name)
         )
+
+
+SECRET_ENDINGS = ("password", "passphrase", "secret", "jaas.config", "keystore.key", "key.pem")
+
+
+def is_secret(name: str) -> bool:
+    """Whether the value of this config must never be shown. The name may have a prefix."""
+    return name.lower().replace("_", ".").endswith(SECRET_ENDINGS)
+
+
+def hidden(name: str, value: str | None) -> str | None:
+    """A config's value for a log or a trace."""
+    return "***" if value and is_secret(name) else value

@@ -1,7 +1,7 @@
 """Keeps the import paths of earlier releases working.
 
-`import minikafka.runtime.simulator` finds no file, so Python asks the `Finder`, which answers with
-the module `minikafka.simulator.simulator` itself. Nothing in the package uses the old paths.
+For `import minikafka.log.dump`, Python asks the `Finder`, which answers with the module
+`minikafka.engine.log.dump` itself. Nothing in the package uses the old paths.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _FOLDERS = {
     ("broker", "broker.storage"): "conversion format identity",
 }
 
-# The new name of each module that has moved.
+# The modules that have moved to another folder.
 MODULES = {
     f"minikafka.{old}.{name}": f"minikafka.{new}.{name}"
     for (old, new), names in _FOLDERS.items()
@@ -38,14 +38,33 @@ MODULES = {
 MODULES["minikafka.viz.trade"] = "minikafka.bench.trade_chart"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
 
+# The folders and modules that have then moved down, with their new parents.
+_ENGINE = (
+    "admin alarms broker client config consumer controller coordinator disk group launch log "
+    "metadata peers producer program properties raft rates replica runtime security timers "
+    "transaction watch"
+)
+PARENTS = {**dict.fromkeys(_ENGINE.split(), "engine"), "web": "cli"}
+
 REMOVED_PACKAGE = "minikafka.quorum"
 
 
+def new_name(name: str) -> str:
+    """A module's name today."""
+    package, _, rest = (name := MODULES.get(name, name)).partition(".")
+    parent = PARENTS.get(rest.partition(".")[0]) if package == "minikafka" else None
+    return f"{package}.{parent}.{rest}" if parent else name
+
+
 class Finder:
-    """Finds and loads the modules that have moved. It comes last in `sys.meta_path`."""
+    """Finds and loads the modules that have moved.
+
+    It comes first in `sys.meta_path`. Otherwise Python would find the files of a moved package, and
+    load them a second time.
+    """
 
     def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
-        if name in MODULES or name == REMOVED_PACKAGE:
+        if new_name(name) != name or name == REMOVED_PACKAGE:
             return ModuleSpec(name, self, is_package=name == REMOVED_PACKAGE)  # type: ignore[arg-type]
         return None
 
@@ -54,10 +73,10 @@ class Finder:
 
     def exec_module(self, module: ModuleType) -> None:
         """Replace the placeholder. An import returns whatever it finds in `sys.modules`."""
-        if module.__name__ in MODULES:
-            sys.modules[module.__name__] = import_module(MODULES[module.__name__])
+        if module.__name__ != REMOVED_PACKAGE:
+            sys.modules[module.__name__] = import_module(new_name(module.__name__))
 
     def get_code(self, name: str) -> CodeType:
         """The program that `python -m` runs for an old path."""
-        program = f"import runpy; runpy.run_module({MODULES[name]!r}, run_name='__main__')"
+        program = f"import runpy; runpy.run_module({new_name(name)!r}, run_name='__main__')"
         return compile(program, name, "exec")

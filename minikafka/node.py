@@ -30,7 +30,7 @@ from minikafka.loggers import Loggers
 from minikafka.ruleset import Rules, RuleSet
 
 if TYPE_CHECKING:
-    from minikafka.disk.files import Files
+    from minikafka.files import Files
     from minikafka.trace import Trace
 
 MS = 1_000

@@ -38,7 +38,7 @@ pytest_plugins = ["pytester"]
 # interrupt theirs.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
-SLOW_TO_START = "tests/broker/", "tests/browser/", "tests/interop/", "tests/security/"
+SLOW_TO_START = "tests/engine/broker/", "tests/browser/", "tests/interop/", "tests/engine/security/"
 
 SHARED = {
     "connections_max_idle_ms": "86400000",  # other tests may run for long in between

@@ -14,8 +14,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from minikafka.engine.runtime.loop import Loop
 from minikafka.ruleset import NAMES
-from minikafka.runtime.loop import Loop
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs" / "design.md"

@@ -8,19 +8,16 @@ import pytest
 
 PACKAGE = Path(__file__).parent.parent / "minikafka"
 
-LAYERS = [
-    *("rules", "disk", "record", "wire", "log", "raft", "metadata", "security", "replica"),
-    *("controller", "coordinator", "group", "transaction"),
-    *("runtime", "client", "producer", "consumer", "admin", "watch", "PROGRAM"),
-    *("streams", "connect", "connect/connectors"),
-    *("broker/settings", "broker/storage", "broker", "broker/apis", "simulator", "launch"),
-    "web",
-    *("TOP", "testing", "PLUGIN", "viz", "lab", "bench", "cli", "MAIN"),
-]
-"""A folder imports only folders that come before it. Capitals stand for the four top-level modules
-that start something. The other ones, such as node.py, share a layer with wire/."""
-
-TOP_LEVEL = {"__init__": "TOP", "pytest_plugin": "PLUGIN", "__main__": "MAIN", "program": "PROGRAM"}
+LAYERS = """
+    rules record wire engine/disk engine engine/log engine/raft engine/metadata engine/security
+    engine/replica engine/controller engine/coordinator engine/group engine/transaction
+    engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
+    engine/program.py streams connect connect/connectors engine/broker/settings
+    engine/broker/storage engine/broker engine/broker/apis simulator engine/launch
+    __init__.py testing pytest_plugin.py viz lab bench cli/web cli __main__.py
+""".split()
+"""A folder or file imports only those that come before it. The top-level modules that are not
+listed, such as node.py, share a layer with wire/."""
 
 LARGEST_CIRCLE = 3
 
@@ -30,7 +27,7 @@ BY_NAME = {
     "viz/__init__.py": "the widgets",
     "moved.py": "modules under their old paths",
     "wire/messages/__init__.py": "the messages",
-    "broker/broker.py": "the handlers in apis/",
+    "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
     "cli/main.py": "the commands",
     "bench/apart.py": "the function that a child process runs",
@@ -70,10 +67,8 @@ def imports():
 
 def layer_of(name):
     path = FILES[name].relative_to(PACKAGE)  # an old path of moved.py is not among the files
-    if len(path.parts) == 1:
-        return LAYERS.index(TOP_LEVEL.get(path.stem, "wire"))
-    folder = "/".join(path.parts[:2])
-    return LAYERS.index(folder if folder in LAYERS else path.parts[0])
+    places = (each.as_posix() for each in (path, *path.parents))
+    return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
 
 
 def test_a_folder_imports_only_the_folders_before_it(imports):

@@ -24,9 +24,8 @@ NOTEBOOKS = sorted(path for path in ROOT.glob("notebooks/*.ipynb") if "." not in
 WORLD = {"asyncio", "os", "random", "selectors", "socket", "subprocess", "threading", "time"}
 # ... and where they may be used. Everything else is a machine that is told what happens.
 MAY_USE_WORLD = (
-    *("runtime/", "launch/", "disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
+    *("engine/runtime/", "engine/launch/", "engine/disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
     "testing/",  # starts a broker process
-    "web/",  # the HTTP servers
     "lab/processes.py",  # starts servers for the chapters
     "connect/connectors/",  # files and databases
 )
@@ -107,11 +106,11 @@ def test_import_loads_nothing_that_is_not_used_yet() -> None:
 
 
 def test_a_broker_loads_only_what_it_needs() -> None:
-    modules = loaded("import minikafka.cli, minikafka.launch.serve")
+    modules = loaded("import minikafka.cli, minikafka.engine.launch.serve")
     others = {name.partition(".")[0] for name in modules} - sys.stdlib_module_names
     assert others <= {"minikafka", "click", "fastcrc"}
     assert not modules & {"asyncio", "ssl", "dataclasses", "concurrent.futures", "logging"}
-    clients = ("admin", "producer", "consumer", "lab", "viz", "bench", "simulator")
+    clients = ("engine.admin", "engine.producer", "engine.consumer", "lab", "viz", "bench", "simulator")
     unused = tuple(f"minikafka.{name}" for name in (*clients, "testing"))
     assert not [name for name in modules if name.startswith(unused)]
 

@@ -15,7 +15,7 @@ from time import monotonic, sleep
 import pytest
 
 import minikafka as mk
-from minikafka.properties import read_properties
+from minikafka.engine.properties import read_properties
 from minikafka.testing import run_broker, run_cluster
 
 PAGE = (Path(__file__).parent.parent / "docs" / "testing.md").read_text(encoding="utf-8")
@@ -290,7 +290,7 @@ def test_with_the_fixture(minikafka):
         minikafka.Producer
     with pytest.raises(AttributeError, match="'topics'$"):
         minikafka.topics
-    for name in "minikafka.testing", "minikafka.producer.producer":
+    for name in "minikafka.testing", "minikafka.engine.producer.producer":
         assert "@pytest_ar" not in vars(sys.modules[name])
 
 def test_without_it():

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from minikafka.broker.api_table import APIS
+from minikafka.engine.broker.api_table import APIS
 
 ROOT = Path(__file__).parent.parent
 MESSAGES = ROOT / "minikafka/wire/messages"
@@ -38,9 +38,9 @@ PARTS = {
 NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli"}
 JUDGES = (
     "tests/interop/test_*.py",
-    "tests/*/test_*against_apache_kafka.py",
-    "tests/security/test_logins.py",
-    "tests/security/test_other_clients.py",
+    "tests/**/test_*against_apache_kafka.py",
+    "tests/engine/security/test_logins.py",
+    "tests/engine/security/test_other_clients.py",
 )
 TITLE = re.compile(r"(\w+) \((\d+)\): (.*)\n")
 NOT_DONE = re.compile(
@@ -68,7 +68,8 @@ def modules() -> Iterator[tuple[str, Path]]:
     """All modules with their top folders."""
     package = ROOT / "minikafka"
     for path in sorted(package.rglob("*.py")):
-        yield path.relative_to(package).parts[0] if path.parent != package else ".", path
+        *folders, _ = (each for each in path.relative_to(package).parts if each != "engine")
+        yield "web" if "web" in folders else next(iter(folders), "."), path
 
 
 def docstring(path: Path) -> str:
@@ -86,7 +87,8 @@ def apis() -> Iterator[str]:
     A broker advertises only APIs that it handles.
     """
     handlers = {
-        int(path.name[1:3]): path for path in sorted((ROOT / "minikafka/broker/apis").glob("k*.py"))
+        int(path.name[1:3]): path
+        for path in sorted((ROOT / "minikafka/engine/broker/apis").glob("k*.py"))
     }
     declared = {}
     for path in MESSAGES.glob("*.py"):

@@ -17,11 +17,11 @@ from drawings import libraries, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
-from minikafka.admin import NewTopic
 from minikafka.bench import trade_chart
 from minikafka.bench.charts import stored
-from minikafka.group import consumer, reconciliation
-from minikafka.group.classic import TRANSITIONS
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.group import consumer, reconciliation
+from minikafka.engine.group.classic import TRANSITIONS
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.engine import run, still

@@ -21,7 +21,7 @@ MECHANISMS = {
     *("broker", "consumer", "controller", "group", "log", "metadata", "producer", "raft"),
     *("replica", "coordinator", "transaction", "security"),
 }
-APPLICATIONS = {"connect", "streams", "web"}
+APPLICATIONS = {"connect", "streams"}
 TOOLS = {"bench", "cli", "lab", "testing", "viz", "watch"}
 """The other folders carry the mechanisms: wire, records, drivers, the clients' base and admin."""
 
@@ -59,11 +59,14 @@ def code_line_count(source: str) -> int:
 
 
 def sizes(root: Path) -> Counter[str]:
-    """Code lines of the Python files below `root`, totalled per direct child."""
+    """Code lines of the Python files below `root`, totalled per direct child.
+
+    The engine's folders count as direct children.
+    """
     counts: Counter[str] = Counter()
     for path in sorted(root.rglob("*.py")):
-        inner = path.relative_to(root)
-        folder = root / inner.parts[0] if len(inner.parts) > 1 else root
+        folders = path.relative_to(root).parent.parts
+        folder = root.joinpath(*folders[: 2 if "engine" in folders else 1])
         counts[f"{folder}/"] += code_line_count(path.read_text(encoding="utf-8"))
     return counts
 
@@ -79,7 +82,7 @@ def parts(counts: Counter[str]) -> dict[str, int]:
     return {
         "the rules": rules,
         "Kafka's mechanisms": mechanisms,
-        "Streams, Connect and the HTTP servers": applications,
+        "Streams and Connect": applications,
         f"the rest: {rest - tools:,} carry the mechanisms, {tools:,} are tools": rest,
     }
 

@@ -30,7 +30,6 @@ from math import ceil
 from pathlib import Path
 from typing import Any
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench import broker
 from minikafka.bench.apart import apart
 from minikafka.bench.broker import APACHE, OURS, Figures, take_turns
@@ -45,6 +44,7 @@ from minikafka.bench.load import (
     latencies,
 )
 from minikafka.bench.watch import Watch
+from minikafka.engine.admin import Admin, NewTopic
 
 PARTITIONS = 3
 LATENCY_TOPIC = "latency"

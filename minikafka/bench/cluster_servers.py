@@ -27,9 +27,9 @@ from pathlib import Path
 from types import TracebackType
 
 from minikafka.bench.servers import FAST, LIGHT, ApacheKafka, Minikafka, Server, free_ports
-from minikafka.broker.settings.cluster_file import VOTERS, membership_of
-from minikafka.launch.node_config import properties
-from minikafka.properties import read_properties
+from minikafka.engine.broker.settings.cluster_file import VOTERS, membership_of
+from minikafka.engine.launch.node_config import properties
+from minikafka.engine.properties import read_properties
 
 NO_DELAY = {"group.initial.rebalance.delay.ms": "0"}
 

@@ -21,14 +21,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench import broker, servers
 from minikafka.bench.broker import APACHE, OURS, Figures
 from minikafka.bench.servers import Minikafka, Server
 from minikafka.bench.watch import Watch, cpu_s
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
-from minikafka.properties import properties_text
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
+from minikafka.engine.properties import properties_text
 
 MEASURES = {
     "first_ms": "from start to the first record, ms",

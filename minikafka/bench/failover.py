@@ -38,7 +38,6 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.broker import APACHE, OURS, short
 from minikafka.bench.cluster_servers import Cluster, Kind, MinikafkaNode, fast_apache_node
 from minikafka.bench.line import Line
@@ -54,7 +53,8 @@ from minikafka.bench.traffic import (
     Writer,
     read_all,
 )
-from minikafka.group.coordinator import java_hash
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.group.coordinator import java_hash
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic

@@ -28,8 +28,8 @@ from minikafka.bench.apart import apart
 from minikafka.bench.crowd import RECEIVE_BYTES, exchange
 from minikafka.bench.line import TIMEOUT_S, Line
 from minikafka.bench.servers import Server, side_by_side, topic
-from minikafka.group.coordinator import TOPIC as OFFSETS_TOPIC
-from minikafka.group.coordinator import java_hash
+from minikafka.engine.group.coordinator import TOPIC as OFFSETS_TOPIC
+from minikafka.engine.group.coordinator import java_hash
 from minikafka.wire.compiler import UVARINT
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest

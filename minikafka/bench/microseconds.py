@@ -30,15 +30,15 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
-from minikafka.broker.broker import Broker
-from minikafka.broker.settings.config import BrokerConfig
-from minikafka.disk.files import RealFiles
-from minikafka.log import log
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.log import log
+from minikafka.engine.runtime import tcp
+from minikafka.engine.runtime.loop import Loop
+from minikafka.engine.runtime.stream import FrameReader
 from minikafka.node import Channel, Request
 from minikafka.record.builder import BatchBuilder
-from minikafka.runtime import tcp
-from minikafka.runtime.loop import Loop
-from minikafka.runtime.stream import FrameReader
 from minikafka.wire.connection import encode_request
 from minikafka.wire.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData

@@ -34,9 +34,9 @@ from random import Random
 from types import TracebackType
 from typing import ClassVar
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.properties import properties_text
-from minikafka.security.config import PROTOCOLS
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.properties import properties_text
+from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
 KAFKA_VERSION = "4.3.1"

@@ -21,9 +21,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from minikafka.admin import NewTopic
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.simulator.hardware import FREE
 from minikafka.simulator.simulator import Simulator
 

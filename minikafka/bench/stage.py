@@ -26,15 +26,15 @@ from itertools import cycle, islice
 from math import ceil, inf
 from typing import TYPE_CHECKING, Any, Protocol
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.producer.producer import DeliveryFuture, Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.microscope import Arrivals
 
 if TYPE_CHECKING:
-    from minikafka.disk.files import Files
+    from minikafka.files import Files
     from minikafka.node import Node
 
 TOPIC = "minikafka-trade"

@@ -33,8 +33,8 @@ from minikafka.bench.servers import (
     topic,
 )
 from minikafka.bench.watch import cpu_s
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 
 JAVA = Path(__file__).parent / "streams_java"
 PROGRAMS = Path(__file__).parent / "streams_programs.py"

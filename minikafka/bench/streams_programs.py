@@ -19,7 +19,7 @@ def in_cents(order: dict[str, Any]) -> dict[str, Any]:
 def minikafka(address: str, workload: str, topic: str, folder: str) -> None:
     import orjson
 
-    from minikafka.launch.running import run
+    from minikafka.engine.launch.running import run
     from minikafka.streams import Serde, StreamsBuilder, TimeWindows
 
     builder, json = StreamsBuilder(), Serde(orjson.dumps, orjson.loads)

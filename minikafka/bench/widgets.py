@@ -23,10 +23,10 @@ from statistics import median, quantiles
 from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.lab import in_jupyterlab
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace

@@ -85,14 +85,14 @@ def broker(
     If the --config file describes a controller, run a controller.
     """
     gc.disable()  # scanning modules frees nothing and takes a tenth of the startup time
-    from minikafka.broker.settings.config import BrokerConfig
-    from minikafka.broker.settings.file import likely_mistakes, open_listeners, read_file
-    from minikafka.broker.settings.listeners import PROTOCOL_MAP, check_unsecured
-    from minikafka.launch.serve import run_broker
+    from minikafka.engine.broker.settings.config import BrokerConfig
+    from minikafka.engine.broker.settings.file import likely_mistakes, open_listeners, read_file
+    from minikafka.engine.broker.settings.listeners import PROTOCOL_MAP, check_unsecured
+    from minikafka.engine.launch.serve import run_broker
+    from minikafka.engine.properties import read_properties
+    from minikafka.engine.runtime.accepting import CannotListen
+    from minikafka.engine.runtime.journal import FORMS, log_event, show_on_stderr
     from minikafka.loggers import Level, Loggers
-    from minikafka.properties import read_properties
-    from minikafka.runtime.accepting import CannotListen
-    from minikafka.runtime.journal import FORMS, log_event, show_on_stderr
 
     gc.freeze()
     gc.enable()
@@ -122,9 +122,9 @@ def broker(
     membership, role = None, "broker"
     is_in_cluster = bool(written.keys() & CLUSTER_SETTINGS)
     if is_in_cluster:
-        from minikafka.broker.settings import cluster_file
-        from minikafka.broker.storage.identity import METADATA_DIRECTORY
-        from minikafka.raft.quorum_state import FILE as QUORUM_STATE
+        from minikafka.engine.broker.settings import cluster_file
+        from minikafka.engine.broker.storage.identity import METADATA_DIRECTORY
+        from minikafka.engine.raft.quorum_state import FILE as QUORUM_STATE
 
         if cluster_file.is_only_controller(written):
             role = "controller"

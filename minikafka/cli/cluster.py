@@ -276,7 +276,7 @@ def describe_quotas(
     client_id: str | None, user: str | None, ip: str | None, server: Server, json_: bool
 ) -> None:
     """Show the quotas that are set."""
-    from minikafka.runtime.journal import word
+    from minikafka.engine.runtime.journal import word
 
     with administer(server) as admin:
         found = admin.describe_quotas(named_entity(client_id, user, ip))

@@ -17,7 +17,7 @@ import click
 if TYPE_CHECKING:
     from rich.progress import Progress
 
-    from minikafka.config import Config
+    from minikafka.engine.config import Config
 
 DEFAULT_ADDRESS = "127.0.0.1:9092"
 SECURITY_PREFIXES = ("security.", "ssl.", "sasl.")
@@ -86,8 +86,8 @@ FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 def read_settings(path: Path) -> dict[str, Any]:
     """Read a JSON object or a .properties file."""
-    from minikafka.config import ConfigError
-    from minikafka.properties import read_properties
+    from minikafka.engine.config import ConfigError
+    from minikafka.engine.properties import read_properties
 
     data = path.read_bytes()
     try:
@@ -134,7 +134,7 @@ class Server:
 
     def configs(self, kind: type[Config] | None = None, overrides: Pairs = ()) -> dict[str, Any]:
         """The configs for one kind of client. The default is those that all clients have."""
-        from minikafka.client.config import ClientConfig
+        from minikafka.engine.client.config import ClientConfig
 
         table = (kind or ClientConfig).TABLE
         known = {name: value for name, value in self.properties.items() if name in table}
@@ -143,9 +143,9 @@ class Server:
 
 def _check_names(names: Collection[str], required: Collection[str]) -> None:
     """A file may have keys for Java, but a mistyped one or a security one gets a warning."""
-    from minikafka.config import ConfigTable, most_similar
-    from minikafka.consumer.config import ConsumerConfig
-    from minikafka.producer.config import ProducerConfig
+    from minikafka.engine.config import ConfigTable, most_similar
+    from minikafka.engine.consumer.config import ConsumerConfig
+    from minikafka.engine.producer.config import ProducerConfig
 
     table = ConfigTable("client", [*ProducerConfig.TABLE, *ConsumerConfig.TABLE])
     for name in names:
@@ -208,7 +208,7 @@ def aligned(rows: Sequence[dict[str, Any]]) -> list[str]:
 
 
 def _cells(row: dict[str, Any]) -> list[str]:
-    from minikafka.runtime.journal import word
+    from minikafka.engine.runtime.journal import word
 
     def text(value: Any) -> str:
         if isinstance(value, tuple):

@@ -23,8 +23,8 @@ from minikafka.cli.common import (
 )
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
-from minikafka.config import ConfigError
-from minikafka.launch.credentials import Credentials, is_loopback
+from minikafka.engine.config import ConfigError
+from minikafka.engine.launch.credentials import Credentials, is_loopback
 
 
 @click.command()
@@ -58,8 +58,8 @@ def connect(
     then runs only the connectors that follow.
     """
     with needs('pip install ".[connect]"'):
+        from minikafka.cli.web.connect import worker_with_api
         from minikafka.connect import Worker
-        from minikafka.web.connect import worker_with_api
 
     has_worker_file = bool(files) and file is None and _is_for_worker(read_settings(files[0]))
     if has_worker_file:

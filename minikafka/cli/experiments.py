@@ -12,7 +12,7 @@ import click
 
 from minikafka.cli.common import Address, Group, Server, as_json, in_words, progress
 from minikafka.cli.reach import reach
-from minikafka.runtime.system import IS_LINUX
+from minikafka.engine.runtime.system import IS_LINUX
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 

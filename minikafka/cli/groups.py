@@ -32,13 +32,13 @@ from minikafka.cli.common import (
 )
 from minikafka.cli.position import Position, PositionType
 from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders, suggestion
-from minikafka.runtime.journal import word
+from minikafka.engine.runtime.journal import word
 
 if TYPE_CHECKING:
-    from minikafka.admin import Admin
-    from minikafka.admin.groups import ConsumerGroupDescription, MemberDescription
-    from minikafka.client.arguments import TopicPartition
-    from minikafka.consumer.consumer import Consumer
+    from minikafka.engine.admin import Admin
+    from minikafka.engine.admin.groups import ConsumerGroupDescription, MemberDescription
+    from minikafka.engine.client.arguments import TopicPartition
+    from minikafka.engine.consumer.consumer import Consumer
 
 
 @click.group(cls=Group)
@@ -225,7 +225,7 @@ def partitions_to_reset(
     numbers: tuple[int, ...],
     committed: list[TopicPartition],
 ) -> list[TopicPartition]:
-    from minikafka.client.arguments import TopicPartition
+    from minikafka.engine.client.arguments import TopicPartition
 
     chosen = committed
     if topics:
@@ -257,7 +257,7 @@ def new_offsets(
 
 def check_is_empty(admin: Admin, group: str) -> None:
     """Reject a group with members, as the coordinator would, even in a dry run."""
-    from minikafka.admin.groups import check
+    from minikafka.engine.admin.groups import check
     from minikafka.wire.errors import ErrorCode
 
     listed = admin.list_consumer_groups().get(group)

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, NoReturn
 import click
 
 from minikafka.cli.common import Group
-from minikafka.runtime.system import STOP_SIGNALS, is_broken_pipe
+from minikafka.engine.runtime.system import STOP_SIGNALS, is_broken_pipe
 
 if TYPE_CHECKING:
     from types import FrameType

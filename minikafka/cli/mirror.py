@@ -11,13 +11,13 @@ import click
 from minikafka.cli.common import FILE, SECURITY_PREFIXES, Addresses, Pairs, Server, settings, warn
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import run_until_stopped
-from minikafka.runtime.journal import word
+from minikafka.engine.runtime.journal import word
 from minikafka.wire.errors import KafkaError
 
 if TYPE_CHECKING:
     from minikafka.connect import Worker
     from minikafka.connect.connectors.mirror import MirrorConfig
-    from minikafka.program import App, AsyncAdmin, AsyncConsumer
+    from minikafka.engine.program import App, AsyncAdmin, AsyncConsumer
 
 REPORT_MS = 1_000
 

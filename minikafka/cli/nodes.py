@@ -42,9 +42,9 @@ from typing import NamedTuple
 import click
 
 from minikafka.cli.common import settings, warn
-from minikafka.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
-from minikafka.launch.node_config import DEFAULT_REPLICAS, HOST, properties
-from minikafka.runtime.system import OWN_GROUP, command_line, error_text, on_stop_signals
+from minikafka.engine.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
+from minikafka.engine.launch.node_config import DEFAULT_REPLICAS, HOST, properties
+from minikafka.engine.runtime.system import OWN_GROUP, command_line, error_text, on_stop_signals
 
 PAUSE_S = 0.05
 READY_WITHIN_S = 60.0
@@ -217,11 +217,11 @@ def format_only_controller(file: Path) -> None:
     """Format node 1's directory so that the node does not start as a stand-alone broker."""
     from random import Random
 
-    from minikafka.broker.settings.cluster_file import membership_of
-    from minikafka.broker.storage.format import mark_as_member
-    from minikafka.broker.storage.identity import identify, is_alone
-    from minikafka.disk.files import RealFiles
-    from minikafka.properties import read_properties
+    from minikafka.engine.broker.settings.cluster_file import membership_of
+    from minikafka.engine.broker.storage.format import mark_as_member
+    from minikafka.engine.broker.storage.identity import identify, is_alone
+    from minikafka.engine.disk.files import RealFiles
+    from minikafka.engine.properties import read_properties
 
     membership = membership_of(read_properties(file.read_bytes()), 1, is_member=True)
     files = RealFiles(str(file.parent / "data"))

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 if TYPE_CHECKING:
-    from minikafka.client.arguments import TopicPartition
-    from minikafka.consumer.consumer import Consumer
+    from minikafka.engine.client.arguments import TopicPartition
+    from minikafka.engine.consumer.consumer import Consumer
 
 WORDS = {"beginning": "beginning", "earliest": "beginning", "end": "end", "latest": "end"}
 

@@ -33,12 +33,12 @@ from minikafka.cli.lines import (
     text_lines,
 )
 from minikafka.cli.reach import administer, leaderless, no_leader
-from minikafka.runtime.system import IS_WINDOWS
+from minikafka.engine.runtime.system import IS_WINDOWS
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.client.arguments import TopicPartition
-    from minikafka.producer.producer import DeliveryFuture, Producer
+    from minikafka.engine.client.arguments import TopicPartition
+    from minikafka.engine.producer.producer import DeliveryFuture, Producer
 
 CLOSE_TIMEOUT_MS = 1_000
 """How long to wait for acknowledgements after Ctrl-C."""
@@ -91,8 +91,8 @@ def produce(
     ending is accepted.
     """
     import minikafka as mk
-    from minikafka.producer.config import ProducerConfig
-    from minikafka.producer.partitioner import partition_of_key
+    from minikafka.engine.producer.config import ProducerConfig
+    from minikafka.engine.producer.partitioner import partition_of_key
 
     server.override(configs)
     offline = {tp.partition: no_leader(tp) for tp in check_topic(server, topic)}

@@ -36,8 +36,8 @@ from minikafka.cli.common import Server, warn
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.admin import Admin
-    from minikafka.client.arguments import TopicPartition
+    from minikafka.engine.admin import Admin
+    from minikafka.engine.client.arguments import TopicPartition
 
 NOTICE_AFTER_S = 1.0
 GIVE_UP_AFTER_S = 30.0
@@ -112,8 +112,8 @@ def administer(
     `topics` and `groups` are the command's arguments. If one does not exist, the error suggests a
     similar name.
     """
-    from minikafka.admin import Admin
-    from minikafka.admin.machine import AdminConfig
+    from minikafka.engine.admin import Admin
+    from minikafka.engine.admin.machine import AdminConfig
 
     reach(server)
     with Admin(server.configs(AdminConfig)) as admin:
@@ -130,7 +130,7 @@ def administer(
 
 def leaderless(admin: Admin, topics: Iterable[str]) -> list[TopicPartition]:
     """The partitions of these topics that have no leader."""
-    from minikafka.client.arguments import TopicPartition
+    from minikafka.engine.client.arguments import TopicPartition
 
     described = admin.describe_topics(sorted(set(topics))).items()
     return [
@@ -156,8 +156,8 @@ def require_coordinators(admin: Admin, groups: Iterable[str]) -> None:
     """Fail if the partition that stores one of these groups has no leader."""
     if not groups or OFFSETS not in admin.list_topics(internal=True):
         return
-    from minikafka.group.coordinator import java_hash
-    from minikafka.runtime.journal import word
+    from minikafka.engine.group.coordinator import java_hash
+    from minikafka.engine.runtime.journal import word
 
     rows = admin.describe_topics([OFFSETS])[OFFSETS].partitions
     for group in groups:
@@ -171,7 +171,7 @@ def require_coordinators(admin: Admin, groups: Iterable[str]) -> None:
 
 def require(kind: str, names: Iterable[str], known: Iterable[str]) -> None:
     """Fail if one of the names is unknown."""
-    from minikafka.runtime.journal import word
+    from minikafka.engine.runtime.journal import word
 
     for name in names:
         if name not in known:
@@ -181,7 +181,7 @@ def require(kind: str, names: Iterable[str], known: Iterable[str]) -> None:
 
 def suggestion(name: str, known: Iterable[str]) -> str:
     """Suggest a similar name from `known`. Returns "" if there is none, or if `name` is known."""
-    from minikafka.runtime.journal import word
+    from minikafka.engine.runtime.journal import word
 
     matches = [] if name in known else get_close_matches(name, known, n=1)
     return f"did you mean {word(matches[0])}?" if matches else ""

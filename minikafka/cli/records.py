@@ -23,12 +23,12 @@ from minikafka.cli.common import (
 )
 from minikafka.cli.position import BEGINNING, Position, PositionType
 from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders
-from minikafka.runtime.system import has_lost_reader
+from minikafka.engine.runtime.system import has_lost_reader
 
 if TYPE_CHECKING:
-    from minikafka.client.arguments import TopicPartition
-    from minikafka.consumer.consumer import Consumer
-    from minikafka.consumer.records import ConsumerRecord
+    from minikafka.engine.client.arguments import TopicPartition
+    from minikafka.engine.consumer.consumer import Consumer
+    from minikafka.engine.consumer.records import ConsumerRecord
 
 CONTROL = r"[\x00-\x08\x0b-\x1f\x7f-\x9f]"
 """All control characters except the tab and the line feed."""
@@ -101,7 +101,7 @@ def consume(
     beginning.
     """
     import minikafka as mk
-    from minikafka.consumer.config import ConsumerConfig
+    from minikafka.engine.consumer.config import ConsumerConfig
 
     configured = server.properties.pop("group.id", None)
     if group is None and not partitions and start is None:
@@ -152,7 +152,7 @@ def check_group_options(
             "--group and --partition cannot be combined: the group assigns the partitions"
         )
     if start is not None:
-        from minikafka.runtime.journal import word
+        from minikafka.engine.runtime.journal import word
 
         raise click.UsageError(
             "--group and --from cannot be combined: the group has its own offsets, and "
@@ -285,7 +285,7 @@ def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
     FILE is a .log or .snapshot file, an index or a checkpoint. A line that begins with
     "!" reports a problem in the file; the exit code is then 1.
     """
-    from minikafka.log.dump import ProblemRow, escaped, to_json
+    from minikafka.engine.log.dump import ProblemRow, escaped, to_json
 
     problem_count = 0
     for file in files:
@@ -303,7 +303,7 @@ def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
 
 def rows_of(file: str, records: bool) -> Iterator[Any]:
     """The rows for a file. An index is checked against the matching .log, if there is one."""
-    from minikafka.log.dump import UnknownFile, dump
+    from minikafka.engine.log.dump import UnknownFile, dump
 
     folder, name = os.path.split(file)
     log = os.path.join(folder, name.partition(".")[0] + ".log")

@@ -39,7 +39,7 @@ def rehearse(
     The failures happen in a simulated copy of the cluster, or of a saved SNAPSHOT. The real cluster
     is only read. The exit code is 1 if a weakness is found.
     """
-    from minikafka.admin import Admin
+    from minikafka.engine.admin import Admin
     from minikafka.lab import rehearsal
     from minikafka.simulator.snapshot import Snapshot
 

@@ -17,7 +17,7 @@ from minikafka.cli.common import Group, Server, as_json, bootstrap, show
 from minikafka.cli.reach import administer, require
 
 if TYPE_CHECKING:
-    from minikafka.admin import Acl
+    from minikafka.engine.admin import Acl
 
 RESOURCES = ("topic", "group", "transactional_id")
 ROLES = {
@@ -80,7 +80,7 @@ def resources(options: dict[str, Any]) -> list[tuple[str, str]]:
 
 def named_acls(options: dict[str, Any]) -> list[Acl]:
     """One ACL for each principal, resource and operation in the options."""
-    from minikafka.admin import Acl
+    from minikafka.engine.admin import Acl
 
     roles = [ROLES[role] for role in ROLES if options[role]]
     if not (options["principal"] and resources(options) and (roles or options["operation"])):
@@ -172,7 +172,7 @@ def add_user(user: str, server: Server) -> None:
     valid for SCRAM-SHA-256 and SCRAM-SHA-512.
     """
     from minikafka.cli.lines import text_lines
-    from minikafka.security.scram import MECHANISMS
+    from minikafka.engine.security.scram import MECHANISMS
 
     with administer(server) as admin:
         if sys.stdin.isatty():

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import FILE, Address, Server, read_settings
-from minikafka.launch.credentials import VARIABLE, Credentials
-from minikafka.runtime.system import STOP_SIGNALS, YOUNG_OBJECTS
+from minikafka.engine.launch.credentials import VARIABLE, Credentials
+from minikafka.engine.runtime.system import STOP_SIGNALS, YOUNG_OBJECTS
 
 if TYPE_CHECKING:
-    from minikafka.program import Program
+    from minikafka.engine.program import Program
 
 
 def listen_option(port: int) -> Callable[[Any], Any]:
@@ -73,8 +73,8 @@ def run_until_stopped(program: Program[object], server: Server) -> None:
     """Run a program. Ctrl-C or SIGTERM cancels it, and this function then returns normally."""
     import asyncio
 
-    from minikafka.launch.running import run_async
-    from minikafka.runtime.accepting import CannotListen
+    from minikafka.engine.launch.running import run_async
+    from minikafka.engine.runtime.accepting import CannotListen
 
     async def main() -> None:
         task = asyncio.create_task(run_async(program, server.configs()))

@@ -10,7 +10,7 @@ from minikafka.cli.common import Server, as_json, bootstrap, require_partitions,
 from minikafka.cli.reach import administer
 
 if TYPE_CHECKING:
-    from minikafka.admin import Admin
+    from minikafka.engine.admin import Admin
 
 
 @click.command()

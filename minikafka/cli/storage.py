@@ -88,21 +88,21 @@ def format_storage(
 
     A broker needs only --cluster-id, and so does a node whose file has controller.quorum.voters.
     """
-    from minikafka.broker.settings.cluster_file import VOTERS, membership_of
-    from minikafka.broker.settings.config import BrokerConfig
-    from minikafka.broker.settings.file import read_file
-    from minikafka.broker.storage.credentials import parse_credential
-    from minikafka.broker.storage.format import (
+    from minikafka.engine.broker.settings.cluster_file import VOTERS, membership_of
+    from minikafka.engine.broker.settings.config import BrokerConfig
+    from minikafka.engine.broker.settings.file import read_file
+    from minikafka.engine.broker.storage.credentials import parse_credential
+    from minikafka.engine.broker.storage.format import (
         format_directory,
         initial_voters,
         lone_voter,
         mark_as_member,
     )
-    from minikafka.broker.storage.identity import Identity
-    from minikafka.disk.files import RealFiles
-    from minikafka.log.checkpoint import META_PROPERTIES
-    from minikafka.properties import read_properties
-    from minikafka.raft.voters import VoterSet
+    from minikafka.engine.broker.storage.identity import Identity
+    from minikafka.engine.disk.files import RealFiles
+    from minikafka.engine.log.checkpoint import META_PROPERTIES
+    from minikafka.engine.properties import read_properties
+    from minikafka.engine.raft.voters import VoterSet
     from minikafka.wire.types import random_uuid, uuid_text
 
     # Kafka 4 stores any text as it is. An empty id usually comes from an unset shell variable.
@@ -165,13 +165,13 @@ def convert_storage(file: IO[bytes]) -> None:
     process.roles = broker,controller and a controller listener. Other nodes join by naming that
     listener in controller.quorum.bootstrap.servers.
     """
-    from minikafka.broker.settings.cluster_file import SERVERS, membership_of
-    from minikafka.broker.settings.config import BrokerConfig
-    from minikafka.broker.settings.file import read_file
-    from minikafka.broker.storage.conversion import convert
-    from minikafka.broker.storage.format import lone_voter
-    from minikafka.disk.files import RealFiles
-    from minikafka.properties import read_properties
+    from minikafka.engine.broker.settings.cluster_file import SERVERS, membership_of
+    from minikafka.engine.broker.settings.config import BrokerConfig
+    from minikafka.engine.broker.settings.file import read_file
+    from minikafka.engine.broker.storage.conversion import convert
+    from minikafka.engine.broker.storage.format import lone_voter
+    from minikafka.engine.disk.files import RealFiles
+    from minikafka.engine.properties import read_properties
 
     source = file.read()
     config = BrokerConfig.of(read_file(source)[0])

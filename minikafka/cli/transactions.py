@@ -15,12 +15,12 @@ import click
 
 from minikafka.cli.common import Group, Server, as_json, bootstrap, require_partitions, show
 from minikafka.cli.reach import administer, require, require_leaders
-from minikafka.client.arguments import TopicPartition
-from minikafka.runtime.journal import word
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.runtime.journal import word
 
 if TYPE_CHECKING:
-    from minikafka.admin import Admin
-    from minikafka.admin.transactions import ProducerState
+    from minikafka.engine.admin import Admin
+    from minikafka.engine.admin.transactions import ProducerState
 
 
 @click.group(cls=Group)

@@ -7,7 +7,7 @@ import click
 from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
-from minikafka.launch.credentials import Credentials
+from minikafka.engine.launch.credentials import Credentials
 
 
 @click.command()
@@ -21,11 +21,11 @@ def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Cred
     five minutes. The command only reads, and works with Apache Kafka too.
     """
     with needs('pip install ".[rest]"'):
-        from minikafka.web.server import serve
-        from minikafka.web.watch import routes
+        from minikafka.cli.web.server import serve
+        from minikafka.cli.web.watch import routes
+    from minikafka.engine.watch.watcher import Watcher
     from minikafka.viz.engine import module, style_sheet
     from minikafka.viz.page import page_of
-    from minikafka.watch.watcher import Watcher
 
     def on_ready(url: str) -> None:
         click.echo(f"minikafka watch ready at {url}")

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from minikafka.config import ConfigError
 from minikafka.connect.connector import Connector
 from minikafka.connect.plugins import Plugins, log, type_of
 from minikafka.connect.settings import Setup, WorkerSettings, texts
 from minikafka.connect.store import TIMEOUT_MS, Store
+from minikafka.engine.config import ConfigError
 
 Json = dict[str, Any]
 NO_STATUS = {"state": "UNASSIGNED", "worker_id": None}

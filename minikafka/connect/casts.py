@@ -14,11 +14,11 @@ from decimal import Decimal
 from math import isnan
 from typing import Any
 
-from minikafka.config import BLANKS, JAVA_DOUBLE, text_of, whole
 from minikafka.connect import schema as names
 from minikafka.connect.converters import EPOCH, TIMES, float32, parse_json, shortest_float32
 from minikafka.connect.schema import DataError, Schema
 from minikafka.connect.timestamps import moment_of
+from minikafka.engine.config import BLANKS, JAVA_DOUBLE, text_of, whole
 
 TYPES = {
     **{name: name for name in ("int8", "int16", "int32", "int64", "boolean", "string")},

@@ -18,11 +18,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from minikafka.config import Config
 from minikafka.connect.schema import Schema
+from minikafka.engine.config import Config
 
 if TYPE_CHECKING:
-    from minikafka.program import App
+    from minikafka.engine.program import App
 
 NO_LEASE = "the worker has lost contact with its group, so another one may have taken over"
 

@@ -29,10 +29,10 @@ from math import inf, isfinite
 from struct import pack, unpack
 from typing import Any, Protocol, TypeVar
 
-from minikafka.config import Config, ConfigError, boolean, one_of, string, text_of
 from minikafka.connect import schema as names
 from minikafka.connect.originals import USE_THE_ORIGINAL, meant, notes, require_known, unknown
 from minikafka.connect.schema import DataError, Schema, per_schema
+from minikafka.engine.config import Config, ConfigError, boolean, one_of, string, text_of
 
 T = TypeVar("T")
 Function = Callable[[Any], Any]

@@ -16,7 +16,7 @@ import logging
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 
-from minikafka.config import ConfigError, ConfigTable, most_similar
+from minikafka.engine.config import ConfigError, ConfigTable, most_similar
 
 USE_THE_ORIGINAL = (
     "for what is not supported here, run Apache Kafka's worker with the original connector, which "

@@ -13,7 +13,7 @@ import re
 from collections.abc import Iterator, Mapping
 from urllib.parse import quote, unquote
 
-from minikafka.config import ConfigError, ConfigTable, ConfigType
+from minikafka.engine.config import ConfigError, ConfigTable, ConfigType
 
 MASK = "[hidden]"
 

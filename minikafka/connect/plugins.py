@@ -12,10 +12,10 @@ from functools import cache
 from importlib import import_module
 from importlib.metadata import entry_points
 
-from minikafka.config import ConfigError
 from minikafka.connect.connector import Connector, Sink, Source
 from minikafka.connect.originals import log as log
 from minikafka.connect.originals import meant, unknown
+from minikafka.engine.config import ConfigError
 
 BUILT_IN = (
     "files:FileSource", "files:FileSink", "databases:SqlSource", "databases:SqlSink",

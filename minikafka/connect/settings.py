@@ -23,8 +23,14 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from minikafka.admin.machine import AdminConfig
-from minikafka.config import (
+from minikafka.connect.connector import Connector, Sink
+from minikafka.connect.converters import Converter, converter
+from minikafka.connect.originals import USE_THE_ORIGINAL, require_known
+from minikafka.connect.passwords import Passwords
+from minikafka.connect.plugins import Plugins
+from minikafka.connect.transforms import transforms
+from minikafka.engine.admin.machine import AdminConfig
+from minikafka.engine.config import (
     Config,
     ConfigError,
     ConfigTable,
@@ -37,17 +43,11 @@ from minikafka.config import (
     one_of,
     string,
 )
-from minikafka.connect.connector import Connector, Sink
-from minikafka.connect.converters import Converter, converter
-from minikafka.connect.originals import USE_THE_ORIGINAL, require_known
-from minikafka.connect.passwords import Passwords
-from minikafka.connect.plugins import Plugins
-from minikafka.connect.transforms import transforms
-from minikafka.consumer.config import ConsumerConfig
-from minikafka.group.regex import Regex
-from minikafka.producer.config import ProducerConfig
-from minikafka.program import as_override
-from minikafka.security.config import SecurityConfig
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.group.regex import Regex
+from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.program import as_override
+from minikafka.engine.security.config import SecurityConfig
 from minikafka.wire.errors import KafkaError
 
 CLIENTS: dict[str, type[Config]] = {

@@ -27,16 +27,16 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.admin import NewTopic
-from minikafka.config import ConfigError
 from minikafka.connect.plugins import log
 from minikafka.connect.settings import login_of
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.connect.settings import WorkerSettings
-    from minikafka.consumer.records import ConsumerRecord
-    from minikafka.program import App, AsyncAdmin
+    from minikafka.engine.consumer.records import ConsumerRecord
+    from minikafka.engine.program import App, AsyncAdmin
 
 TIMEOUT_MS = 20_000
 CLAIM_MS = 60_000

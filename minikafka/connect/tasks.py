@@ -25,14 +25,14 @@ from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.settings import login_of
 from minikafka.connect.store import create_topic, to_json
-from minikafka.producer.producer import DeliveryFuture, Producer
+from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.connect.settings import Setup
     from minikafka.connect.store import Store
-    from minikafka.consumer.records import ConsumerRecord
-    from minikafka.program import App, AsyncAdmin, AsyncProducer
+    from minikafka.engine.consumer.records import ConsumerRecord
+    from minikafka.engine.program import App, AsyncAdmin, AsyncProducer
 
 FIRST_RETRY_MS = 250
 DISCOVERY_MS = 2_000

@@ -16,9 +16,9 @@ from __future__ import annotations
 import re
 from datetime import UTC, date, datetime, time, timedelta
 
-from minikafka.config import ConfigError
 from minikafka.connect.converters import EPOCH
 from minikafka.connect.schema import DataError
+from minikafka.engine.config import ConfigError
 
 LETTERS = "yMdHhmsSEaXZz"
 FIRST_YEAR = 1583

@@ -25,7 +25,6 @@ from datetime import date, datetime, time, timedelta
 from functools import cache, lru_cache, partial
 from typing import Any
 
-from minikafka.config import Config, ConfigError, boolean, list_, most_similar, one_of, string
 from minikafka.connect import casts
 from minikafka.connect import schema as names
 from minikafka.connect.connector import Record
@@ -41,7 +40,16 @@ from minikafka.connect.converters import (
 from minikafka.connect.originals import USE_THE_ORIGINAL, log, notes, require_known
 from minikafka.connect.schema import DataError, Schema, per_schema
 from minikafka.connect.timestamps import Pattern, moment_of
-from minikafka.group.regex import Regex
+from minikafka.engine.config import (
+    Config,
+    ConfigError,
+    boolean,
+    list_,
+    most_similar,
+    one_of,
+    string,
+)
+from minikafka.engine.group.regex import Regex
 from minikafka.wire.errors import KafkaError
 
 Step = Callable[[Record], Record | None]

@@ -34,18 +34,18 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
-from minikafka.config import ConfigError
 from minikafka.connect.api import Connectors, checked
 from minikafka.connect.plugins import Plugins, log
 from minikafka.connect.settings import Setup, WorkerSettings
 from minikafka.connect.store import Store
 from minikafka.connect.tasks import Task
+from minikafka.engine.config import ConfigError
 from minikafka.version import __version__
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
     from minikafka.connect.connector import Connector
-    from minikafka.program import App, Child, Program
+    from minikafka.engine.program import App, Child, Program
 
 TURN_MS = 100
 """How often a worker compares its tasks with the config topic."""

@@ -23,7 +23,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from minikafka.group.coordinator import TOPIC as GROUP_TOPIC
+from minikafka.engine.group.coordinator import TOPIC as GROUP_TOPIC
+from minikafka.engine.producer.producer import DeliveryFuture
 from minikafka.lab.clerks import Clerks
 from minikafka.lab.faults import CHECK_MS, MIN_ISR, Machines
 from minikafka.lab.invariants import Invariants, Violation, read_batches
@@ -49,7 +50,6 @@ from minikafka.lab.story import (
     shrink,
 )
 from minikafka.lab.workload import GROUP, WRITES_PER_MS, Workload
-from minikafka.producer.producer import DeliveryFuture
 from minikafka.record.records import decode
 from minikafka.ruleset import RuleError, Rules
 from minikafka.simulator.faults import restart

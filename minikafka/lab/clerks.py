@@ -24,13 +24,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from minikafka.engine.log.log import Log
+from minikafka.engine.producer.errors import TransactionError
+from minikafka.engine.program import App
 from minikafka.lab.faults import Machines
 from minikafka.lab.invariants import read_batches
 from minikafka.lab.story import LEDGER, PARTITIONS, REQUESTS, Fault
 from minikafka.lab.workload import Workload
-from minikafka.log.log import Log
-from minikafka.producer.errors import TransactionError
-from minikafka.program import App
 from minikafka.record.control import ControlType, decode_control_key
 from minikafka.record.records import decode
 from minikafka.simulator.process import Process

@@ -12,17 +12,17 @@ from functools import partial
 from itertools import product
 from typing import Any
 
-from minikafka.group.coordinator import TOPIC as GROUP_TOPIC
-from minikafka.group.coordinator import java_hash
+from minikafka.engine.group.coordinator import TOPIC as GROUP_TOPIC
+from minikafka.engine.group.coordinator import java_hash
+from minikafka.engine.log.names import parse_partition
+from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.lab.invariants import Invariants, is_in_service
 from minikafka.lab.story import ALL_ROLES, LINK_FAULTS, TOPIC, Fault
 from minikafka.lab.workload import GROUP
-from minikafka.log.names import parse_partition
 from minikafka.simulator.faults import End, disturb, harm, repair, restart
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
-from minikafka.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 
 MIN_ISR = 2
 CHECK_MS = 100

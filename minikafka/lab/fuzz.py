@@ -21,13 +21,13 @@ from itertools import islice
 from random import Random
 from typing import Any, NamedTuple
 
-from minikafka.broker.api_table import served_versions
-from minikafka.broker.broker import Broker
-from minikafka.broker.settings.config import BrokerConfig
+from minikafka.engine.broker.api_table import served_versions
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.runtime.loop import Loop
 from minikafka.node import Channel, Closed, Message, Request, Response
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.compression import Compression
-from minikafka.runtime.loop import Loop
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.wire.connection import decode_request, encode_request, encode_response
 from minikafka.wire.errors import MalformedFrame

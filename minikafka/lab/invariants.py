@@ -28,17 +28,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple, cast
 
-from minikafka.broker.member import Member
-from minikafka.group.classic import ClassicGroup, State
-from minikafka.group.shard import Shard
-from minikafka.log.checkpoint import META_PROPERTIES
-from minikafka.log.log import Log
-from minikafka.metadata.cluster import Cluster
-from minikafka.metadata.image import MetadataImage, PartitionImage, is_active
-from minikafka.raft.raft import Raft, Role
-from minikafka.raft.voters import VoterSet
+from minikafka.engine.broker.member import Member
+from minikafka.engine.group.classic import ClassicGroup, State
+from minikafka.engine.group.shard import Shard
+from minikafka.engine.log.checkpoint import META_PROPERTIES
+from minikafka.engine.log.log import Log
+from minikafka.engine.metadata.cluster import Cluster
+from minikafka.engine.metadata.image import MetadataImage, PartitionImage, is_active
+from minikafka.engine.raft.raft import Raft, Role
+from minikafka.engine.raft.voters import VoterSet
+from minikafka.engine.replica.partition import Partition
 from minikafka.record.batch import BatchHeader, batches
-from minikafka.replica.partition import Partition
 from minikafka.simulator.machine import SimulatedBroker
 
 READ_BYTES = 1 << 20

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from importlib import import_module
 
-from minikafka.runtime.capture import Captured
+from minikafka.engine.runtime.capture import Captured
 
 _RECORDED = (
     "000000400012000300000001000772646b61666b610017636f6e666c75656e742d6b61666b612d707974686f6e16"

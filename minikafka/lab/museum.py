@@ -18,7 +18,7 @@ from functools import partial
 from inspect import getsource
 from typing import Any
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.searching import Finding, judge, search
 from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules

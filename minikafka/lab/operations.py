@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from minikafka.admin import Admin, NewTopic
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.log.directory import LOGS_PER_TURN
 from minikafka.lab.faults import Machines
 from minikafka.lab.story import PARTITIONS, SCRATCH, TOPIC, Fault
 from minikafka.lab.workload import GROUP, Workload
-from minikafka.log.directory import LOGS_PER_TURN
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.types import uuid_text
 

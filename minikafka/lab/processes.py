@@ -15,9 +15,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
-from minikafka.admin import Admin
-from minikafka.launch.node_config import HOST, properties
-from minikafka.runtime.system import OWN_GROUP
+from minikafka.engine.admin import Admin
+from minikafka.engine.launch.node_config import HOST, properties
+from minikafka.engine.runtime.system import OWN_GROUP
 
 
 class RealCluster:

@@ -21,10 +21,10 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.admin import Admin
-from minikafka.client.arguments import TopicPartition
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.snapshot import FAILURE_CONFIGS, Snapshot, TopicLayout
 

@@ -14,10 +14,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.client.arguments import TopicPartition
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 

@@ -29,7 +29,7 @@ from functools import cache, partial
 from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.broker.member import Member
+from minikafka.engine.broker.member import Member
 from minikafka.lab.invariants import Invariants, Violation
 from minikafka.lab.pasting import Source
 from minikafka.lab.story import Fault, invent_for, shrink

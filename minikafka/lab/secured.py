@@ -12,15 +12,15 @@ from __future__ import annotations
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
-from minikafka.admin.security import Acl
-from minikafka.broker.settings.config import AUTHORIZER
+from minikafka.engine.admin.security import Acl
+from minikafka.engine.broker.settings.config import AUTHORIZER
+from minikafka.engine.security.config import jaas_text
 from minikafka.lab.invariants import Violation
-from minikafka.security.config import jaas_text
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import AuthenticationError, KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.program import App
+    from minikafka.engine.program import App
 
 NODE = jaas_text("PLAIN", {"username": "node", "password": "node", "user_node": "node"})
 CLUSTER = {

@@ -20,11 +20,11 @@ from math import ceil
 from statistics import median
 from typing import TYPE_CHECKING, Any
 
+from minikafka.engine.producer.producer import DeliveryFuture, Producer
+from minikafka.engine.program import App, Program
 from minikafka.lab.searching import Trial, has_unanswered_records
 from minikafka.lab.workers import bar, fan_out, plain, progress, seeds_of
 from minikafka.node import MS
-from minikafka.producer.producer import DeliveryFuture, Producer
-from minikafka.program import App, Program
 from minikafka.ruleset import Rules
 from minikafka.simulator.simulator import Simulator, collecting_rarely
 from minikafka.viz.replay import Act, check_acts, parse_acts, play, scene_of

@@ -11,11 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from minikafka.consumer.consumer import Consumer
-from minikafka.consumer.membership import SubscriptionPattern
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.consumer.membership import SubscriptionPattern
+from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.lab.history import History
 from minikafka.lab.story import COMPACTED, SCRATCH, TOPIC, Fault, Setup
-from minikafka.producer.producer import DeliveryFuture, Producer
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
 

@@ -17,10 +17,10 @@ from __future__ import annotations
 from random import Random
 from typing import NamedTuple
 
-from minikafka.broker.broker import Broker
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.runtime.loop import Loop
 from minikafka.node import MS, Channel, Closed, Message, Response
 from minikafka.ruleset import RuleError
-from minikafka.runtime.loop import Loop
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.wire.connection import ServerConnection, encode_response
 from minikafka.wire.errors import MalformedFrame

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from minikafka.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
-from minikafka.broker.settings.config import BrokerConfig
-from minikafka.broker.settings.listeners import Endpoint, Listener
-from minikafka.raft.config import QuorumConfig
+from minikafka.engine.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.broker.settings.listeners import Endpoint, Listener
+from minikafka.engine.raft.config import QuorumConfig
 from minikafka.wire.types import random_uuid, uuid_text
 
 

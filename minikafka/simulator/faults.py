@@ -20,7 +20,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from minikafka.raft.raft import Raft, Role
+from minikafka.engine.raft.raft import Raft, Role
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from minikafka.engine.runtime.loop import Loop
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
-from minikafka.runtime.loop import Loop
 from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.simulator.network import message_bytes
@@ -20,7 +20,7 @@ from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE, warn_caller
 
 if TYPE_CHECKING:
-    from minikafka.broker.broker import Broker
+    from minikafka.engine.broker.broker import Broker
     from minikafka.simulator.asking import Answer
     from minikafka.simulator.simulator import Simulator
 
@@ -379,7 +379,7 @@ class SimulatedBroker(SimulatedHost):
 
         The broker is not affected: the bytes go to a new broker on a copy of its disk.
         """
-        from minikafka.broker.broker import Broker
+        from minikafka.engine.broker.broker import Broker
         from minikafka.simulator.asking import ask
 
         broker = Broker(self.node.static, self._sim.rules)

@@ -18,9 +18,9 @@ import sys
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
-from minikafka.client.facade import warn
+from minikafka.engine.client.facade import warn
+from minikafka.engine.program import App, Program, never
 from minikafka.node import MS, NEVER, Node
-from minikafka.program import App, Program, never
 from minikafka.ruleset import RuleError
 from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE

@@ -35,8 +35,8 @@ from math import ceil, log
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.client.arguments import LONGEST_MS, function, milliseconds
-from minikafka.disk.files import Files
+from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
+from minikafka.files import Files
 from minikafka.node import (
     BLOCKING_CALL,
     MS,
@@ -62,12 +62,12 @@ from minikafka.wire.connection import has_response
 if TYPE_CHECKING:
     from pathlib import Path as FilePath
 
-    from minikafka.admin import Admin
-    from minikafka.broker.settings.cluster_file import Membership
-    from minikafka.broker.settings.config import BrokerConfig
-    from minikafka.consumer.consumer import Consumer
-    from minikafka.producer.producer import Producer
-    from minikafka.program import Program
+    from minikafka.engine.admin import Admin
+    from minikafka.engine.broker.settings.cluster_file import Membership
+    from minikafka.engine.broker.settings.config import BrokerConfig
+    from minikafka.engine.consumer.consumer import Consumer
+    from minikafka.engine.producer.producer import Producer
+    from minikafka.engine.program import Program
     from minikafka.simulator.clusters import NodeLayout
     from minikafka.simulator.process import Process
     from minikafka.simulator.snapshot import Snapshot
@@ -208,8 +208,8 @@ class Simulator:
     @recorded
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
         """Start broker-N at "broker-N:9092"; `configs` use Kafka's names in snake case."""
-        from minikafka.broker.broker import Broker
-        from minikafka.broker.settings.config import BrokerConfig
+        from minikafka.engine.broker.broker import Broker
+        from minikafka.engine.broker.settings.config import BrokerConfig
 
         address = f"broker-{node_id}:9092"
         self._require_free(address)
@@ -289,8 +289,8 @@ class Simulator:
 
     def _member(self, name: str, config: BrokerConfig, membership: Membership) -> SimulatedBroker:
         """Start a cluster node on a new machine with an empty disk."""
-        from minikafka.broker.member import Member
-        from minikafka.broker.settings.listeners import Endpoint
+        from minikafka.engine.broker.member import Member
+        from minikafka.engine.broker.settings.listeners import Endpoint
 
         for_clients = config.every_listener if membership.is_broker else ()
         listeners = (*for_clients, *membership.listeners)
@@ -335,21 +335,21 @@ class Simulator:
 
     @recorded
     def producer(self, *, cluster: str | None = None, **configs: Any) -> Producer:
-        from minikafka.producer.producer import Producer
+        from minikafka.engine.producer.producer import Producer
 
         configs.setdefault("client_id", self._name("producer"))
         return Producer(self.address(cluster), world=self, **configs)
 
     @recorded
     def consumer(self, *, cluster: str | None = None, **configs: Any) -> Consumer:
-        from minikafka.consumer.consumer import Consumer
+        from minikafka.engine.consumer.consumer import Consumer
 
         configs.setdefault("client_id", self._name("consumer"))
         return Consumer(self.address(cluster), world=self, **configs)
 
     @recorded
     def admin(self, *, cluster: str | None = None, **configs: Any) -> Admin:
-        from minikafka.admin import Admin
+        from minikafka.engine.admin import Admin
 
         configs.setdefault("client_id", self._name("admin"))
         return Admin(self.address(cluster), world=self, **configs)
@@ -362,7 +362,7 @@ class Simulator:
 
         The default name is the function's name with a number. See program.py.
         """
-        from minikafka.program import name_of
+        from minikafka.engine.program import name_of
         from minikafka.simulator.process import Process
 
         kind = name_of(program)

@@ -18,13 +18,13 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.admin.answers import ConfigEntry, ConfigSource, TopicDescription
-from minikafka.config import BLANKS, most_similar
-from minikafka.controller.topics import check_topic_name
-from minikafka.log.config import LogConfig
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.admin.answers import ConfigEntry, ConfigSource, TopicDescription
+from minikafka.engine.config import BLANKS, most_similar
+from minikafka.engine.log.config import LogConfig
 from minikafka.simulator.clusters import NodeLayout
 from minikafka.wire.errors import KafkaError
+from minikafka.wire.topics import check_topic_name
 
 __all__ = ["FAILURE_CONFIGS", "FAST_FAILOVER", "NodeLayout", "Snapshot", "TopicLayout"]
 

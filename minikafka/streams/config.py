@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from pathlib import PurePath
 from typing import Any, Self
 
-from minikafka.admin.machine import AdminConfig
-from minikafka.config import (
+from minikafka.engine.admin.machine import AdminConfig
+from minikafka.engine.config import (
     Config,
     ConfigError,
     ConfigTable,
@@ -26,8 +26,8 @@ from minikafka.config import (
     short,
     string,
 )
-from minikafka.consumer.config import ConsumerConfig
-from minikafka.producer.config import ProducerConfig
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.producer.config import ProducerConfig
 from minikafka.streams.topology import Topic
 
 CLIENTS: dict[str, type[Config]] = {

@@ -14,8 +14,8 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from minikafka.client.arguments import INT64_MAX, whole_number
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.client.arguments import INT64_MAX, whole_number
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.record.records import Header
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.dsl import StreamsBuilder

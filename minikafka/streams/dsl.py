@@ -19,7 +19,7 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any
 
-from minikafka.client.arguments import INT32_MAX, INT64_MAX, function, whole_number
+from minikafka.engine.client.arguments import INT32_MAX, INT64_MAX, function, whole_number
 from minikafka.streams import joins, operators, windows
 from minikafka.streams.config import StreamsConfig, checked_name
 from minikafka.streams.instance import StreamsProgram

@@ -23,11 +23,11 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
-from minikafka.client.facade import warn
-from minikafka.producer.future import DeliveryFuture
-from minikafka.producer.producer import Producer
-from minikafka.program import App, AsyncProducer
+from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
+from minikafka.engine.client.facade import warn
+from minikafka.engine.producer.future import DeliveryFuture
+from minikafka.engine.producer.producer import Producer
+from minikafka.engine.program import App, AsyncProducer
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.placement import Placement
 from minikafka.streams.processor import ReadOnlyStore

@@ -21,8 +21,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-from minikafka.client.facade import warn
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.client.facade import warn
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.rules.batching import partition_of_key
 from minikafka.streams.serdes import SERDES
 from minikafka.streams.topology import StreamsError, Topic, Topology

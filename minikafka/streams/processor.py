@@ -17,8 +17,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from minikafka.client.arguments import INT64_MAX, function, whole_number
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.client.arguments import INT64_MAX, function, whole_number
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.streams.serdes import Windowed
 from minikafka.streams.stores import Store
 from minikafka.streams.task import Punctuation, Task

@@ -18,8 +18,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from minikafka.client.arguments import OffsetAndMetadata, TopicPartition
-from minikafka.program import App, AsyncConsumer
+from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
+from minikafka.engine.program import App, AsyncConsumer
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.stores import Checkpoint, Store
 from minikafka.streams.task import Task

@@ -24,7 +24,7 @@ from math import inf
 from pathlib import Path
 from typing import Any, ClassVar, NamedTuple
 
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.streams.serdes import SCALARS, Codec
 from minikafka.streams.topology import StoreSpec, StreamsError
 

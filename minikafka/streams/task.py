@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.placement import Placement, PlacementError, partition_of
 from minikafka.streams.serdes import SERDES

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from zlib import crc32
 
-from minikafka.admin import NewTopic
-from minikafka.admin.answers import TopicDescription
-from minikafka.client.arguments import TopicPartition
-from minikafka.consumer.assignors import Assignment, Member
-from minikafka.program import App, AsyncAdmin
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.admin.answers import TopicDescription
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.consumer.assignors import Assignment, Member
+from minikafka.engine.program import App, AsyncAdmin
 from minikafka.streams.config import StreamsConfig, checked_name
 from minikafka.streams.topology import StreamsError, Topology
 from minikafka.wire.errors import ErrorCode, KafkaError

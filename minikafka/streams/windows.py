@@ -17,7 +17,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from minikafka.client.arguments import INT64_MAX, whole_number
+from minikafka.engine.client.arguments import INT64_MAX, whole_number
 from minikafka.streams.operators import UNKNOWN, Aggregator, Table
 from minikafka.streams.serdes import Windowed
 from minikafka.streams.stores import LAST

@@ -39,7 +39,7 @@ from threading import RLock
 from typing import TYPE_CHECKING, Any
 
 import minikafka
-from minikafka.runtime.system import OWN_GROUP
+from minikafka.engine.runtime.system import OWN_GROUP
 from minikafka.testing.security import Security
 
 STOP = "stop"

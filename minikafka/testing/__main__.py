@@ -14,25 +14,25 @@ from shutil import rmtree
 from tempfile import mkdtemp
 from typing import Any, NamedTuple, cast
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.broker.api_table import APIS
-from minikafka.broker.settings.config import BrokerConfig
-from minikafka.broker.settings.file import read_arguments
-from minikafka.broker.settings.listeners import PLAINTEXT, Endpoint
-from minikafka.client.arguments import (
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.broker.api_table import APIS
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.broker.settings.file import read_arguments
+from minikafka.engine.broker.settings.listeners import PLAINTEXT, Endpoint
+from minikafka.engine.client.arguments import (
     INT32_MAX,
     TopicPartition,
     milliseconds,
     topic_name,
     whole_number,
 )
-from minikafka.disk import system
-from minikafka.disk.files import RealFiles
-from minikafka.group import classic_member, consumer
-from minikafka.launch.serve import broker_driver, local_config
-from minikafka.runtime.accepting import written
-from minikafka.runtime.tcp import Driver
-from minikafka.security import scram
+from minikafka.engine.disk import system
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.group import classic_member, consumer
+from minikafka.engine.launch.serve import broker_driver, local_config
+from minikafka.engine.runtime.accepting import written
+from minikafka.engine.runtime.tcp import Driver
+from minikafka.engine.security import scram
 from minikafka.testing import ERRORS, STOP
 from minikafka.testing.faults import NO_PRODUCER_ID, OWN_CLIENT_ID, FaultyBroker, Rule, Rules
 from minikafka.testing.security import listener_configs

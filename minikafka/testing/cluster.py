@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from minikafka.broker.member import Member
-from minikafka.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
-from minikafka.broker.settings.listeners import PLAINTEXT, Endpoint, Listener
-from minikafka.launch.serve import broker_driver, local_config
+from minikafka.engine.broker.member import Member
+from minikafka.engine.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
+from minikafka.engine.broker.settings.listeners import PLAINTEXT, Endpoint, Listener
+from minikafka.engine.launch.serve import broker_driver, local_config
+from minikafka.engine.raft.config import QuorumConfig
+from minikafka.engine.runtime.tcp import Driver
 from minikafka.node import Request
-from minikafka.raft.config import QuorumConfig
-from minikafka.runtime.tcp import Driver
 from minikafka.testing.faults import FaultyBroker
 from minikafka.testing.security import INTERNAL
 from minikafka.wire.types import uuid_text

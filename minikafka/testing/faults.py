@@ -18,12 +18,12 @@ from contextlib import suppress
 from threading import Lock
 from typing import Any, NamedTuple
 
-from minikafka.broker.broker import Broker
-from minikafka.broker.own_requests import ITSELF
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.own_requests import ITSELF
+from minikafka.engine.timers import Timer
 from minikafka.node import MS, Channel, Closed, Message, Request, Response, Unmuted
 from minikafka.record.batch import read_header
 from minikafka.record.errors import RecordError
-from minikafka.timers import Timer
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.produce import (
     PartitionProduceResponse,

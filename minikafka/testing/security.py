@@ -12,7 +12,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from minikafka.security.config import MECHANISMS, PROTOCOLS, jaas_text
+from minikafka.engine.security.config import MECHANISMS, PROTOCOLS, jaas_text
 
 INTERNAL = "INTERNAL"
 OWN_USER = "minikafka"

@@ -11,9 +11,9 @@ from collections import Counter
 from contextlib import suppress
 from typing import Any
 
-from minikafka import alarms
-from minikafka.metadata.cluster import MIN_ISR
-from minikafka.metadata.image import (
+from minikafka.engine import alarms
+from minikafka.engine.metadata.cluster import MIN_ISR
+from minikafka.engine.metadata.image import (
     BROKER_RESOURCE,
     TOPIC_RESOURCE,
     MetadataImage,

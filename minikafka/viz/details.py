@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from inspect import getdoc
 from typing import Any
 
-from minikafka.log.directory import METADATA_TOPIC
+from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.ruleset import RuleSet

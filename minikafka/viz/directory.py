@@ -33,8 +33,8 @@ from itertools import accumulate, pairwise
 from struct import Struct
 from typing import Any, Protocol
 
-from minikafka.disk.system import read_at
-from minikafka.log.checkpoint import (
+from minikafka.engine.disk.system import read_at
+from minikafka.engine.log.checkpoint import (
     CLEAN_SHUTDOWN,
     LEADER_EPOCHS,
     LOG_START_OFFSETS,
@@ -42,9 +42,9 @@ from minikafka.log.checkpoint import (
     RECOVERY_POINTS,
     read_offsets,
 )
-from minikafka.log.dump import EpochRow, ProducerRow, Row, dump
-from minikafka.log.index import OffsetIndex, TimeIndex
-from minikafka.log.names import (
+from minikafka.engine.log.dump import EpochRow, ProducerRow, Row, dump
+from minikafka.engine.log.index import OffsetIndex, TimeIndex
+from minikafka.engine.log.names import (
     INDEX_SUFFIX,
     LOG_SUFFIX,
     SNAPSHOT_SUFFIX,
@@ -54,7 +54,7 @@ from minikafka.log.names import (
     offset_of,
     parse_partition,
 )
-from minikafka.log.segment import MAX_RELATIVE_OFFSET
+from minikafka.engine.log.segment import MAX_RELATIVE_OFFSET
 from minikafka.record.batch import HEADER_BYTES, BatchHeader, check_crc, read_header
 from minikafka.record.errors import BadMagic, RecordError
 from minikafka.record.records import decode

@@ -17,7 +17,7 @@ from functools import partial
 from itertools import cycle
 from typing import Any
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.node import MS, Node
 from minikafka.ruleset import Rules
 from minikafka.simulator.machine import SimulatedHost

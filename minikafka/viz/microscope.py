@@ -33,7 +33,7 @@ from math import ceil, log
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.node import MS, Message, Request
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Hardware, Link
@@ -42,7 +42,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
 
 if TYPE_CHECKING:
-    from minikafka.consumer.consumer import Consumer
+    from minikafka.engine.consumer.consumer import Consumer
     from minikafka.node import Unmuted
     from minikafka.simulator.machine import SimulatedHost
 

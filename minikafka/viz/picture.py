@@ -26,7 +26,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from minikafka.log.dump import escaped
+from minikafka.engine.log.dump import escaped
 from minikafka.viz.index import DOWN, PAUSED, UP
 from minikafka.viz.story import Lane, Story, tell
 from minikafka.viz.transactions import states_at

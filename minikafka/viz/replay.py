@@ -40,8 +40,8 @@ from numbers import Real
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.producer.producer import Producer
 from minikafka.ruleset import Rules
 from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
 from minikafka.simulator.hardware import Link

@@ -12,7 +12,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from minikafka.log.dump import escaped
+from minikafka.engine.log.dump import escaped
 from minikafka.viz.engine import still
 from minikafka.viz.journeys import Journeys
 from minikafka.viz.shapes import Picture, Shape, number

@@ -31,8 +31,8 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any, NamedTuple
 
+from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.node import Channel, Request
-from minikafka.producer.partitioner import murmur2, partition_of_key
 from minikafka.record.batch import batches
 from minikafka.record.records import Record, decode
 from minikafka.trace import Event, Trace

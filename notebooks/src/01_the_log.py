@@ -167,7 +167,7 @@ by_account
 show_rule("partition_of_key")
 
 # %%
-from minikafka.producer.partitioner import murmur2, partition_of_key
+from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 
 names = [b"bob", b"carol", b"alice", b"frank"]
 for name in names:
@@ -403,8 +403,8 @@ LiveChart(offsets, partitions=IntSlider(3, min=1, max=8), customers=IntSlider(5,
 
 # %%
 import minikafka as mk
+from minikafka.engine.producer.partitioner import murmur2
 from minikafka.lab import check
-from minikafka.producer.partitioner import murmur2
 
 # %% [markdown]
 # ### 1 · By hand
@@ -466,7 +466,7 @@ check("01.2", send)
 
 
 # %%
-from minikafka.producer.partitioner import partition_of_key
+from minikafka.engine.producer.partitioner import partition_of_key
 
 
 def place(number: int) -> int:

@@ -60,7 +60,7 @@ folder("orders-0")
 # records the offset at which each leader began to write. `partition.metadata` holds the topic's id.
 
 # %%
-from minikafka.log.dump import dump
+from minikafka.engine.log.dump import dump
 
 name = "00000000000000000000.log"
 for row in dump(name, broker.files.read(f"orders-0/{name}"), records=True):

@@ -208,7 +208,7 @@ predict(
 )
 
 # %%
-from minikafka.security import scram
+from minikafka.engine.security import scram
 
 
 def fits(guess: str) -> bool:
@@ -336,7 +336,7 @@ write(alice, "shop-orders"), list(shop.admin(**alice).list_topics())
 # resource can be a topic, a group, a transactional id, or the cluster. We add three ACLs:
 
 # %%
-from minikafka.admin import Acl
+from minikafka.engine.admin import Acl
 
 owner.create_acls([
     Acl("User:*", "write", "topic", "shop-", pattern="prefixed"),
@@ -386,7 +386,7 @@ list(shop.admin(**alice).list_topics())
 # The exercises need only this cell, even after a kernel restart.
 
 # %%
-from minikafka.admin import Acl
+from minikafka.engine.admin import Acl
 from minikafka.lab import check
 
 # %% [markdown]

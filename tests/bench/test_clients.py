@@ -13,7 +13,7 @@ from minikafka.bench.clients import Cell, Plan, in_turn, report, run, summary
 from minikafka.bench.drivers import FIRST, LIBRARIES, SENDING, Inbox, Minikafka, measure, values
 from minikafka.bench.servers import topic
 from minikafka.cli.main import main
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 from minikafka.record.batch import batches
 from minikafka.record.compression import Compression
 

@@ -10,7 +10,7 @@ import pytest
 
 from minikafka.bench import calibrate, trade
 from minikafka.bench.stage import TOPIC, Load, Machines, Simulated, Sockets, perform
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 from minikafka.simulator.hardware import FREE, Hardware, Link
 
 MACHINES = Machines(

@@ -10,7 +10,7 @@ import pytest
 from minikafka.bench import calibrate, tuning
 from minikafka.bench.stage import Load, Machines, Sockets
 from minikafka.bench.tuning import Goal, contenders, judged, search
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 
 GOAL = Goal("calm", 2_000, "p99_ms", 10, "requests")
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import pytest
 
 from minikafka.cli.main import main
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 
 
 class Done(NamedTuple):

@@ -11,7 +11,7 @@ from minikafka.bench import calibrate, load, microseconds, transactions
 from minikafka.bench.broker import Plan, report, summary
 from minikafka.bench.stage import Load
 from minikafka.cli.main import main
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 
 
 def test_the_load_sends_and_reads_every_record(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,9 +11,9 @@ from typing import Any
 import click
 import pytest
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.cli.broker import broker as command
-from minikafka.launch import serve
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.launch import serve
 
 FILE = """
 process.roles=broker,controller
@@ -80,7 +80,7 @@ def test_without_a_directory_a_file_means_kafkas_own(
     monkeypatch.setattr(serve, "run_broker", lambda config, *rest: started.append(config))
     file = tmp_path / "server.properties"
     file.write_text("num.partitions=3")
-    monkeypatch.setattr("minikafka.runtime.journal.show_on_stderr", lambda form: None)
+    monkeypatch.setattr("minikafka.engine.runtime.journal.show_on_stderr", lambda form: None)
     command.main(["--config", str(file)], standalone_mode=False)
     assert started[0].log_dirs == ("/tmp/kafka-logs",)
     with pytest.raises(click.UsageError, match="--data DIR"):

@@ -13,7 +13,7 @@ import minikafka as mk
 from minikafka.bench import crowd, reads, spread
 from minikafka.bench.flat import Plan, Point, log_sizes_mb, report, rows, run, summary
 from minikafka.bench.watch import Watch
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 from minikafka.record.batch import batches
 
 PID = os.getpid()

@@ -16,7 +16,7 @@ from confluent_kafka import Consumer
 
 import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Minikafka, Server
-from minikafka.consumer.records import ConsumerRecord
+from minikafka.engine.consumer.records import ConsumerRecord
 
 from .conftest import Call, Done
 

@@ -10,8 +10,8 @@ from time import monotonic, sleep
 import pytest
 
 import minikafka as mk
-from minikafka.disk.files import RealFiles
-from minikafka.log.checkpoint import read_meta_properties
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.log.checkpoint import read_meta_properties
 from minikafka.testing.cluster import cluster_drivers
 from minikafka.testing.faults import Rules
 

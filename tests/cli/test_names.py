@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
+from minikafka.engine.admin import Admin, NewTopic
 
 from .conftest import Call
 

@@ -17,15 +17,15 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.broker.settings.cluster_file import (
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.broker.settings.cluster_file import (
     SERVERS,
     fixed_voters,
     membership_of,
     with_listener,
 )
-from minikafka.config import ConfigError
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.config import ConfigError
+from minikafka.engine.consumer.consumer import Consumer
 from tests.compat.make_data import COUNT, values
 from tests.interop import transactions
 

@@ -225,7 +225,7 @@ def test_a_partition_that_does_not_exist(
 
 
 def test_a_topic_that_the_broker_does_not_create(call: Call, tmp_path: Path) -> None:
-    from minikafka.launch.serve import local_broker
+    from minikafka.engine.launch.serve import local_broker
 
     file = tmp_path / "lines.txt"
     file.write_text("one\n")

@@ -20,13 +20,13 @@ from importlib import import_module
 from typing import Any
 
 import click
-from minikafka.broker.config import BrokerConfig
 
 from minikafka.cli.main import commands
-from minikafka.consumer.config import ConsumerConfig
-from minikafka.log.config import LogConfig
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.log.config import LogConfig
+from minikafka.engine.producer.config import ProducerConfig
 from minikafka.node import Node
-from minikafka.producer.config import ProducerConfig
 
 MODULES = [
     "minikafka",

@@ -16,11 +16,11 @@ from pathlib import Path
 from struct import pack, unpack
 
 from minikafka.bench import servers
-from minikafka.config import ConfigError
 from minikafka.connect import DataError, Record
 from minikafka.connect.connectors.files import FileSink, FileSource
 from minikafka.connect.converters import converter
 from minikafka.connect.transforms import transforms
+from minikafka.engine.config import ConfigError
 from tests.connect import apache
 from tests.connect.databases import Driver
 

@@ -6,11 +6,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from minikafka.config import ConfigError
 from minikafka.connect import RetriableError
 from minikafka.connect.connectors.databases import PostgresSource
 from minikafka.connect.connectors.postgres_catalog import VERSION
 from minikafka.connect.converters import converter, parse_json
+from minikafka.engine.config import ConfigError
 from tests.connect.capture_search import search
 from tests.connect.databases import Driver, postgres_server
 

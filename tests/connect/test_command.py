@@ -17,7 +17,7 @@ from minikafka.cli.main import run
 from minikafka.connect import Worker
 
 PLUGIN = """
-from minikafka.config import Config, password, string
+from minikafka.engine.config import Config, password, string
 from minikafka.connect import Source
 
 class LeakyConfig(Config, kind="leaky"):

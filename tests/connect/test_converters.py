@@ -11,12 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from minikafka.bench.servers import Unavailable, java
-from minikafka.config import ConfigError
 from minikafka.connect import DataError, Record, Schema
 from minikafka.connect import schema as names
 from minikafka.connect.connectors.columns import column
 from minikafka.connect.converters import converter
 from minikafka.connect.transforms import transforms
+from minikafka.engine.config import ConfigError
 from tests.interop.calls import needs
 
 JSON, PLAIN = converter("JsonConverter", {}), converter("Json", {"schemas.enable": "false"})

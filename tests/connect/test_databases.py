@@ -9,10 +9,10 @@ from functools import partial
 
 import pytest
 
-from minikafka.config import ConfigError
 from minikafka.connect import Record, RetriableError
 from minikafka.connect.connectors.databases import PostgresSource, SqlSink, SqlSource
 from minikafka.connect.transforms import UNAVAILABLE, transforms
+from minikafka.engine.config import ConfigError
 from tests.connect.databases import Driver, Sqlite, postgres_server
 
 UPSERT = {"insert_mode": "upsert", "pk_mode": "record_key", "delete_enabled": True}

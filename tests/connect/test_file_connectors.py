@@ -6,11 +6,11 @@ from zlib import crc32
 
 import pytest
 
-from minikafka.client.waiting import finish
-from minikafka.config import ConfigError
 from minikafka.connect import Record, RetriableError
 from minikafka.connect.connector import Context
 from minikafka.connect.connectors.files import FileSink, FileSource
+from minikafka.engine.client.waiting import finish
+from minikafka.engine.config import ConfigError
 from tests.connect.test_worker import cluster, read, start
 
 

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import minikafka as mk
-from minikafka.config import ConfigError
 from minikafka.connect import Worker
 from minikafka.connect.connectors.mirror import MAX_RUNS, Progress
+from minikafka.engine.config import ConfigError
 from minikafka.lab.invariants import Invariants
 
 PACKAGE = "org.apache.kafka.connect.mirror"

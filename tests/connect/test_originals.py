@@ -10,11 +10,11 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import Minikafka, free_port
-from minikafka.config import ConfigError
 from minikafka.connect import DataError, Record, Schema, Worker
 from minikafka.connect.converters import JsonConfig, converter
 from minikafka.connect.schema import MICRO_TIMESTAMP
 from minikafka.connect.transforms import TRANSFORMS
+from minikafka.engine.config import ConfigError
 from tests.connect import apache, cases, judge
 from tests.connect.databases import postgres_server
 from tests.connect.test_command import eventually

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from minikafka.config import ConfigError
 from minikafka.connect import RetriableError
 from minikafka.connect.connectors.databases import SqlSource
 from minikafka.connect.converters import converter
+from minikafka.engine.config import ConfigError
 from tests.connect.databases import Driver, Sqlite, postgres_server
 from tests.connect.polling_search import search
 

@@ -4,10 +4,10 @@ import sys
 
 import pytest
 
-from minikafka.config import ConfigError
 from minikafka.connect import Worker, plugins
 from minikafka.connect.connectors.files import FileSource
 from minikafka.connect.passwords import Passwords
+from minikafka.engine.config import ConfigError
 
 SOURCE = {"connector.class": "FileStreamSource", "file": "a", "topic": "t"}
 SINK = {"connector.class": "FileStreamSink", "file": "a", "topics": "t"}

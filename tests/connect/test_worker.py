@@ -10,9 +10,9 @@ from types import MappingProxyType, SimpleNamespace
 import pytest
 
 import minikafka as mk
-from minikafka.config import ConfigError
 from minikafka.connect import DataError, Record, RetriableError, Sink, Source, Worker
 from minikafka.connect.api import Conflict
+from minikafka.engine.config import ConfigError
 
 NUMBERS = {"connector.class": "Numbers", "tasks.max": 2}
 COLLECT = {"connector.class": "Collect", "topics": "numbers", "tasks.max": 2}
@@ -503,7 +503,8 @@ def test_a_worker_refuses_a_topic_that_would_lose_its_configs():
 
 def test_the_core_loads_nothing_of_connect():
     code = (
-        "import sys, minikafka, minikafka.cli.main, minikafka.cli.broker, minikafka.launch.serve\n"
+        "import sys, minikafka, minikafka.cli.main, minikafka.cli.broker\n"
+        "import minikafka.engine.launch.serve\n"
         "print([name for name in sys.modules if name.startswith('minikafka.connect')])"
     )
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == "[]"

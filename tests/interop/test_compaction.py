@@ -14,7 +14,7 @@ from minikafka.bench.servers import ApacheKafka, Minikafka, Server
 from minikafka.record.batch import batches
 from minikafka.record.control import ControlType
 from minikafka.record.records import decode
-from tests.log.cleaning import Table
+from tests.engine.log.cleaning import Table
 
 from .clients import Confluent, KafkaPython, Ours, Sent
 from .test_files import CODECS, complaints

@@ -10,9 +10,9 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from minikafka.bench.servers import ApacheKafka, Server
-from minikafka.disk.files import RealFiles
-from minikafka.log.config import LogConfig
-from minikafka.log.recovery import open_log
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.log.config import LogConfig
+from minikafka.engine.log.recovery import open_log
 from minikafka.record.batch import batches, verify
 from minikafka.record.records import Record, decode
 

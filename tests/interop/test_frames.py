@@ -16,7 +16,7 @@ import socket
 import pytest
 
 from minikafka.bench.servers import Server
-from minikafka.broker.api_table import served_versions
+from minikafka.engine.broker.api_table import served_versions
 from minikafka.node import Channel, Request
 from minikafka.wire.connection import encode_request
 from minikafka.wire.messages import REQUESTS

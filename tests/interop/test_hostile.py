@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.servers import Minikafka
 from minikafka.bench.siege import ask
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.node import Channel, Request
-from minikafka.producer.producer import Producer
 from minikafka.wire.connection import encode_request
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 

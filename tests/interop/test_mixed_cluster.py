@@ -20,11 +20,11 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, Kind, MinikafkaNode
 from minikafka.bench.servers import Server, Unavailable
 from minikafka.bench.traffic import PARTITIONS, TOPIC, Ledger, Member, Since, Writer, read_all
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.producer.producer import Producer
 from minikafka.wire.errors import KafkaError
 
 from .transactions import read

@@ -16,10 +16,10 @@ from typing import Any, ClassVar
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.servers import Minikafka
-from minikafka.consumer.consumer import Consumer
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 
 PARTITIONS = 8
 PATIENCE_S = 60

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer as Librdkafka
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.line import Line
 from minikafka.bench.servers import ApacheKafka, Server
-from minikafka.client.arguments import TopicPartition
-from minikafka.consumer.consumer import Consumer
-from minikafka.consumer.offsets import LogTruncation
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.consumer.offsets import LogTruncation
+from minikafka.engine.producer.producer import Producer
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchRequest
 

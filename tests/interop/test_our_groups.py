@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
 from minikafka.bench.servers import Minikafka, Server, Unavailable, java
-from minikafka.client.arguments import OffsetAndMetadata
-from minikafka.consumer.consumer import Consumer
-from minikafka.consumer.membership import CommitFailed
-from minikafka.producer.producer import Producer
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.client.arguments import OffsetAndMetadata
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.consumer.membership import CommitFailed
+from minikafka.engine.producer.producer import Producer
 
 PATIENCE_S = 60
 PARTITIONS = 4

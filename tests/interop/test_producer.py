@@ -16,7 +16,7 @@ from confluent_kafka import Producer as Librdkafka
 
 from minikafka import Admin, Consumer, NewTopic, Producer
 from minikafka.bench.servers import Minikafka, Server
-from minikafka.launch.serve import local_broker
+from minikafka.engine.launch.serve import local_broker
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 NAMES = count()

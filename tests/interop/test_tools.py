@@ -12,10 +12,10 @@ from random import Random
 
 import pytest
 
-from minikafka.admin import Admin
 from minikafka.bench.servers import Server
-from tests.broker.judge import wait_until
+from minikafka.engine.admin import Admin
 from tests.cli.test_broker import Started
+from tests.engine.broker.judge import wait_until
 
 from .conftest import ours_first
 

@@ -13,13 +13,13 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import Minikafka, Server
-from minikafka.disk.files import RealFiles
-from minikafka.log.config import LogConfig
-from minikafka.log.recovery import open_log
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.log.config import LogConfig
+from minikafka.engine.log.recovery import open_log
 from minikafka.record.batch import batches
-from tests.broker.judge import wait_until
 from tests.cli.conftest import Call, Done
 from tests.cli.conftest import call as call
+from tests.engine.broker.judge import wait_until
 
 from . import transactions as clients
 from .conftest import ours_first

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises import check
-from minikafka.producer.producer import Producer
 from minikafka.wire.errors import KafkaError
 
 

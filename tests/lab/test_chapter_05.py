@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.consumer.consumer import Consumer
 from minikafka.lab.exercises import check
 
 

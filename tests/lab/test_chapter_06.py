@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.exercises import check
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import Act, play

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from kernel.standins import pbkdf2_hmac
 
-from minikafka.admin import Acl
+from minikafka.engine.admin import Acl
 from minikafka.lab import check
 
 TOPIC = Acl("User:kitchen", "read", "topic", "orders")

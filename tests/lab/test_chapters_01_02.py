@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from minikafka.engine.producer.partitioner import murmur2, partition_of_key
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises import check
-from minikafka.producer.partitioner import murmur2, partition_of_key
-from minikafka.producer.producer import Producer
 
 
 @pytest.mark.parametrize(

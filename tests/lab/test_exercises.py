@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.admin import Admin
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.admin import Admin
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises import check
-from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 
 

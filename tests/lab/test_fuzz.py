@@ -14,11 +14,11 @@ from typing import Any
 import pytest
 
 from minikafka.bench.siege import besiege
-from minikafka.broker.broker import HANDLERS
-from minikafka.broker.settings.config import AUTHORIZER, BrokerConfig
+from minikafka.engine.broker.broker import HANDLERS
+from minikafka.engine.broker.settings.config import AUTHORIZER, BrokerConfig
+from minikafka.engine.launch.serve import local_broker
+from minikafka.engine.security.authorizer import Authorizer
 from minikafka.lab import fuzz
-from minikafka.launch.serve import local_broker
-from minikafka.security.authorizer import Authorizer
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 """What was once found; the names say how it was made."""

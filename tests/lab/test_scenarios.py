@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin import Admin, NewTopic
-from minikafka.consumer.consumer import Consumer
-from minikafka.disk.files import Files
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.launch.serve import local_broker
+from minikafka.engine.producer.producer import Producer
+from minikafka.files import Files
 from minikafka.lab import scenarios
-from minikafka.launch.serve import local_broker
-from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 
 

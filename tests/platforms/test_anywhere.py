@@ -17,11 +17,11 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.admin import NewTopic
 from minikafka.cli.reach import PROBE
-from minikafka.launch.serve import local_broker
-from minikafka.runtime.clock import Clock
-from minikafka.runtime.system import OWN_GROUP, raise_descriptor_limit
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.launch.serve import local_broker
+from minikafka.engine.runtime.clock import Clock
+from minikafka.engine.runtime.system import OWN_GROUP, raise_descriptor_limit
 
 MINIKAFKA = [sys.executable, "-m", "minikafka"]
 AWKWARD = "user 민수, tom"

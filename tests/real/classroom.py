@@ -13,7 +13,7 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.properties import read_properties
+from minikafka.engine.properties import read_properties
 
 from .watching import eventually, shows
 

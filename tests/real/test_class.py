@@ -10,7 +10,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.cli.reach import ask
-from minikafka.properties import read_properties
+from minikafka.engine.properties import read_properties
 from tests.cli.conftest import call  # noqa: F401
 
 from .classroom import (

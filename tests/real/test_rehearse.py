@@ -7,7 +7,7 @@ from math import inf
 import pytest
 
 import minikafka as mk
-from minikafka.client.connections import Connections
+from minikafka.engine.client.connections import Connections
 from minikafka.lab import rehearse
 from minikafka.lab.processes import RealCluster
 from minikafka.lab.rehearsal import failures, rehearse_case

@@ -6,12 +6,12 @@ from itertools import pairwise
 import pytest
 
 import minikafka as mk
-from minikafka import alarms
+from minikafka.engine import alarms
+from minikafka.engine.watch import moments
+from minikafka.engine.watch.watcher import Watcher
 from minikafka.node import Request
 from minikafka.viz.details import add_details
 from minikafka.viz.scene import scene
-from minikafka.watch import moments
-from minikafka.watch.watcher import Watcher
 
 READING = {
     *("ApiVersions", "Metadata", "ListOffsets", "DescribeConfigs", "DescribeTopicPartitions"),
@@ -32,7 +32,9 @@ def watched(*topics, **configs):
 
 def served(*hosts):
     """The sum of the alarms that these nodes' metrics endpoints serve."""
-    metrics = pytest.importorskip("minikafka.launch.metrics", reason="needs the metrics extra")
+    metrics = pytest.importorskip(
+        "minikafka.engine.launch.metrics", reason="needs the metrics extra"
+    )
     total = Counter()
     for host in hosts:
         total.update({alarm.name: value for alarm, value in metrics.alarms_of(host.node).items()})

@@ -10,8 +10,8 @@ from urllib.request import urlopen
 import pytest
 
 import minikafka as mk
-from minikafka import alarms
 from minikafka.bench.cluster_servers import Cluster
+from minikafka.engine import alarms
 
 from .watching import eventually, kill_the_controller_under_a_page, scrape, watching
 

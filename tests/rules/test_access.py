@@ -4,7 +4,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.rules.access import Acl, is_allowed
-from tests.broker.secured import AUTHORIZER, acl, grant
+from tests.engine.broker.secured import AUTHORIZER, acl, grant
 
 ALICE, BOB = "User:alice", "User:bob"
 

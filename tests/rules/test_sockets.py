@@ -6,9 +6,9 @@ import confluent_kafka as confluent
 import pytest
 
 import minikafka as mk
+from minikafka.engine.runtime.tcp import Driver
 from minikafka.node import Closed
 from minikafka.rules.broker import batch_verdict
-from minikafka.runtime.tcp import Driver
 
 TIMEOUT_S = 30
 VALUES = [b"tea", b"milk", b"sugar", b"scone"]

@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.cli.chaos import play
 from minikafka.lab.story import TRANSACTION_SEED, invent_swarm, story_text
-from tests.cluster import bugs
+from tests.engine.cluster import bugs
 
 pytestmark = pytest.mark.simulated
 
@@ -40,7 +40,7 @@ def test_a_hundred_seeds_reach_most_lines(tmp_path):
     coverage = [sys.executable, "-m", "coverage"]
     subprocess.run([*coverage, "run", "--source=minikafka", "seeds.py"], cwd=tmp_path, check=True)
     for folders, least in COVERED.items():
-        patterns = ",".join(f"*/minikafka/{folder}/*" for folder in folders.split())
+        patterns = ",".join(f"*/minikafka/engine/{folder}/*" for folder in folders.split())
         files = [f"--include={patterns}", "--omit=*/dump.py,*/regex.py"]
         report = subprocess.check_output([*coverage, "json", "-qo-", *files], cwd=tmp_path)
         percent = json.loads(report)["totals"]["percent_covered"]

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import minikafka as mk
-from tests.clients import signals
+from tests.engine.clients import signals
 
 
 @pytest.fixture

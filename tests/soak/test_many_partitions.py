@@ -26,7 +26,7 @@ API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, 0)
 TIMED_BROKER = """
 import sys, time
 from minikafka.cli import main
-from minikafka.runtime.tcp import Driver
+from minikafka.engine.runtime.tcp import Driver
 
 def timed(driver, run=Driver._round):
     began = time.thread_time()

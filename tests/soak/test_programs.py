@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.programs.test_exactly_once import run_with_faults
+from tests.engine.programs.test_exactly_once import run_with_faults
 
 pytestmark = pytest.mark.simulated
 

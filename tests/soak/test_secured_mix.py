@@ -5,8 +5,8 @@ from contextlib import ExitStack
 import pytest
 
 from minikafka.bench.cluster_servers import ApacheNode, MinikafkaNode
-from tests.security.conftest import pem  # noqa: F401
-from tests.security.test_secured_cluster import Cluster, survives_kills
+from tests.engine.security.conftest import pem  # noqa: F401
+from tests.engine.security.test_secured_cluster import Cluster, survives_kills
 
 
 @pytest.mark.timeout(900)

@@ -12,12 +12,12 @@ from urllib.request import urlopen
 import pytest
 
 import minikafka as mk
-from minikafka import alarms
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.bench.servers import free_port, java
 from minikafka.bench.watch import Watch
 from minikafka.cli.nodes import format_only_controller
-from minikafka.watch.watcher import Watcher
+from minikafka.engine import alarms
+from minikafka.engine.watch.watcher import Watcher
 from tests.real.watching import (
     eventually,
     kill_the_controller_under_a_page,

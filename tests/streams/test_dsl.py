@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from minikafka.config import ConfigError
+from minikafka.engine.config import ConfigError
 from minikafka.streams import (
     JoinWindows,
     Processor,

@@ -7,7 +7,7 @@ import tracemalloc
 import pytest
 
 import minikafka as mk
-from minikafka.program import App
+from minikafka.engine.program import App
 from minikafka.streams import StreamsBuilder, StreamsError, TimeWindows
 from minikafka.streams.stores import Checkpoint, MemoryRows
 from minikafka.streams.topology import StoreSpec

@@ -4,9 +4,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.cli.common import Server
-from minikafka.launch import metrics
-from minikafka.launch.credentials import VARIABLE
-from minikafka.producer.config import ProducerConfig
+from minikafka.engine.launch import metrics
+from minikafka.engine.launch.credentials import VARIABLE
+from minikafka.engine.producer.config import ProducerConfig
 from tests.cli.conftest import call  # noqa: F401
 
 ACL = mk.Acl("User:a", "read", "topic", "t")

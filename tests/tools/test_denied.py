@@ -5,8 +5,8 @@ import pytest
 import minikafka as mk
 from minikafka.connect import Sink, Worker
 from minikafka.connect.settings import Setup
+from minikafka.engine.watch.watcher import Watcher
 from minikafka.streams import StreamsBuilder, instance
-from minikafka.watch.watcher import Watcher
 from tests.tools.test_users_and_acls import BROKER
 
 

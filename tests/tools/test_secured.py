@@ -15,12 +15,12 @@ import trustme
 
 import minikafka as mk
 from minikafka.connect import Worker
-from minikafka.launch.credentials import VARIABLE
-from minikafka.properties import properties_text
+from minikafka.engine.launch.credentials import VARIABLE
+from minikafka.engine.properties import properties_text
+from minikafka.engine.watch.watcher import Watcher
 from minikafka.streams import StreamsBuilder
 from minikafka.viz import ClusterWatch
 from minikafka.viz.page import page
-from minikafka.watch.watcher import Watcher
 from tests.cli.conftest import call  # noqa: F401
 from tests.tools.test_users_and_acls import BROKER, PLAIN, soon
 

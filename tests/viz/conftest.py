@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from minikafka.admin.admin import NewTopic
+from minikafka.engine.admin.admin import NewTopic
+from minikafka.engine.producer.producer import Producer
 from minikafka.node import Channel, Request
-from minikafka.producer.producer import Producer
 from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator

@@ -15,9 +15,9 @@ from click.testing import CliRunner
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka import viz
-from minikafka.admin import NewTopic
 from minikafka.cli.records import dump_log
-from minikafka.log.dump import escaped
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.log.dump import escaped
 from minikafka.simulator.simulator import Simulator
 
 ODD = "\x1b\nZ\x00\x9b\uffff"

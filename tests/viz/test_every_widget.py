@@ -15,7 +15,7 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.simulator import Simulator
 from minikafka.streams import TimeWindows

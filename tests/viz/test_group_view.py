@@ -9,7 +9,7 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
 from minikafka.viz.group_run import PROTOCOLS

@@ -8,8 +8,8 @@ from itertools import permutations
 import pytest
 
 from figures import a_lost_acknowledgement
-from minikafka.admin import NewTopic
 from minikafka.bench.widgets import a_world
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.scenarios import run as run_scenario
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator

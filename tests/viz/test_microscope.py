@@ -16,7 +16,7 @@ import pytest
 pytest.importorskip("quickjs", reason="needs the lab extra")
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator

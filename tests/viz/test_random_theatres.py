@@ -15,7 +15,7 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.scenarios import read_all
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import Theatre

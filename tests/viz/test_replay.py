@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import ACTS, FOR_LINKS, Act, Take, failover, name_of, play, replay
 

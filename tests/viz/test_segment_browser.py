@@ -13,12 +13,12 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
-from minikafka.disk.files import RealFiles
-from minikafka.log.config import LogConfig
-from minikafka.log.gaps import accept_gaps
-from minikafka.log.log import Log
-from minikafka.log.recovery import open_log
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.log.config import LogConfig
+from minikafka.engine.log.gaps import accept_gaps
+from minikafka.engine.log.log import Log
+from minikafka.engine.log.recovery import open_log
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.compression import Compression

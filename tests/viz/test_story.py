@@ -6,10 +6,10 @@ import json
 from pathlib import Path
 from typing import Any
 
-from minikafka.admin import NewTopic
 from minikafka.bench.widgets import a_world
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.node import Request
-from minikafka.producer.partitioner import partition_of_key
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz.story import NEVER_ENDED, Steps, Story, size_text, span, tell

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.scene import Price
 from minikafka.viz.twins import Twin, Twins, twins

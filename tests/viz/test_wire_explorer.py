@@ -11,10 +11,10 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.runtime.capture import Captured
 from minikafka.node import Channel, Request, Response
 from minikafka.record.builder import BatchBuilder
-from minikafka.runtime.capture import Captured
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import WireExplorer

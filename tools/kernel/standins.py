@@ -22,7 +22,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any, NoReturn
 
 SOCKET_MODULES = {"aiokafka", "confluent_kafka", "kafka", "trustme"}
-SOCKET_MODULES |= {"minikafka.launch.serve", "minikafka.launch.running"}
+SOCKET_MODULES |= {"minikafka.engine.launch.serve", "minikafka.engine.launch.running"}
 
 
 class NeedsSockets(BaseException):

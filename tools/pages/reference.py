@@ -16,13 +16,13 @@ from typing import Any
 
 import minikafka
 from minikafka import trace
-from minikafka.consumer.config import ConsumerConfig
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.producer.config import ProducerConfig
 from minikafka.lab import scenarios
 from minikafka.lab.museum import Exhibit
 from minikafka.lab.searching import Finding
 from minikafka.lab.sweeping import Rows
 from minikafka.loggers import EVENTS
-from minikafka.producer.config import ProducerConfig
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.viz.replay import replay
 

@@ -9,7 +9,8 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 from zoneinfo import ZoneInfo
 
-from minikafka.config import (
+from minikafka.connect.connectors.postgres_config import PostgresConfig as PostgresConfig
+from minikafka.engine.config import (
     Config,
     ConfigError,
     at_least,
@@ -20,7 +21,6 @@ from minikafka.config import (
     password,
     string,
 )
-from minikafka.connect.connectors.postgres_config import PostgresConfig as PostgresConfig
 
 URL_OPTIONS = ("user", "password", "sslmode", "sslrootcert", "ssl", "currentSchema")
 """Other options are refused, because some of libpq's read files on the worker's machine."""

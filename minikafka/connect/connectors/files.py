@@ -24,11 +24,11 @@ from collections.abc import Mapping, Sequence, Set
 from typing import Any, BinaryIO
 from zlib import crc32
 
-from minikafka.config import Config, ConfigError, at_least, int_, string
 from minikafka.connect.connector import Record, RetriableError, Sink, Source
 from minikafka.connect.converters import as_text
 from minikafka.connect.originals import log, notes
 from minikafka.connect.schema import DataError, Schema
+from minikafka.engine.config import Config, ConfigError, at_least, int_, string
 
 HEAD_BYTES = 256
 RECENT_BYTES = 64 << 10

@@ -24,17 +24,26 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
-from minikafka.admin import NewTopic
-from minikafka.admin.answers import ConfigSource, TopicDescription
-from minikafka.client.arguments import TopicPartition, regular_expression
-from minikafka.config import Config, ConfigError, at_least, boolean, int_, list_, one_of, string
 from minikafka.connect.connector import Record, RetriableError, Source
 from minikafka.connect.originals import log
-from minikafka.security.config import SecurityConfig
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.admin.answers import ConfigSource, TopicDescription
+from minikafka.engine.client.arguments import TopicPartition, regular_expression
+from minikafka.engine.config import (
+    Config,
+    ConfigError,
+    at_least,
+    boolean,
+    int_,
+    list_,
+    one_of,
+    string,
+)
+from minikafka.engine.security.config import SecurityConfig
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.program import AsyncAdmin
+    from minikafka.engine.program import AsyncAdmin
 
 PACKAGE = "org.apache.kafka.connect.mirror"
 PREFIXED, IDENTITY = f"{PACKAGE}.DefaultReplicationPolicy", f"{PACKAGE}.IdentityReplicationPolicy"

@@ -35,7 +35,6 @@ import psycopg
 from psycopg.errors import DataError, InsufficientPrivilege, UndefinedColumn, UndefinedTable
 from psycopg.sql import SQL, Identifier, Literal
 
-from minikafka.config import ConfigError
 from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.columns import as_text, captured_column
 from minikafka.connect.connectors.database_configs import SESSION
@@ -51,6 +50,7 @@ from minikafka.connect.connectors.postgres_drift import (
     note_of,
 )
 from minikafka.connect.connectors.postgres_stream import Stream
+from minikafka.engine.config import ConfigError
 
 log = logging.getLogger("minikafka.connect")
 

@@ -20,8 +20,8 @@ from psycopg.errors import InsufficientPrivilege
 from psycopg.rows import kwargs_row
 from psycopg.sql import SQL, Identifier
 
-from minikafka.config import ConfigError
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
+from minikafka.engine.config import ConfigError
 
 Relation = Any
 """A row of RELATIONS. A chosen table also has `parts`: its partitions with rows, or else itself."""

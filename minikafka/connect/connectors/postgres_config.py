@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Set
 from typing import Any
 
-from minikafka.config import (
+from minikafka.engine.config import (
     Config,
     ConfigError,
     ListOf,
@@ -18,7 +18,7 @@ from minikafka.config import (
     password,
     string,
 )
-from minikafka.group.regex import Regex
+from minikafka.engine.group.regex import Regex
 from minikafka.wire.errors import KafkaError
 
 

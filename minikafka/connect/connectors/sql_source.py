@@ -30,7 +30,6 @@ from zlib import crc32
 
 import sqlalchemy as sa
 
-from minikafka.config import ConfigError, most_similar
 from minikafka.connect import schema as types
 from minikafka.connect.connector import Context, Record, RetriableError
 from minikafka.connect.connectors.columns import (
@@ -47,6 +46,7 @@ from minikafka.connect.connectors.sql import Database, quoted
 from minikafka.connect.converters import EPOCH, MICROSECOND, STRING
 from minikafka.connect.originals import log
 from minikafka.connect.schema import Schema
+from minikafka.engine.config import ConfigError, most_similar
 
 POSTGRES_CATALOG = """SELECT current_database(), nspname, relname,
         relkind IN ('r', 'p') AND nspname NOT IN ('pg_catalog', 'information_schema'),

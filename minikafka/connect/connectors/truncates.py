@@ -26,10 +26,10 @@ from minikafka.connect.connectors.database_configs import address_of, table_of
 from minikafka.connect.converters import converter
 from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change, transforms
-from minikafka.group.regex import Regex
+from minikafka.engine.group.regex import Regex
 
 if TYPE_CHECKING:
-    from minikafka.program import App
+    from minikafka.engine.program import App
 
 Settings = Mapping[str, str]
 

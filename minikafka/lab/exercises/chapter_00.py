@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from minikafka.admin import NewTopic
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, compare, not_yet
-from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.producer.partitioner import partition_of_key
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.producer.partitioner import partition_of_key
-from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 
 

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from minikafka import viz
-from minikafka.admin import NewTopic
-from minikafka.config import ConfigError
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
 from minikafka.lab.exercises.harm import TITLE, Harm, Replaced, RuleJudge
 from minikafka.lab.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator

@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from minikafka.admin import NewTopic
-from minikafka.config import ConfigError
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
+from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises.harm import Replaced, RuleJudge, Shop
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.producer.producer import Producer
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from minikafka.admin import NewTopic
-from minikafka.config import ConfigError
-from minikafka.consumer.consumer import Consumer
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
+from minikafka.engine.consumer.consumer import Consumer
 from minikafka.lab.exercises.harm import Replaced, RuleJudge, Shop
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator

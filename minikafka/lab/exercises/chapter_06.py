@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from minikafka.admin import NewTopic
-from minikafka.config import ConfigError
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
 from minikafka.lab.exercises.harm import Cafe, Replaced, RuleJudge, seconds
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
-from minikafka.admin import Admin, NewTopic
+from minikafka.engine.admin import Admin, NewTopic
 from minikafka.lab.exercises.harm import Cafe, Replaced, RuleJudge, seconds
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator

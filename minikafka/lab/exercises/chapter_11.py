@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 

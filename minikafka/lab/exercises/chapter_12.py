@@ -13,7 +13,7 @@ from itertools import count
 from typing import Any
 
 from minikafka import viz
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.exercises.harm import TITLE, Cafe, Harm, Replaced, RuleJudge
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from minikafka.admin import Admin, NewTopic
+from minikafka.engine.admin import Admin, NewTopic
 from minikafka.lab.exercises.verdict import HOUR_MS, Judge, Verdict, accepted, not_yet
 from minikafka.lab.rehearsal import rehearse
 from minikafka.simulator.simulator import Simulator

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from minikafka.admin import Acl, NewTopic
-from minikafka.broker.settings.config import AUTHORIZER
+from minikafka.engine.admin import Acl, NewTopic
+from minikafka.engine.broker.settings.config import AUTHORIZER
+from minikafka.engine.security.config import jaas_text
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.security.config import jaas_text
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 

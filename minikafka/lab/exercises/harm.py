@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any
 
 from minikafka import viz
-from minikafka.admin import NewTopic
+from minikafka.engine.admin import NewTopic
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.ruleset import RuleError

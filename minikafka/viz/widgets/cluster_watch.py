@@ -18,11 +18,11 @@ from typing import Any
 
 import traitlets
 
+from minikafka.engine.watch.watcher import ROWS, Watcher
 from minikafka.node import WorldStopped
 from minikafka.viz.engine import run
 from minikafka.viz.static import still_svg
 from minikafka.viz.widgets.base import Widget
-from minikafka.watch.watcher import ROWS, Watcher
 
 PAUSE_S = 0.1
 FIRST_VIEW_S = 4.0

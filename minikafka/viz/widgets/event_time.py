@@ -13,7 +13,7 @@ from typing import Any
 
 import traitlets
 
-from minikafka.client.arguments import whole_number
+from minikafka.engine.client.arguments import whole_number
 from minikafka.streams import TimeWindows
 from minikafka.viz.engine import run
 from minikafka.viz.static import still_svg

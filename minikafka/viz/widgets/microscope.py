@@ -24,7 +24,7 @@ from typing import Any
 
 import traitlets
 
-from minikafka.config import ConfigError
+from minikafka.engine.config import ConfigError
 from minikafka.ruleset import Rules
 from minikafka.viz.engine import run, still
 from minikafka.viz.microscope import Arrivals, Measured, Run, Settings, look, settings_of

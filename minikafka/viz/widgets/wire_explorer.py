@@ -18,9 +18,9 @@ from typing import Any
 
 import traitlets
 
-from minikafka.log.dump import escaped
+from minikafka.engine.log.dump import escaped
+from minikafka.engine.runtime.capture import Captured
 from minikafka.node import Request, Response
-from minikafka.runtime.capture import Captured
 from minikafka.simulator.network import message_bytes
 from minikafka.viz.corruption import MASKS, Ask, as_text, corrupt_each_byte, kinds_of
 from minikafka.viz.static import still_svg

@@ -1,0 +1,255 @@
+"""The results of `Admin` as plain values, and the functions that read them from responses."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import IntEnum
+from typing import Any, NamedTuple
+
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.config import ConfigType
+from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.types import uuid_text
+
+
+@dataclass(frozen=True, slots=True)
+class CreatedTopic:
+    """A newly created topic. `configs` includes the defaults."""
+
+    name: str
+    topic_id: str
+    partitions: int
+    replication_factor: int
+    configs: Mapping[str, str | None]
+
+
+@dataclass(frozen=True, slots=True)
+class TopicListing:
+    name: str
+    topic_id: str
+    is_internal: bool
+
+
+@dataclass(frozen=True, slots=True)
+class PartitionDescription:
+    """`leader` is -1 if the partition has no leader."""
+
+    partition: int
+    leader: int
+    leader_epoch: int
+    replicas: tuple[int, ...]
+    in_sync_replicas: tuple[int, ...]
+    offline_replicas: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class TopicDescription:
+    name: str
+    topic_id: str
+    is_internal: bool
+    partitions: tuple[PartitionDescription, ...]
+
+
+class ConfigSource(IntEnum):
+    """Where a config's value was set (KIP-226)."""
+
+    UNKNOWN = 0
+    DYNAMIC_TOPIC_CONFIG = 1
+    DYNAMIC_BROKER_CONFIG = 2
+    DYNAMIC_DEFAULT_BROKER_CONFIG = 3
+    STATIC_BROKER_CONFIG = 4
+    DEFAULT_CONFIG = 5
+    DYNAMIC_BROKER_LOGGER_CONFIG = 6
+    CLIENT_METRICS_CONFIG = 7
+    GROUP_CONFIG = 8
+
+
+class ConfigResource(NamedTuple):
+    """A resource with configs. `kind` is "topic", "group", "broker" or "logger"."""
+
+    kind: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class ConfigEntry:
+    """One config. `value` is None if it is not set or is sensitive."""
+
+    name: str
+    value: str | None
+    source: ConfigSource
+    is_read_only: bool
+    is_sensitive: bool
+    type: ConfigType | None
+    documentation: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterDescription:
+    """`brokers` maps each broker id to "host:port". `racks` has the brokers that name one."""
+
+    cluster_id: str
+    controller: int
+    brokers: Mapping[int, str]
+    racks: Mapping[int, str] = field(default_factory=dict)
+
+
+class Quotas(NamedTuple):
+    """The quotas for one entity: {"client-id": "reports"}, {"producer_byte_rate": 1000.0}.
+
+    The name None stands for the default for that entity type.
+    """
+
+    entity: Mapping[str, str | None]
+    quotas: Mapping[str, float]
+
+
+@dataclass(frozen=True, slots=True)
+class LogDirDescription:
+    """A broker's log directory. Volume sizes are -1 if the broker omits them."""
+
+    broker: int
+    path: str
+    partition_bytes: Mapping[TopicPartition, int]
+    total_bytes: int
+    usable_bytes: int
+
+
+def _check(what: str, error_code: int, why: str | None = None) -> None:
+    if error_code != ErrorCode.NONE:
+        code = ErrorCode.of(error_code)
+        raise KafkaError(code, f"{what}: {why or code.description}")
+
+
+THROTTLED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
+
+
+def changed(results: list[Any]) -> list[Any]:
+    """The result for each topic. Raises temporary errors that affect the whole request."""
+    codes = {topic.error_code for topic in results}
+    if ErrorCode.NOT_CONTROLLER in codes or codes == {THROTTLED}:
+        check_all(results)
+    return results
+
+
+def check_all(results: list[Any]) -> None:
+    for topic in results:
+        _check(f"topic {topic.name}", topic.error_code, topic.error_message)
+
+
+def created(topic: Any) -> CreatedTopic:
+    return CreatedTopic(
+        topic.name,
+        uuid_text(topic.topic_id),
+        topic.num_partitions,
+        topic.replication_factor,
+        {config.name: config.value for config in topic.configs or []},
+    )
+
+
+def trimmed(response: Any) -> dict[TopicPartition, int]:
+    start_offsets = {}
+    for topic in response.topics:
+        for partition in topic.partitions:
+            tp = TopicPartition(topic.name, partition.partition_index)
+            _check(str(tp), partition.error_code)
+            start_offsets[tp] = partition.low_watermark
+    return start_offsets
+
+
+def cluster(response: Any) -> ClusterDescription:
+    _check("cluster", response.error_code, response.error_message)
+    return ClusterDescription(
+        response.cluster_id,
+        response.controller_id,
+        {each.broker_id: f"{each.host}:{each.port}" for each in response.brokers},
+        {each.broker_id: each.rack for each in response.brokers if each.rack},
+    )
+
+
+def log_dirs(broker: int, response: Any) -> list[LogDirDescription]:
+    _check(f"broker {broker}", response.error_code)
+    for each in response.results:
+        _check(f"{each.log_dir} of broker {broker}", each.error_code)
+    return [
+        LogDirDescription(
+            broker,
+            each.log_dir,
+            {
+                TopicPartition(topic.name, partition.partition_index): partition.partition_size
+                for topic in each.topics
+                for partition in topic.partitions
+            },
+            each.total_bytes,
+            each.usable_bytes,
+        )
+        for each in response.results
+    ]
+
+
+def altered(response: Any) -> None:
+    for each in response.responses:
+        _check(each.resource_name or "all brokers", each.error_code, each.error_message)
+
+
+def described(response: Any) -> dict[str, TopicDescription]:
+    for topic in response.topics:
+        _check(f"topic {topic.name}", topic.error_code)
+    return {topic.name: _description(topic) for topic in response.topics}
+
+
+def _description(topic: Any) -> TopicDescription:
+    partitions = sorted(topic.partitions, key=lambda partition: int(partition.partition_index))
+    return TopicDescription(
+        topic.name,
+        uuid_text(topic.topic_id),
+        topic.is_internal,
+        tuple(
+            PartitionDescription(
+                partition.partition_index,
+                partition.leader_id,
+                partition.leader_epoch,
+                tuple(partition.replica_nodes),
+                tuple(partition.isr_nodes),
+                tuple(partition.offline_replicas),
+            )
+            for partition in partitions
+        ),
+    )
+
+
+def configs(response: Any) -> dict[str, ConfigEntry]:
+    (result,) = response.results
+    _check(result.resource_name, result.error_code, result.error_message)
+    return {
+        config.name: ConfigEntry(
+            config.name,
+            config.value,
+            ConfigSource(config.config_source)
+            if config.config_source >= 0
+            else ConfigSource.UNKNOWN,
+            config.read_only,
+            config.is_sensitive,
+            ConfigType(config.config_type) if config.config_type else None,
+            config.documentation,
+        )
+        for config in result.configs
+    }
+
+
+def quotas(response: Any) -> list[Quotas]:
+    _check("quotas", response.error_code, response.error_message)
+    return [
+        Quotas(
+            {each.entity_type: each.entity_name for each in entry.entity},
+            {value.key: value.value for value in entry.values},
+        )
+        for entry in response.entries
+    ]
+
+
+def quotas_altered(response: Any) -> None:
+    for entry in response.entries:
+        named = ", ".join(f"{each.entity_type} {each.entity_name}" for each in entry.entity)
+        _check(named or "quotas", entry.error_code, entry.error_message)

@@ -1,0 +1,52 @@
+"""How the methods of `Admin` hand requests to the state machine, and wait for the results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
+
+from minikafka.engine.admin.machine import AdminConfig, AdminNode, Place
+from minikafka.engine.client.facade import Facade
+from minikafka.node import MS
+
+T = TypeVar("T")
+
+
+class Calls(Facade):
+    """The base of `Admin`, which sets these two attributes."""
+
+    config: AdminConfig
+    _node: AdminNode
+
+    @property
+    def _broker_timeout_ms(self) -> int:
+        """How long a broker may work on a request. It should stop when the call fails."""
+        return min(self.config.request_timeout_ms, self.config.default_api_timeout_ms)
+
+    def _deadline(self, now: int) -> int:
+        return now + self.config.default_api_timeout_ms * MS
+
+    async def _call(
+        self,
+        broker: Place,
+        body: Any,
+        read: Callable[[Any], T],
+        topics: Iterable[str] = (),
+        at_most: int | None = None,
+    ) -> T:
+        return (await self._call_all([(broker, body, read, topics)], at_most))[0]
+
+    async def _call_all(
+        self,
+        requests: Iterable[tuple[Place, Any, Callable[[Any], T], Iterable[str]]],
+        at_most: int | None = None,
+    ) -> list[T]:
+        """Run several calls concurrently. Raises the first error after all have finished."""
+        with self._entered() as now:
+            deadline = self._deadline(now)
+            calls = [
+                self._node.add(broker, body, read, deadline, at_most, topics)
+                for broker, body, read, topics in requests
+            ]
+        await self._wait(lambda: all(call.done for call in calls), None)
+        return [call.result() for call in calls]

@@ -1,0 +1,230 @@
+"""The methods of `Admin` for ACLs (KIP-140) and for SCRAM users (KIP-554).
+
+    admin.alter_user_scram_credentials({"alice": "her password"})
+    admin.create_acls([Acl("User:alice", "read", "topic", "alice-", pattern="prefixed")])
+    admin.delete_acls(admin.describe_acls(principal="User:alice"))
+
+The password itself is not sent. The client salts and hashes it, and the broker derives its keys
+from the result. That result is enough to log in, so change passwords over TLS.
+
+Differs: Kafka's client deletes the ACLs that match filters. `delete_acls` takes the ACLs
+themselves, so a forgotten argument cannot delete all of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import Any
+
+from minikafka.engine.admin.arguments import strings
+from minikafka.engine.admin.calls import Calls
+from minikafka.engine.admin.machine import ANY_BROKER, CONTROLLER
+from minikafka.engine.admin.quorum import succeeded
+from minikafka.engine.client.arguments import several, whole_number
+from minikafka.engine.client.waiting import waits
+from minikafka.engine.security.acls import (
+    CLUSTER_NAME,
+    Operation,
+    PatternType,
+    Permission,
+    ResourceType,
+)
+from minikafka.engine.security.scram import (
+    MAX_ITERATIONS,
+    MECHANISMS,
+    MIN_ITERATIONS,
+    salted_password,
+)
+from minikafka.wire import messages
+
+SALT_BYTES = 24
+
+TERMS: dict[str, type[IntEnum]] = {
+    "operation": Operation,
+    "resource_type": ResourceType,
+    "pattern": PatternType,
+    "permission": Permission,
+}
+"""The fields of an `Acl` that are words here, and numbers in a request."""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Acl:
+    """Allows or denies one operation: `Acl("User:alice", "read", "topic", "orders")`.
+
+    The words are those of security/acls.py, in any case. The name "*" stands for all resources of
+    the type, and "User:*" for all users. With `pattern="prefixed"`, the ACL covers all names that
+    begin with `name`. The cluster needs no name.
+    """
+
+    principal: str
+    operation: str
+    resource_type: str
+    name: str = ""
+    pattern: str = "literal"
+    permission: str = "allow"
+    host: str = "*"
+
+    def __post_init__(self) -> None:
+        for field in TERMS:
+            object.__setattr__(self, field, _term(field, getattr(self, field)).name.lower())
+        if self.resource_type == "cluster" and not self.name:
+            object.__setattr__(self, "name", CLUSTER_NAME)
+
+
+class SecurityCalls(Calls):
+    """See the module docstring. The calls for ACLs need a cluster with an authorizer."""
+
+    @waits
+    async def create_acls(self, acls: Iterable[Acl] | Acl) -> None:
+        """Add ACLs. It is not an error if one exists already."""
+        api = messages.create_acls
+        body = api.CreateAclsRequest([api.AclCreation(*_fields(acl)) for acl in _checked(acls)])
+        await self._call(CONTROLLER, body, lambda response: _all(response.results))
+
+    @waits
+    async def describe_acls(
+        self,
+        principal: str | None = None,
+        operation: str = "any",
+        resource_type: str = "any",
+        name: str | None = None,
+        pattern: str = "any",
+        permission: str = "any",
+        host: str | None = None,
+    ) -> list[Acl]:
+        """Return the ACLs that have all the given values, sorted.
+
+        With `pattern="match"`, the result also has the prefixes and wildcards that cover `name`.
+        """
+        wanted: Any = principal, operation, resource_type, name, pattern, permission, host
+        body = messages.describe_acls.DescribeAclsRequest(*_fields(Acl(*wanted)))
+        return await self._call(ANY_BROKER, body, _described)
+
+    @waits
+    async def delete_acls(self, acls: Iterable[Acl] | Acl) -> list[Acl]:
+        """Delete exactly these ACLs. Returns those that existed, sorted."""
+        api = messages.delete_acls
+        filters = [api.DeleteAclsFilter(*_fields(acl)) for acl in _checked(acls)]
+        return await self._call(CONTROLLER, api.DeleteAclsRequest(filters), _deleted)
+
+    @waits
+    async def alter_user_scram_credentials(
+        self,
+        passwords: Mapping[str, str | None],
+        *,
+        mechanism: str = "SCRAM-SHA-256",
+        iterations: int = MIN_ITERATIONS,
+    ) -> None:
+        """Set each user's password for one mechanism. None removes it.
+
+        Connections that have already logged in stay open.
+        """
+        if not isinstance(passwords, Mapping):  # the error must not show the argument
+            raise TypeError("passwords must be a dict such as {'alice': 'her password'}")
+        if mechanism not in MECHANISMS:
+            raise ValueError(f"mechanism must be {' or '.join(MECHANISMS)}, not {mechanism!r}")
+        whole_number("iterations", iterations, MAX_ITERATIONS, least=MIN_ITERATIONS)
+        api, number = messages.alter_user_scram_credentials, MECHANISMS[mechanism]
+        body = api.AlterUserScramCredentialsRequest([], [])
+        for user in strings("passwords", "a user", list(passwords)):
+            if (password := passwords[user]) is None:
+                body.deletions.append(api.ScramCredentialDeletion(user, number))
+                continue
+            if not (isinstance(password, str) and password):
+                raise ValueError(f"the password of {user} must be a str that is not empty")
+            with self._quietly():
+                salt = self._node.random_bytes(SALT_BYTES)
+            salted = salted_password(mechanism, password, salt, iterations)
+            body.upsertions.append(
+                api.ScramCredentialUpsertion(user, number, iterations, salt, salted)
+            )
+        await self._call(CONTROLLER, body, _users)
+
+    @waits
+    async def describe_user_scram_credentials(
+        self, users: Iterable[str] | None = None
+    ) -> dict[str, dict[str, int]]:
+        """Return the iterations by user and mechanism: {"alice": {"SCRAM-SHA-256": 4096}}.
+
+        Without `users`, all are listed. An unknown user raises RESOURCE_NOT_FOUND.
+        """
+
+        def read(response: Any) -> list[Any]:
+            succeeded("users", response)
+            return _users(response)
+
+        api = messages.describe_user_scram_credentials
+        # An empty list means all. With null, Apache Kafka never answers a user without the right.
+        names = [] if users is None else [*map(api.UserName, strings("users", "a user", users))]
+        if users is not None and not names:
+            return {}
+        results = await self._call(ANY_BROKER, api.DescribeUserScramCredentialsRequest(names), read)
+        words = {number: word for word, number in MECHANISMS.items()}
+        return {
+            each.user: {
+                words.get(info.mechanism, "UNKNOWN"): info.iterations
+                for info in each.credential_infos
+            }
+            for each in sorted(results, key=lambda each: each.user)
+        }
+
+
+def _term(field: str, given: object) -> IntEnum:
+    """Parse "describe_configs", Kafka's "DescribeConfigs", or a number from a response."""
+    terms = TERMS[field]
+    if isinstance(given, int):
+        return terms(given if given in list(terms) else 0)  # a newer broker may know more
+    for term in terms:
+        if term.name.replace("_", "") == str(given).upper().replace("_", "").replace("-", ""):
+            return term
+    words = ", ".join(term.name.lower() for term in terms if term.name not in ("UNKNOWN", "ANY"))
+    raise ValueError(f"{field} must be one of {words}, not {given!r}")
+
+
+def _checked(given: Iterable[Acl] | Acl) -> list[Acl]:
+    acls = several("acls", given, Acl)
+    for acl in acls:
+        if not isinstance(acl, Acl) or None in (acl.principal, acl.name, acl.host):
+            raise TypeError(f"each ACL must be an Acl with all its values, not {acl!r}")
+        if {"any", "match"} & {getattr(acl, field) for field in TERMS}:
+            raise ValueError(f"only describe_acls takes 'any' and 'match': {acl}")
+    return acls
+
+
+def _fields(acl: Acl) -> tuple[Any, ...]:
+    """The fields of an ACL or a filter, in the order of all three requests."""
+    texts = acl.name, acl.principal, acl.host
+    strings("an ACL", "a principal, name or host", [text for text in texts if text is not None])
+    operation, kind, pattern, permission = (_term(field, getattr(acl, field)) for field in TERMS)
+    return kind, acl.name, pattern, acl.principal, acl.host, operation, permission
+
+
+def _acl(resource: Any, entry: Any) -> Acl:
+    what = resource.resource_type, resource.resource_name, resource.pattern_type
+    return Acl(entry.principal, entry.operation, *what, entry.permission_type, entry.host)
+
+
+def _all(results: list[Any]) -> list[Any]:
+    """Raise the first error among the results."""
+    for each in results:
+        succeeded("ACLs", each)
+    return results
+
+
+def _described(response: Any) -> list[Acl]:
+    succeeded("ACLs", response)
+    return sorted(_acl(each, entry) for each in response.resources for entry in each.acls)
+
+
+def _deleted(response: Any) -> list[Acl]:
+    found = [acl for each in _all(response.filter_results) for acl in _all(each.matching_acls)]
+    return sorted({_acl(each, each) for each in found})
+
+
+def _users(response: Any) -> list[Any]:
+    for each in response.results:
+        succeeded(f"user {each.user}", each)
+    return list(response.results)

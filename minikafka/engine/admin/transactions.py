@@ -1,0 +1,196 @@
+"""The methods of `Admin` for transactions, and their results (KIP-664).
+
+      coordinator   list_transactions, describe_transactions   force_terminate_transaction
+      leader        describe_producers                         abort_transaction
+
+A transaction *hangs* if a leader has it open but no coordinator knows it, so that no marker will
+ever arrive. `abort_transaction` writes that marker. Any other transaction must be ended through its
+coordinator, or its producer could still commit the records in the other partitions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any, NamedTuple
+
+from minikafka.engine.admin import answers
+from minikafka.engine.admin.arguments import strings
+from minikafka.engine.admin.calls import Calls
+from minikafka.engine.admin.machine import ANY_BROKER, TransactionalId
+from minikafka.engine.client.arguments import (
+    INT32_MAX,
+    INT64_MAX,
+    Partition,
+    TopicPartition,
+    several,
+    whole_number,
+)
+from minikafka.engine.client.waiting import waits
+from minikafka.wire import messages
+from minikafka.wire.errors import ErrorCode, KafkaError
+
+
+class TransactionListing(NamedTuple):
+    transactional_id: str
+    state: str
+    producer_id: int
+
+
+class TransactionDescription(NamedTuple):
+    """`start_time_ms` is None until the producer has begun a transaction."""
+
+    transactional_id: str
+    state: str
+    producer_id: int
+    producer_epoch: int
+    timeout_ms: int
+    start_time_ms: int | None
+    partitions: tuple[TopicPartition, ...]
+
+
+class ProducerState(NamedTuple):
+    """A producer as a leader knows it. `start_offset` is that of its open transaction, or None."""
+
+    producer_id: int
+    producer_epoch: int
+    last_sequence: int
+    last_timestamp_ms: int
+    coordinator_epoch: int
+    start_offset: int | None
+
+
+class TransactionCalls(Calls):
+    """See the module docstring."""
+
+    @waits
+    async def list_transactions(
+        self,
+        *,
+        states: Iterable[str] = (),
+        producer_ids: Iterable[int] = (),
+        older_than_ms: int | None = None,
+        pattern: str | None = None,
+    ) -> dict[str, TransactionListing]:
+        """List the transactional ids that pass all the given filters.
+
+        A state is a name such as "Ongoing". `pattern` is a regular expression for the whole id.
+        """
+        body = messages.list_transactions.ListTransactionsRequest(
+            strings("states", "a state", states),
+            [_producer_id(each) for each in several("producer_ids", producer_ids, int)],
+        )
+        if older_than_ms is not None:
+            body.duration_filter = whole_number("older_than_ms", older_than_ms, INT64_MAX)
+        if pattern is not None:
+            (body.transactional_id_pattern,) = strings("pattern", "pattern", [pattern])
+        describe = messages.describe_cluster.DescribeClusterRequest()
+        brokers = (await self._call(ANY_BROKER, describe, answers.cluster)).brokers
+        found = await self._call_all((id, body, _listed, ()) for id in brokers)
+        return {each.transactional_id: each for listed in found for each in listed}
+
+    @waits
+    async def describe_transactions(
+        self, transactional_ids: Iterable[str]
+    ) -> dict[str, TransactionDescription]:
+        """Return the state of each transactional id, and the partitions in its transaction."""
+        request = messages.describe_transactions.DescribeTransactionsRequest
+        ids = strings("transactional_ids", "a transactional id", transactional_ids)
+        found = await self._call_all(
+            (TransactionalId(id), request([id]), _described, ()) for id in ids
+        )
+        return dict(zip(ids, found, strict=True))
+
+    @waits
+    async def force_terminate_transaction(self, transactional_id: str) -> None:
+        """Fence the producer of this id, and abort its transaction unless that is decided."""
+        (id,) = strings("transactional_id", "transactional_id", [transactional_id])
+        # Like any new producer. The timeout is never used, and no broker's limit is below 1 ms.
+        body = messages.init_producer_id.InitProducerIdRequest(id, transaction_timeout_ms=1)
+        await self._call(TransactionalId(id), body, lambda response: _check(id, response))
+
+    @waits
+    async def describe_producers(
+        self, partitions: Iterable[Partition]
+    ) -> dict[TopicPartition, list[ProducerState]]:
+        """Return the idempotent and transactional producers that each leader remembers."""
+        api, wanted, calls = messages.describe_producers, TopicPartition.several(partitions), []
+        for tp in wanted:
+            body = api.DescribeProducersRequest([api.TopicRequest(tp.topic, [tp.partition])])
+            calls.append((tp, body, partial(_producers, tp), [tp.topic]))
+        return dict(zip(wanted, await self._call_all(calls), strict=True))
+
+    @waits
+    async def abort_transaction(
+        self, partition: Partition, producer_id: int, producer_epoch: int, coordinator_epoch: int
+    ) -> None:
+        """Abort a hanging transaction in one partition. `describe_producers` has the arguments.
+
+        This bypasses the coordinator. For other transactions, use `force_terminate_transaction`.
+        """
+        api, tp = messages.write_txn_markers, TopicPartition.of(partition)
+        marker = api.WritableTxnMarker(
+            producer_id=_producer_id(producer_id),
+            producer_epoch=whole_number("producer_epoch", producer_epoch, (1 << 15) - 1),
+            transaction_result=False,
+            topics=[api.WritableTxnMarkerTopic(tp.topic, [tp.partition])],
+            coordinator_epoch=whole_number("coordinator_epoch", coordinator_epoch, INT32_MAX, -1),
+        )
+        body = api.WriteTxnMarkersRequest([marker])
+        await self._call(tp, body, partial(_aborted, tp), [tp.topic])
+
+
+def _producer_id(given: object) -> int:
+    return whole_number("a producer id", given, INT64_MAX)
+
+
+def _check(subject: object, result: Any) -> None:
+    if result.error_code != ErrorCode.NONE:
+        code = ErrorCode.of(result.error_code)
+        raise KafkaError(code, f"{subject}: {code.description}")
+
+
+def _listed(response: Any) -> list[TransactionListing]:
+    _check("cannot list transactions", response)
+    if unknown := response.unknown_state_filters:
+        why = f"there is no state {unknown[0]!r}; states have names such as 'Ongoing'"
+        raise KafkaError(ErrorCode.INVALID_REQUEST, why)
+    return [
+        TransactionListing(each.transactional_id, each.transaction_state, each.producer_id)
+        for each in response.transaction_states
+    ]
+
+
+def _described(response: Any) -> TransactionDescription:
+    (found,) = response.transaction_states
+    _check(found.transactional_id, found)
+    partitions = (TopicPartition(each.topic, n) for each in found.topics for n in each.partitions)
+    return TransactionDescription(
+        found.transactional_id,
+        found.transaction_state,
+        found.producer_id,
+        found.producer_epoch,
+        found.transaction_timeout_ms,
+        None if found.transaction_start_time_ms < 0 else found.transaction_start_time_ms,
+        tuple(sorted(partitions)),
+    )
+
+
+def _producers(tp: TopicPartition, response: Any) -> list[ProducerState]:
+    (found,) = response.topics[0].partitions
+    _check(tp, found)
+    return [
+        ProducerState(
+            each.producer_id,
+            each.producer_epoch,
+            each.last_sequence,
+            each.last_timestamp,
+            each.coordinator_epoch,
+            None if each.current_txn_start_offset < 0 else each.current_txn_start_offset,
+        )
+        for each in found.active_producers
+    ]
+
+
+def _aborted(tp: TopicPartition, response: Any) -> None:
+    _check(tp, response.markers[0].topics[0].partitions[0])

@@ -1,0 +1,42 @@
+"""EndTxn: commit or abort a transaction.
+
+Versions: 0 to 5. KIPs: KIP-98, KIP-588 (PRODUCER_FENCED, from 2), KIP-890 (a new epoch, from 5).
+
+The response is sent when the decision is committed. The markers follow, so consumers may see the
+records a little later.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from minikafka.engine.transaction.coordinator import error_for
+from minikafka.node import Request
+from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
+
+if TYPE_CHECKING:
+    from minikafka.engine.broker.broker import Broker
+
+FENCED_VERSION = 2
+NEW_EPOCH_VERSION = 5
+
+
+def handle(broker: Broker, now: int, request: Request) -> EndTxnResponse | None:
+    body: EndTxnRequest = request.body
+    if not body.transactional_id:
+        return EndTxnResponse(error_code=ErrorCode.INVALID_REQUEST)
+    producer = body.transactional_id, body.producer_id, body.producer_epoch
+    event = "commit" if body.committed else "abort"
+    version = 2 if request.version >= NEW_EPOCH_VERSION else 0
+
+    def reply(now: int, result: Any) -> None:
+        response = EndTxnResponse(error_code=error_for(result, request.version >= FENCED_VERSION))
+        if not response.error_code:
+            response.producer_id, response.producer_epoch = result
+        broker.respond(now, request, response)
+
+    broker.transactions.execute(
+        now, body.transactional_id, lambda shard: shard.end(*producer, event, version, now), reply
+    )
+    return None

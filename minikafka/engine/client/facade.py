@@ -1,0 +1,234 @@
+"""The public side of every client: a blocking API over a state machine, real or simulated.
+
+On real sockets, a client also issues warnings through Python's `logging`:
+
+    producer: cannot reach 127.0.0.1:9092 (Connection refused); trying again
+    producer: 127.0.0.1:9092 is responding again after 4.2 s
+
+The logger is `minikafka.client`. If the program has not configured `logging`, these lines go to
+standard error. To send them elsewhere, add a handler:
+
+    logging.getLogger("minikafka.client").addHandler(handler)    # record.getMessage() is the line
+
+Mistakes in the program, such as an exception in a delivery callback, are also logged in the
+simulator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
+
+from minikafka.engine.client.arguments import milliseconds
+from minikafka.engine.client.node import ClientNode, Pending
+from minikafka.engine.client.waiting import waits
+from minikafka.engine.config import ConfigError
+from minikafka.node import WorldStopped
+
+if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
+    from minikafka.node import Host, World
+    from minikafka.ruleset import Rules
+
+FORGOTTEN_TIMEOUT_MS = 10_000
+
+T = TypeVar("T")
+
+
+class Facade:
+    """The base class of `Producer`, `Consumer` and `Admin`. It wraps a node running in a world.
+
+    The default world has real sockets, and a thread for each client.
+    """
+
+    _is_real = False  # whether the client has started on real sockets
+    _app: Any = None  # the App of the program that owns this client and awaits its calls
+
+    def __new__(cls, *arguments: object, **configs: object) -> Self:
+        """Explain what is wrong with `Consumer("my-topic", bootstrap_servers=…)`.
+
+        Other clients take topics as the first argument. Python's own error would only mention
+        multiple values.
+        """
+        if arguments and "bootstrap_servers" in configs:
+            raise TypeError(
+                f"the first argument of {cls.__name__} is bootstrap_servers, not {arguments[0]!r}; "
+                "to read a topic, call consumer.subscribe('my-topic') with a group_id, or "
+                "consumer.assign([('my-topic', 0)])"
+            )
+        recording = getattr(configs.get("world"), "recording", None)  # simulators only
+        client: Self = recording.new_client(cls) if recording else super().__new__(cls)
+        return client
+
+    def __init__(self, node: ClientNode, world: World | None) -> None:
+        if world is not None and not hasattr(world, "host"):
+            raise TypeError(f"world must be a Simulator or Sockets, not {world!r}")
+        self.name = node.name
+        self._trouble = node.trouble
+        self._closed = False
+        self._is_a_copy = False
+        is_real = not getattr(world, "is_virtual", False)
+        if is_real:
+            self._trouble.warn = partial(warn, node.name)
+        self._host: Host = (world or _sockets()).host(node)
+        if is_real:
+            from minikafka.engine.runtime.ending import watch
+
+            watch(self)
+            self._is_real = True
+
+    def __del__(self) -> None:
+        """Close a client that the program has dropped without closing it.
+
+        Otherwise its thread would keep running, and a consumer would stay in its group. Python may
+        call this in any thread, even in the middle of a turn, so a new thread closes the client.
+        """
+        if self._is_real and not self._closed:
+            from minikafka.engine.runtime.ending import in_a_thread
+
+            in_a_thread(self._end_forgotten, f"end of {self.name}")
+
+    def _end_forgotten(self) -> None:
+        if warning := self.end(FORGOTTEN_TIMEOUT_MS):
+            warn(self.name, warning)
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self.name}{', closed' if self._closed else ''})"
+
+    def _require_open(self) -> None:
+        if self._is_a_copy:
+            raise WorldStopped(f"{self.name} belongs to the parent process: create a new client")
+        if self._closed:
+            raise WorldStopped(f"{self.name} is closed")
+
+    @waits
+    async def close(self) -> None:
+        """Close the connections. Safe to call more than once."""
+        self._closed = True
+        self._host.close()
+
+    def begin_end(self) -> None:
+        """Called at exit. Only a producer has anything left to send."""
+
+    def end(self, timeout_ms: float) -> str | None:
+        """Close the client at exit. Returns a warning for the user, if there is one."""
+        with suppress(WorldStopped):
+            self.close()
+        return None
+
+    def leave_to_parent(self) -> None:
+        """Disable this copy of the client in a forked child process."""
+        self._is_a_copy = True
+        self._disconnect()
+
+    def _disconnect(self) -> None:
+        self._closed = True
+        self._host = _NoHost(self._refuse)
+
+    def _refuse(self, *arguments: object) -> NoReturn:
+        self._require_open()
+        raise AssertionError("only a closed client has no host")
+
+    def _entered(self) -> AbstractContextManager[int]:
+        """`Host.entered`. Raises WorldStopped if the client is closed."""
+        self._require_open()
+        self._trouble.calls += 1
+        return self._host.entered()
+
+    def _quietly(self) -> AbstractContextManager[int]:
+        """Like `_entered`, but without a turn, for calls that give the node no new work."""
+        self._require_open()
+        return self._host.entered(turn=False)
+
+    async def _wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        """Wait until `done()` is true. Returns False on a timeout.
+
+        Raises AuthenticationError if a login fails meanwhile, unless the client is closing.
+        """
+        trouble, earlier = self._trouble, self._trouble.refusal
+        refusal = None
+
+        def is_over() -> bool:
+            nonlocal refusal
+            if done():
+                return True
+            if trouble.refusal is not earlier and not self._closed:
+                refusal = trouble.refusal
+            return refusal is not None
+
+        trouble.waiting.add(is_over)
+        try:
+            limit_ms = None if timeout_ms is None else milliseconds(timeout_ms)
+            is_done = await self._block(is_over, limit_ms)
+        finally:
+            trouble.waiting.discard(is_over)
+        if refusal is not None:
+            raise refusal
+        return is_done
+
+    async def _block(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        return self._host.wait(done, timeout_ms)
+
+    async def _ask(self, pending: Pending[T]) -> T:
+        """Wait for a result, or raise its KafkaError. The state machine enforces the deadline."""
+        await self._wait(lambda: pending.done, None)
+        return pending.result()
+
+    async def _outcome(self, result: T) -> T:
+        """The result of a public method or a listener. In a program, it may have to be awaited."""
+        if self._app is not None and isinstance(result, Awaitable):
+            return await result  # type: ignore[no-any-return]
+        return result
+
+
+class _NoHost:
+    """Replaces a client's host after a fork, because the real host may stay locked forever."""
+
+    def __init__(self, refuse: Callable[..., NoReturn]) -> None:
+        self.entered = self.lock = self.turn = self.wait = self.monotonic_us = refuse
+
+    def unlock(self) -> None:
+        pass
+
+    def calling(self) -> bool:
+        return False
+
+    def close(self) -> None:
+        pass
+
+
+def warn(name: str, text: str, error: BaseException | None = None) -> None:
+    """Log a warning, with the traceback of `error`. A log handler must not stop the client."""
+    import logging  # slow to import, and rarely needed
+
+    with suppress(Exception):
+        logging.getLogger("minikafka.client").warning("%s: %s", name, text, exc_info=error)
+
+
+def given_configs(servers: object, configs: Mapping[str, object]) -> dict[str, Any]:
+    """Collect a client's configs from `Client("host:9092", linger_ms=5)` or from one dict."""
+    if isinstance(servers, Mapping):
+        return {**servers, **configs}
+    is_list = isinstance(servers, list | tuple) and all(isinstance(each, str) for each in servers)
+    if not isinstance(servers, str) and not is_list:
+        # A container may hold configs, and so a password.
+        shown = f"a {type(servers).__name__}" if isinstance(servers, Iterable) else repr(servers)
+        raise ConfigError(
+            f"bootstrap.servers must be a string such as 'localhost:9092', not {shown}"
+        )
+    return {"bootstrap.servers": servers, **configs}
+
+
+def given_rules(rules: Rules, world: World | None) -> Rules:
+    """A client without its own rules follows those of its simulator."""
+    return getattr(world, "rules", None) if rules is None else rules
+
+
+def _sockets() -> World:
+    # Imported here, since a simulated client needs neither sockets nor threads.
+    from minikafka.engine.runtime.tcp import Sockets
+
+    return Sockets()

@@ -1,0 +1,194 @@
+"""The state machine of every client: it finds the cluster and sends requests to it.
+
+A client knows a few addresses (`bootstrap.servers`) and has to discover the rest:
+
+      connect ──► ApiVersions                     which versions does this broker support?
+                  Metadata                        who leads which partition?
+                  Produce, Fetch, ListOffsets, …  to the leader
+
+`ClientNode` is the base class of all clients. A subclass does its work in `work(now)`, which runs
+in every turn. For each request it calls `ready(now, broker)` to get a connection. The call returns
+None during connection setup, during a backoff, or if the broker is not known yet. In that case
+`work` tries again in a later turn (connections.py), so no requests need rerouting when the leader
+changes. Kafka's `NetworkClient` works like this too.
+
+To schedule work, `work` calls `wake_at(time)`. The next poll runs at the earliest such time.
+
+**A leader that hangs or is cut off.** The client is not notified, and its request would time out
+only after request.timeout.ms. The cluster notices sooner:
+
+      0 s    Produce ──► broker 1     it has just stopped
+      4 s    broker 1 is silent, so keep asking other brokers for metadata        connections.py
+      9 s    the controller fences it, and broker 2 becomes leader
+      10 s   the metadata no longer lists broker 1: retry its requests ──► broker 2
+
+The Java client waits for up to 30 s, and librdkafka for up to 60 s.
+
+Not done: the leader hints in Fetch responses (KIP-951). The client learns the new leader from the
+next Metadata response, one round trip later.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Generic, TypeVar
+
+from minikafka.engine.client.config import REBOOTSTRAP, ClientConfig
+from minikafka.engine.client.connections import Connection, Connections
+from minikafka.engine.client.metadata import Backoff, Metadata
+from minikafka.engine.client.trouble import Trouble
+from minikafka.node import Node
+from minikafka.ruleset import Rules
+from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
+
+T = TypeVar("T")
+
+
+class Pending(Generic[T]):
+    """The future result of an operation. The facade waits until it is `done`."""
+
+    __slots__ = ("_value", "done", "error")
+
+    def __init__(self) -> None:
+        self.done = False
+        self.error: KafkaError | None = None
+
+    def succeed(self, value: T) -> None:
+        self._value = value
+        self.done = True
+
+    def fail(self, error: KafkaError) -> None:
+        self.error = error
+        self.done = True
+
+    def result(self) -> T:
+        """Return the result, or raise its KafkaError. Call this only when `done`."""
+        if self.error is not None:
+            raise self.error
+        return self._value
+
+
+class ClientNode(Node):
+    """The state machine of every client. Subclasses override `work`."""
+
+    def __init__(self, config: ClientConfig, rules: Rules = None) -> None:
+        super().__init__(config.client_id, rules)
+        self.backoff = Backoff(config.retry_backoff_ms, config.retry_backoff_max_ms)
+        may_rebootstrap = config.metadata_recovery_strategy == REBOOTSTRAP
+        self.metadata = Metadata(
+            config.bootstrap_servers,
+            config.metadata_max_age_ms,
+            self.backoff,
+            config.metadata_recovery_rebootstrap_trigger_ms if may_rebootstrap else None,
+        )
+        self.allow_auto_topic_creation = True
+        self.trouble = Trouble(self)
+        self.connections = connections = Connections(
+            self,
+            config.request_timeout_ms,
+            Backoff(config.reconnect_backoff_ms, config.reconnect_backoff_max_ms),
+            Backoff(
+                config.socket_connection_setup_timeout_ms,
+                config.socket_connection_setup_timeout_max_ms,
+            ),
+            self.metadata.request_update,
+            self.trouble,
+            config,
+        )
+        connections.client_id = config.client_id
+        # Bind these directly: a forwarding method would cost 0.1 µs per call.
+        self.send = connections.send
+        self.receive = connections.receive  # type: ignore[method-assign]
+        self.wake_at = connections.wake_at
+        self.connecting_to = connections.connecting
+
+    def work(self, now: int) -> None:
+        """Send whatever can be sent, and call `wake_at` for work that has to wait."""
+        raise NotImplementedError
+
+    def has_work(self) -> bool:
+        """Whether the client has unfinished work, even if no call is waiting."""
+        return False
+
+    def topics_to_ask(self, now: int) -> list[str] | None:
+        """The topics for the next Metadata request, or None for all topics."""
+        return list(self.metadata.wanted)
+
+    # --- the node interface --------------------------------------------------------
+    def poll(self, now: int) -> int:
+        connections = self.connections
+        connections.poll(now)
+        if connections.silent:
+            self._check_for_failover(now)
+        self.work(now)
+        due = self.metadata.due_at()
+        if due <= now:
+            self._maybe_ask_metadata(now)
+        elif due < connections.wake:
+            connections.wake = due
+        return connections.wake
+
+    def _check_for_failover(self, now: int) -> None:
+        """Check whether other brokers have taken over from the silent ones."""
+        if self.metadata.in_flight_on in self.connections.silent:
+            self.metadata.failed(now, self.random)
+        self.metadata.doubt()
+        self._close_departed(now)
+
+    def _close_departed(self, now: int) -> None:
+        """Stop waiting for brokers that have left the cluster."""
+        if self.metadata.departed:
+            for connection in list(self.connections.by_address.values()):
+                if connection.address in self.metadata.departed and (
+                    connection.is_silent(now) or connection.waits_long(now)
+                ):
+                    self.trouble.left(connection.address)
+                    self.connections.give_up(now, connection, "it has left the cluster")
+
+    # --- sending ---------------------------------------------------------------------
+    def ready(self, now: int, broker: int, lane: str = "") -> Connection | None:
+        """Return the connection to a broker if it is ready. Otherwise start connecting."""
+        address = self.metadata.brokers.get(broker)
+        if address is None:
+            self.metadata.request_update()
+            return None
+        return self.connections.ready(now, address, lane)
+
+    def is_connecting(self, broker: int, lane: str = "") -> bool:
+        """Whether a connection to this broker is open or being established."""
+        address = self.metadata.brokers.get(broker)
+        connection = self.connections.by_address.get((address or "", lane))
+        return connection is not None and connection.channel is not None
+
+    def any_ready(self, now: int) -> Connection | None:
+        """A connection to the least busy broker, for requests that any broker can handle."""
+        metadata, connections = self.metadata, self.connections
+        if connections.cannot_reach(now, list(metadata.brokers.values())):
+            metadata.maybe_rebootstrap()
+        return connections.any_ready(now, list(metadata.brokers.values()))
+
+    # --- metadata ------------------------------------------------------------------------
+    def _maybe_ask_metadata(self, now: int) -> None:
+        self.metadata.maybe_give_up(now)
+        connection = self.any_ready(now)
+        if connection is None:
+            return
+        names = self.topics_to_ask(now)
+        topics = None if names is None else [MetadataRequestTopic(name=name) for name in names]
+        body = MetadataRequest(
+            topics=topics,
+            allow_auto_topic_creation=self.allow_auto_topic_creation,
+        )
+        self.metadata.asked(connection)
+        self.send(now, connection, body, self._learn_metadata)
+
+    def _learn_metadata(self, now: int, answer: Any) -> None:
+        if isinstance(answer, KafkaError):
+            self.metadata.failed(now, self.random)
+        elif answer.error_code == ErrorCode.REBOOTSTRAP_REQUIRED:
+            self.metadata.failed(now, self.random)
+            self.metadata.maybe_rebootstrap()
+        else:
+            self.metadata.update(now, answer, self.random)
+            self._close_departed(now)
+            self.trouble.waits_for(now, self.metadata.absent())

@@ -1,0 +1,110 @@
+"""A client's warnings about brokers and topics, and the context that it adds to errors.
+
+    cannot reach 127.0.0.1:9092 (Connection refused); trying again
+    127.0.0.1:9092 is responding again after 4.2 s
+    no response from 127.0.0.1:9092 yet; still waiting
+    127.0.0.1:9092 has left the cluster; continuing with the others
+    topic orders does not exist; waiting for it
+
+Each warning appears once rather than on every retry, and only if it affects the program: a call is
+waiting or has been made since the problem began, or records are awaiting delivery. An idle client
+therefore logs nothing when its broker stops. A closed connection is not a problem if reconnecting
+works, since brokers close idle connections. Simulated clients issue no warnings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from minikafka.node import MS
+
+if TYPE_CHECKING:
+    from minikafka.engine.client.node import ClientNode
+    from minikafka.wire.errors import AuthenticationError
+
+PROPAGATION_US = 1_000 * MS
+"""How long a new topic may take to reach all brokers. There is no warning before that."""
+
+
+class _Issue:
+    """One problem."""
+
+    __slots__ = ("calls", "since", "was_issued", "why")
+
+    def __init__(self, since: int, calls: int) -> None:
+        self.since = since
+        self.calls = calls  # `Trouble.calls` at that time
+        self.was_issued = False
+        self.why = ""
+
+
+class Trouble:
+    """The current problems. Its `str()` is appended to errors that they may have caused."""
+
+    __slots__ = ("_absent", "_node", "calls", "refusal", "unreachable", "waiting", "warn")
+
+    def __init__(self, node: ClientNode) -> None:
+        self.warn: Callable[[str], None] | None = None
+        """Called with each warning after the node's turn. Set by the facade."""
+        self.calls = 0
+        """The number of calls that the program has made."""
+        self.waiting: set[object] = set()
+        """One object per blocked call."""
+        self.refusal: AuthenticationError | None = None
+        """Why the last login has failed, if no connection is open. Waiting calls raise it."""
+        self._node = node
+        self.unreachable: dict[str, _Issue] = {}
+        """Unresponsive brokers, by address."""
+        self._absent: dict[str, _Issue] = {}  # missing topics and partitions, by description
+
+    def __str__(self) -> str:
+        if self.warn is None:
+            return ""
+        # `list` copies in one step, since the caller may not hold the lock.
+        reasons = dict.fromkeys(self._node.connecting_to(), "no response yet")
+        reasons |= {address: issue.why for address, issue in list(self.unreachable.items())}
+        return "".join(f"; {address}: {why}" for address, why in reasons.items())
+
+    def cannot_reach(self, now: int, address: str, reason: str, is_quiet: bool = False) -> None:
+        issue = self.unreachable.setdefault(address, _Issue(now, self.calls))
+        issue.why = reason.removeprefix(f"cannot connect to {address}: ")
+        if not is_quiet and (self.refusal is None or self._node.has_work()):
+            self._maybe_warn(issue, f"cannot reach {address} ({issue.why}); trying again")
+
+    def waits(self, now: int, since: int, address: str) -> None:
+        """Record that a response is overdue."""
+        issue = self.unreachable.setdefault(address, _Issue(since, self.calls))
+        issue.why = issue.why or "no response yet"
+        self._maybe_warn(issue, f"no response from {address} yet; still waiting")
+
+    def left(self, address: str) -> None:
+        """Record that this broker has left the cluster."""
+        issue = self.unreachable.pop(address, None)
+        if issue is not None and issue.was_issued:
+            self.report(f"{address} has left the cluster; continuing with the others")
+
+    def reached(self, now: int, address: str) -> None:
+        issue = self.unreachable.pop(address, None)
+        if issue is not None and issue.was_issued:
+            self.report(f"{address} is responding again after {(now - issue.since) / 1e6:.1f} s")
+
+    def waits_for(self, now: int, absent: Iterable[str]) -> None:
+        """Update the list of missing topics and partitions that the client is waiting for."""
+        before = self._absent
+        self._absent = {what: before.get(what) or _Issue(now, self.calls) for what in absent}
+        for what, issue in self._absent.items():
+            if now - issue.since >= PROPAGATION_US:
+                self._maybe_warn(issue, f"{what}; waiting for it")
+
+    def _maybe_warn(self, issue: _Issue, text: str) -> None:
+        matters = self.waiting or self.calls != issue.calls or self._node.has_work()
+        if matters and not issue.was_issued:
+            issue.was_issued = True
+            self.report(text)
+
+    def report(self, text: str) -> None:
+        """Issue this warning after the node's turn."""
+        if self.warn is not None:
+            self._node.calls.append(partial(self.warn, text))

@@ -1,0 +1,114 @@
+"""Runs a program (program.py) on real sockets, as an asyncio task.
+
+Each client has its own thread, as a blocking client does. While the program waits for a client,
+that thread wakes the event loop after each turn. The program may also await anything else that
+asyncio can run, but then it no longer runs in the simulator.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import partial
+from random import Random
+from typing import Any, TypeVar
+
+from minikafka.engine.program import App, Program, Servers, name_of
+from minikafka.engine.runtime.tcp import PROGRAM_THREAD, Driver, Sockets
+
+T = TypeVar("T")
+
+SHARE_S = 0.005
+"""How long a program may make calls that need no waiting, before other tasks get a turn."""
+
+
+def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
+    """Run a program until it ends, and return its result or raise its exception.
+
+    Ctrl-C cancels the program, closes its clients, and raises KeyboardInterrupt. The default `name`
+    is the function's name with a random suffix. For a secured cluster, pass a dict with
+    `bootstrap.servers` and the configs that all the program's clients share.
+    """
+    if asyncio._get_running_loop() is not None:
+        raise RuntimeError("an event loop is running here: write `await mk.run_async(…)` instead")
+    return asyncio.run(run_async(program, bootstrap_servers, name=name))
+
+
+async def run_async(
+    program: Program[T], bootstrap_servers: Servers, *, name: str | None = None
+) -> T:
+    """Like `run`, but in the running event loop. Cancelling it closes the program's clients."""
+    random = Random()
+    default = f"{name_of(program)}-{random.getrandbits(32):08x}"
+    app = App(_Runner(), bootstrap_servers, name or default, random)
+    token = PROGRAM_THREAD.set(threading.get_ident())
+    try:
+        return await app.run(program)
+    finally:
+        with suppress(ValueError):  # the task was dropped, and is closed in another context
+            PROGRAM_THREAD.reset(token)
+
+
+class _Waiter:
+    """A future that a client's thread can complete."""
+
+    def __init__(self) -> None:
+        self.future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def release(self) -> None:
+        if not self.future.done():
+            with suppress(RuntimeError):  # the event loop is closed
+                self.future.get_loop().call_soon_threadsafe(self.complete)
+
+    def complete(self) -> None:
+        if not self.future.done():
+            self.future.set_result(None)
+
+
+class _Runner(Sockets):
+    """Implements `Runner`."""
+
+    _shared_at = 0.0
+
+    def now_ms(self) -> float:
+        return time.time() * 1_000
+
+    async def wait(
+        self, host: Driver | None, done: Callable[[], bool], timeout_ms: float | None
+    ) -> bool:
+        # Before Python 3.11.3, `asyncio.timeout` cancels a cancelled task again. A program could
+        # then not wait for anything while it stops, such as its last commit.
+        waiter, is_expired = _Waiter(), False
+
+        def expire() -> None:
+            nonlocal is_expired
+            is_expired = True
+            waiter.complete()
+
+        loop = asyncio.get_running_loop()
+        timer = None if timeout_ms is None else loop.call_later(timeout_ms / 1_000, expire)
+        try:
+            while host is None or not host.check(done, waiter):
+                if is_expired:
+                    return False
+                await waiter.future
+                waiter = _Waiter()
+            return True
+        finally:
+            if timer is not None:
+                timer.cancel()
+
+    async def blocking(self, work: Callable[[], T]) -> T:
+        return await asyncio.to_thread(work)
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
+        task = asyncio.create_task(coroutine)
+        return partial(task.get_loop().call_soon, task.cancel)  # after the task's first step
+
+    async def share(self) -> None:
+        if time.monotonic() - self._shared_at > SHARE_S:
+            await asyncio.sleep(0)
+            self._shared_at = time.monotonic()

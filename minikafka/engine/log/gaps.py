@@ -1,0 +1,126 @@
+"""Tells the gaps that compaction leaves between segments from segments that are lost.
+
+      00…00.log  ██ █ ·    00…12.log  ██████    (00…24.log is gone)    00…36.log  ████
+                      └ gap 10..11: listed            └ gap 24..35: not listed, so it is missing
+
+Each segment ends where the next one begins, unless compaction has removed its last records. Such a
+gap is written to `segment-gap-checkpoint` before it exists. Every other gap means that a segment
+was removed or cut. A lost first segment leaves no gap, but `leader-epoch-checkpoint` still begins
+at its offset, because retention moves that start before it deletes a file.
+
+A compacted log without the file may have any gaps, and they are listed when it opens.
+replica/manager.py decides what happens to a log with missing records.
+
+Differs: Kafka accepts every gap, and has no such file. If Apache Kafka compacts a log that
+minikafka opens again later, its new gaps are reported as missing records, once.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from minikafka.engine.log.checkpoint import SEGMENT_GAPS, read_gaps, write_lines
+from minikafka.engine.log.names import LOG_SUFFIX, STRAY_SUFFIX, aside, file_name
+from minikafka.record.errors import CorruptBatch
+
+if TYPE_CHECKING:
+    from minikafka.engine.log.log import Log
+    from minikafka.engine.log.segment import Segment
+
+
+def load_gaps(log: Log) -> None:
+    log.gaps = read_gaps(log.files, f"{log.directory}/{SEGMENT_GAPS}", log.emit)
+
+
+def note_gap(log: Log, start: int, end: int) -> None:
+    """Call this before a segment that ends at `start` may be followed by one at `end`."""
+    known = log.gaps or {}
+    if end > known.get(start, start):
+        _save(log, known | {start: end})
+    elif log.gaps is None:
+        _save(log, {})
+
+
+def find_missing(log: Log, now_ms: int) -> None:
+    """Set `log.missing` for a log that has just been loaded, and report it.
+
+    An empty segment stands in for lost first segments. So the log keeps its start offset, and no
+    follower concludes that those records have expired.
+    """
+    is_unknown = log.gaps is None and (log.config.compact or log.cleaned_to is not None)
+    first_offsets = [offset for _, offset in log.epochs.entries[:1]]
+    start = max(log.log_start_offset, min([*first_offsets, log.base_offsets[0]]))
+    if start < log.base_offsets[0]:
+        _save(log, _gaps(log) if is_unknown else log.gaps or {})
+        log.segments.insert(0, log.open_segment(start, now_ms))
+        log.base_offsets.insert(0, start)
+        is_unknown = False
+    gaps = _gaps(log)
+    known = gaps if is_unknown else log.gaps or {}
+    log.missing = [
+        range(start, end)
+        for start, end in gaps.items()
+        if end > max(known.get(start, 0), log.log_start_offset)
+    ]
+    listed = {start: end for start, end in gaps.items() if end <= known.get(start, 0)}
+    if listed != (log.gaps or {}) or (log.gaps is None and (log.missing or is_unknown)):
+        _save(log, listed)
+    for each in log.missing:
+        reason = "a segment file was removed or cut"
+        log.emit_event("records_missing", first=each[0], last=each[-1], reason=reason)
+
+
+def give_up_missing(log: Log) -> None:
+    """Go on without the missing records, because no other replica can have them."""
+    first = log.missing[0]
+    accept_gaps(log, log.missing)
+    if first.start <= log.log_start_offset:
+        log.advance_log_start_offset(first.stop, "records are missing")
+
+
+def accept_gaps(log: Log, gaps: list[range]) -> None:
+    """Let readers skip these missing records."""
+    _save(log, (log.gaps or {}) | {each.start: each.stop for each in gaps})
+    log.missing = [each for each in log.missing if each not in gaps]
+
+
+def last_good_offset(log: Log) -> int:
+    """Where to truncate a log with missing records. A segment that ends inside a batch goes too."""
+    segment = log.segments_from(log.complete_to)[0]
+    try:
+        return segment.load_tail()
+    except CorruptBatch:
+        return segment.base_offset
+
+
+def set_aside(log: Log, segments: list[Segment], now: int) -> None:
+    """Save the records of segments that the caller removes next. Empty files take their place."""
+    stray = aside(log.files, log.directory, now, STRAY_SUFFIX)
+    log.files.make_directory(stray)
+    for segment in reversed(segments):
+        segment.close()
+        name = file_name(segment.base_offset) + LOG_SUFFIX
+        log.files.rename(f"{log.directory}/{name}", f"{stray}/{name}")
+        log.files.open(f"{log.directory}/{name}").close()
+    reason = "the leader may lack some of these records; remove them if it has reported no loss"
+    log.emit_event("stray", directory=log.directory, renamed=stray, reason=reason)
+
+
+def _gaps(log: Log) -> dict[int, int]:
+    """From the end of each segment to the start of the next, where these differ."""
+    ends = zip(map(_end, log.segments[:-1]), log.base_offsets[1:], strict=True)
+    return {end: following for end, following in ends if end < following}
+
+
+def _end(segment: Segment) -> int:
+    try:
+        return segment.load_tail()
+    except CorruptBatch as error:
+        return segment.rebuild(str(error)).next_offset
+
+
+def _save(log: Log, gaps: dict[int, int]) -> None:
+    """An empty list needs no flush, because a log without the file reports fewer losses."""
+    lines = (f"{start} {end}" for start, end in gaps.items())
+    write_lines(log.files, f"{log.directory}/{SEGMENT_GAPS}", lines, flush=bool(gaps))
+    log.gaps = gaps

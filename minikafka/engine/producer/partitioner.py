@@ -1,0 +1,120 @@
+"""Chooses the partition for each record.
+
+      a partition was given  ──►  that one
+      Producer(partitioner=…) ─►  the function's result
+      the record has a key   ──►  toPositive(murmur2(key)) % partitions: a key keeps its
+                                  partition as long as the partition count is unchanged
+      neither                ──►  sticky: stay with one partition for batch.size bytes,
+                                  then pick another
+
+      records   a b c d e f g h i j k l           round robin     sticky
+      p0        a . . d . . g . . j . .           4 small         two full batches: ab cd
+      p1        . b . . e . . h . . k .           4 small         then ef gh
+      p2        . . c . . f . . i . . l           4 small         then ij kl
+
+Each partition gets two batches because a full batch is slightly smaller than batch.size.
+
+A naive producer spreads keyless records round robin. With many partitions, every batch is then sent
+nearly empty, so there are many requests with a few records each. Sticking to one partition until a
+batch is full gives the same spread over time, but with full batches (KIP-480). KIP-794 made this
+fair: the switch comes after batch.size *bytes*, not after each batch, so a slow broker, whose
+batches grow while they wait, no longer gets more of the records. With
+`partitioner.adaptive.partitioning.enable`, it gets fewer: a partition with fewer waiting batches is
+more likely to be chosen. With `partitioner.availability.timeout.ms`, a broker gets none once it has
+accepted no request for that long.
+
+**Custom partitioners.** A partitioner is a function that handles both keyed and keyless records:
+
+    def by_length(topic, key, value, partitions):
+        return len(value) % len(partitions)
+
+    Producer("localhost:9092", partitioner=by_length)
+
+`partitions` is the topic's metadata by partition number; for example, `partitions[2].leader` is a
+broker id. `send` calls the function once for each record without a partition, while it holds the
+producer's lock. The function must therefore be quick, and must not use a client. Its exceptions
+propagate from `send`. (Kafka names a class in `partitioner.class`, and passes it `cluster` instead
+of `partitions`.)
+
+The hash for keys is in rules/batching.py.
+
+Sources: `BuiltInPartitioner`, KIP-480, KIP-794.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from itertools import accumulate
+from types import MappingProxyType
+from typing import TYPE_CHECKING
+
+from minikafka.rules.batching import murmur2 as murmur2
+from minikafka.rules.batching import partition_of_key as partition_of_key
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from minikafka.engine.client.metadata import PartitionInfo, TopicInfo
+
+Partitioner = Callable[[str, "bytes | None", "bytes | None", "Mapping[int, PartitionInfo]"], int]
+"""Takes topic, key, value and the topic's partitions by number, and returns a partition."""
+
+NONE_DRAWN = -1
+
+
+def ask(partitioner: Partitioner, topic: TopicInfo, key: bytes | None, value: bytes | None) -> int:
+    """Call the application's partitioner. Raises ValueError if it returns an invalid partition."""
+    number = partitioner(topic.name, key, value, MappingProxyType(topic.partitions))
+    if type(number) is not int or number not in topic.partitions:
+        raise ValueError(
+            f"the partitioner returned {number!r}, but topic {topic.name} has only partitions 0 to "
+            f"{len(topic.partitions) - 1}"
+        )
+    return number
+
+
+class StickyPartition:
+    """The current partition for one topic's keyless records."""
+
+    __slots__ = ("_batch_size", "_bytes", "_random", "current")
+
+    def __init__(self, batch_size: int, random: Random) -> None:
+        self.current = NONE_DRAWN
+        self._bytes: float = 0  # appended to this partition, including batch headers
+        self._batch_size = max(batch_size, 1)
+        self._random = random
+
+    def draw(self, choices: Sequence[int], waiting: Sequence[int] | None = None) -> int:
+        """Pick a new partition at random from `choices`.
+
+        `waiting` holds each partition's backlog. If it is None, all are equally likely.
+        """
+        self._bytes = 0
+        self.current = _draw(choices, waiting, self._random.random)
+        return self.current
+
+    def has_enough(self) -> bool:
+        """Whether the current partition has received batch.size bytes.
+
+        The switch then waits until its open batch is sent or full, so that no small batch is left
+        behind.
+        """
+        return self._bytes >= self._batch_size
+
+    def count(self, size_bytes: float) -> None:
+        """Count appended bytes. Always switch partitions after 2 * batch.size bytes."""
+        self._bytes += size_bytes
+        if self._bytes >= 2 * self._batch_size:
+            self.current = NONE_DRAWN
+
+
+def _draw(
+    choices: Sequence[int], waiting: Sequence[int] | None, random: Callable[[], float]
+) -> int:
+    """Draw with weights of (longest queue + 1 - own queue): `waiting` 0 3 1 gives 4 1 3."""
+    if waiting is None or min(waiting) == max(waiting):
+        return choices[int(random() * len(choices))]
+    longest = max(waiting)
+    sums = list(accumulate(longest + 1 - length for length in waiting))
+    drawn = int(random() * sums[-1])
+    return next(choice for choice, upto in zip(choices, sums, strict=True) if drawn < upto)

@@ -1,0 +1,374 @@
+"""A program is an `async def` function that runs in the simulator and on sockets alike.
+
+      async def greet(app):
+          producer = app.producer()
+          await producer.send("greetings", b"hello")
+          await producer.flush()
+
+      sim.process(greet)                    # simulator/process.py
+      mk.run(greet, "127.0.0.1:9092")       # launch/running.py
+
+A blocking call runs the simulator inside itself, so two blocking loops cannot take turns. A program
+is suspended instead. Its clients are the usual ones, but every method that may wait returns an
+awaitable (client/waiting.py). They all wait for one thing: a condition of a node, or a timeout.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
+from contextlib import AsyncExitStack
+from functools import partial
+from math import inf
+from random import Random
+from typing import Any, NoReturn, Protocol, Self, TypeVar
+
+from minikafka.engine.admin import Admin
+from minikafka.engine.client.arguments import function, milliseconds
+from minikafka.engine.client.facade import Facade, given_configs, warn
+from minikafka.engine.client.waiting import Awaited, waits
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.consumer.records import ConsumerRecord
+from minikafka.engine.producer.producer import INTERRUPTED_CLOSE_MS, Producer
+from minikafka.node import World
+from minikafka.ruleset import RuleError
+
+T = TypeVar("T")
+C = TypeVar("C", bound="_Client")
+Program = Callable[["App"], Awaitable[T]]
+Servers = str | Sequence[str] | Mapping[str, Any]
+"""A cluster's addresses, or a dict with `bootstrap.servers` and configs such as a password."""
+
+UNCOMMITTED = "the program has ended without commit_transaction, so its transaction is aborted"
+
+
+class Runner(World, Protocol):
+    """Runs one program and its clients."""
+
+    def now_ms(self) -> float: ...
+
+    def wait(
+        self, host: Any, done: Callable[[], bool], timeout_ms: float | None
+    ) -> Awaitable[bool]:
+        """Like `Host.wait`. Without a host, only the timeout applies."""
+
+    def share(self) -> Awaitable[object]:
+        """Called before each call. It lets others run if the program has not waited for long."""
+
+    async def blocking(self, work: Callable[[], T]) -> T:
+        """Call a function that blocks."""
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
+        """Run a coroutine beside the program. Returns a function that cancels it."""
+
+
+class App:
+    """A program's argument. It provides everything that differs between simulator and sockets."""
+
+    def __init__(self, runner: Runner, servers: Servers, name: str, random: Random) -> None:
+        self.name = name
+        """The name of the process. It stays the same after a restart."""
+        self.random = random
+        """In the simulator, it depends on the seed, the name and the number of restarts."""
+        self._runner, self._servers = runner, servers
+        self._clients: list[_Client] = []
+        self._children: list[Child] = []
+        self._counts: dict[str, int] = {}
+        self._mistake: str | None = None  # about a call that was dropped without `await`
+
+    def producer(self, **configs: Any) -> AsyncProducer:
+        return self._client(AsyncProducer, "producer", configs)
+
+    def consumer(self, **configs: Any) -> AsyncConsumer:
+        return self._client(AsyncConsumer, "consumer", configs)
+
+    def admin(self, **configs: Any) -> AsyncAdmin:
+        return self._client(AsyncAdmin, "admin", configs)
+
+    def configure(self, configs: Mapping[str, Any]) -> None:
+        """Set defaults, such as a password, for the clients and children that are created later."""
+        merged = given_configs(self._servers, {}), as_override(configs)
+        self._servers = {k.replace("_", "."): v for each in merged for k, v in each.items()}
+
+    @property
+    def now_ms(self) -> float:
+        """The time, on the clock of record timestamps."""
+        return self._runner.now_ms()
+
+    @property
+    def alive(self) -> bool:
+        """False once the simulator has killed the process. Only other code can see that."""
+        return hasattr(self, "_runner")
+
+    def sleep(self, ms: float) -> Awaitable[None]:
+        """Wait for `ms` milliseconds. The clients keep working meanwhile."""
+
+        async def sleep() -> None:
+            await self._runner.wait(None, never, max(0, milliseconds(ms, "ms")))
+
+        return self.call(partial(sleep))
+
+    def blocking(self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
+        """Call a function that blocks, such as a query, and return its result.
+
+        On sockets it runs in a thread. In the simulator it takes no virtual time.
+        """
+        return self.call(partial(self._runner.blocking, partial(work, *arguments)))
+
+    async def until(self, condition: Callable[[], object], timeout_ms: float = inf) -> bool:
+        """Wait until `condition()` is true. Returns False after the timeout.
+
+        It checks after 1 ms, and then less and less often, but at least every 100 ms.
+        """
+        deadline, pause_ms = self.now_ms + timeout_ms, 1.0
+        while not condition():
+            if self.now_ms >= deadline:
+                return False
+            await self.sleep(max(1, min(pause_ms, deadline - self.now_ms)))
+            pause_ms = min(pause_ms * 1.5, 100)
+        return True
+
+    def spawn(self, program: Program[Any]) -> Child:
+        """Run another program in this process. It is cancelled when this one ends."""
+        name_of(program)
+        app = App(self._runner, self._servers, self.name, self.random)
+        app._counts = self._counts  # each client of the process gets its own name
+        self._children = [each for each in self._children if each.alive] + [Child(app, program)]
+        return self._children[-1]
+
+    async def _end_children(self) -> None:
+        for child in self._children:
+            child.cancel()
+        await self.until(lambda: not any(child.alive for child in self._children))
+
+    def _client(self, kind: Callable[..., C], word: str, configs: dict[str, Any]) -> C:
+        self._counts[word] = number = self._counts.get(word, 0) + 1
+        if "client.id" not in configs:
+            configs.setdefault("client_id", f"{self.name}-{word}-{number}")
+        # A client of another cluster does not get this one's password.
+        servers = configs.pop("bootstrap_servers", configs.pop("bootstrap.servers", self._servers))
+        client = kind(servers, world=self._runner, **as_override(configs))
+        client._app = self
+        self._clients = [each for each in self._clients if not each._closed] + [client]
+        return client
+
+    # --- for the clients and the runners ---
+    def call(self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
+        """Wrap a call of a waiting method, in order to notice a missing `await`."""
+        self._raise_mistake()
+        return _Call(self, start)
+
+    def _raise_mistake(self) -> None:
+        mistake, self._mistake = self._mistake, None
+        if mistake is not None:
+            raise RuntimeError(mistake)
+
+    async def run(self, program: Program[T]) -> T:
+        """Run the program, and then close its clients.
+
+        After an exception, a consumer neither commits nor calls a listener, because the program
+        may not have finished with its records.
+        """
+        try:
+            started = program(self)
+            if not isinstance(started, Awaitable):
+                raise TypeError(f"define the program {name_of(program)} with `async def`")
+            result = await started
+            self._raise_mistake()
+            await self._end_children()
+            for client in self._clients:  # the output goes first, then the commits
+                if isinstance(client, AsyncProducer) and not client._closed:
+                    client._node.failure = None  # the program may have handled it
+                    if client.config.transactional_id is None:
+                        await client.flush()
+                    elif client._transactional.may_abort:
+                        warn(client.name, UNCOMMITTED)
+            for client in sorted(self._clients, key=lambda each: not isinstance(each, Consumer)):
+                await client.close()
+            return result
+        except GeneratorExit:  # nobody runs this coroutine any more, so it cannot wait
+            raise
+        except BaseException:
+            self._mistake = None
+            async with AsyncExitStack() as stack:  # continues after an exception
+                for client in self._clients:
+                    stack.push_async_callback(client._close_after_error)
+                stack.push_async_callback(self._end_children)
+            raise
+
+    def abandon(self) -> None:
+        """Drop all references to the runner, because the program will never continue."""
+        for client in self._clients:
+            client._disconnect()
+        for child in self._children:
+            child._abandon()
+        del self._runner
+
+
+class Child:
+    """A program from `App.spawn`. Afterwards, its parent should check `result` or `error`."""
+
+    def __init__(self, app: App, program: Program[Any]) -> None:
+        self.alive = True
+        self.result: Any = None
+        self.error: Exception | None = None
+        self._app = app
+        self._cancel: Callable[[], object] | None = app._runner.spawn(self._run(program))
+
+    def cancel(self) -> None:
+        """Raise an exception where the child waits, so that its `finally` blocks run."""
+        cancel, self._cancel = self._cancel, None
+        if cancel is not None:
+            cancel()
+
+    async def _run(self, program: Program[Any]) -> None:
+        try:
+            self.result = await self._app.run(program)
+        except RuleError:
+            raise
+        except Exception as error:
+            self.error = error
+        finally:
+            self.alive, self._cancel = False, None
+
+    def _abandon(self) -> None:
+        self._cancel = None
+        self._app.abandon()
+
+
+def as_override(configs: Mapping[str, Any]) -> dict[str, Any]:
+    """Prepare configs to replace others. An inherited `sasl.username` would beat a JAAS config."""
+    has_jaas = configs.get("sasl.jaas.config") or configs.get("sasl_jaas_config")
+    return {**dict.fromkeys(("sasl_username", "sasl_password") if has_jaas else ()), **configs}
+
+
+def never() -> bool:
+    """The condition of a wait that only its timeout ends."""
+    return False
+
+
+def name_of(program: object) -> str:
+    """A program's default name. Raises TypeError if it is not a function."""
+    if isinstance(program, Coroutine):
+        program.close()  # or Python would add a warning to the error
+    if isinstance(program, Mapping):  # the error must not show a password
+        raise TypeError("program must be a function, not a dict: pass the configs after it")
+    function("program", program, "shout")
+    name: str = getattr(getattr(program, "func", program), "__name__", "")
+    return name if name.isidentifier() else "program"
+
+
+class _Call:
+    """The result of a waiting method. Any use other than `await` is an error that says so."""
+
+    __slots__ = ("_app", "_is_used", "_start")
+
+    def __init__(self, app: App, start: partial[Any]) -> None:
+        self._app, self._start, self._is_used = app, start, False
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self._is_used = True
+        yield from self._app._runner.share().__await__()
+        return (yield from self._start().__await__())
+
+    def __del__(self) -> None:
+        if not self._is_used:
+            self._app._mistake = self._app._mistake or repr(self)
+
+    def __repr__(self) -> str:
+        return f"{name_of(self._start).lstrip('_')}(…) was not awaited: write `await` before it"
+
+    def _refuse(self, *arguments: object) -> NoReturn:
+        self._is_used = True
+        raise TypeError(repr(self))
+
+    __bool__ = __iter__ = __len__ = __getitem__ = _refuse
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(f"{name}: {self!r}")
+
+
+class _Client(Awaited, Facade):
+    """What the clients of a program have in common."""
+
+    async def _block(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        if self._app is None:
+            return await super()._block(done, timeout_ms)
+        return bool(await self._app._runner.wait(self._host, done, timeout_ms))
+
+    async def _close_after_error(self) -> None:
+        await self.close()
+
+    def end(self, timeout_ms: float) -> str | None:
+        self._app = None  # Python is exiting without its program, so the client has to block
+        return super().end(timeout_ms)
+
+    def __enter__(self) -> NoReturn:
+        raise TypeError("in a program, write `async with`; its end also closes its clients")
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, kind: object, *exception: object) -> None:
+        await (self.close() if kind is None else self._close_after_error())
+
+
+class AsyncProducer(_Client, Producer):
+    """A program's `Producer`. Await `send`, `flush`, a future's `result`, and so on."""
+
+    @waits
+    async def send(self, *arguments: Any, **keywords: Any) -> Any:  # type: ignore[override]
+        """Add a record to a batch, and return a future for its outcome (`Producer.send`)."""
+        return await self._outcome(Producer.send(self, *arguments, **keywords))
+
+    @waits
+    async def flush(self, timeout_ms: float | None = None) -> None:
+        """Like `Producer.flush`, but raises the first error of a record since the last flush.
+
+        A program that commits after `flush` therefore never commits past a lost record.
+        """
+        await self._flush(timeout_ms)
+        error, self._node.failure = self._node.failure, None
+        if self.config.transactional_id is not None:  # an abort has settled earlier failures
+            error = self._transactional.fatal or self._transactional.abortable
+        if error is not None:
+            raise error
+
+    def send_only_while(self, condition: Callable[[], bool]) -> None:
+        """Check `condition` before each request. Once it is false, all records fail.
+
+        A program with a lease needs this, because after a pause its producer may run before it.
+        From now on, closing a new connection also discards the requests that TCP has not sent.
+        """
+        self._node.resets_connections = self.config.acks != 0
+        self._node.may_send = condition
+
+    def begin_transaction(self) -> None:
+        """Like `Producer.begin_transaction`. It never waits, so it needs no `await`."""
+        if self._app is not None:
+            self._app._raise_mistake()  # or a missing `await` looks like a missing call
+        super().begin_transaction()
+
+    async def _close_after_error(self) -> None:
+        await self.close(INTERRUPTED_CLOSE_MS)
+
+
+class AsyncConsumer(_Client, Consumer):
+    """A program's `Consumer`. Await `poll`, `commit`, and so on. Listeners may be `async def`."""
+
+    @waits
+    async def poll(self, timeout_ms: float = 0) -> list[ConsumerRecord]:  # type: ignore[override]
+        """Like `Consumer.poll`. Without records it waits at least 1 ms, so that time passes."""
+        return self._take(await self._poll(max(1, milliseconds(timeout_ms))))
+
+    def __iter__(self) -> NoReturn:
+        raise TypeError("in a program, write `for record in await consumer.poll(500):` in a loop")
+
+    __aiter__ = __iter__
+
+    async def _close_after_error(self) -> None:
+        if not self._closed:
+            await self._shut_down(INTERRUPTED_CLOSE_MS)
+
+
+class AsyncAdmin(_Client, Admin):
+    """A program's `Admin`. Await all its methods."""

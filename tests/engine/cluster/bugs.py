@@ -1,0 +1,152 @@
+"""Bugs that minikafka once had. Each function puts one back, so that the search can find it."""
+
+from __future__ import annotations
+
+from minikafka.engine.broker.member import Member
+from minikafka.engine.broker.registration import Registration
+from minikafka.engine.controller.controller import Controller
+from minikafka.engine.group.classic import ClassicGroup
+from minikafka.engine.log import checkpoint, recovery, retries
+from minikafka.engine.log.end_offsets import EndOffsets
+from minikafka.engine.log.transactions import Transactions
+from minikafka.engine.metadata.image import MetadataImage
+from minikafka.engine.raft.follower import Follower
+from minikafka.engine.transaction.shard import Shard
+from minikafka.ruleset import RuleSet
+from minikafka.wire.errors import ErrorCode, KafkaError
+
+
+def frozen_isr(patch):
+    """A leader does not learn that ClearElrRecord has raised the partition epoch."""
+
+    def clear_elr(self, name, clear=MetadataImage._clear_elr):
+        before = dict(self.changed_topics)
+        clear(self, name)
+        self.changed_topics = before
+
+    patch.setattr(MetadataImage, "_clear_elr", clear_elr)
+
+
+def replaced_broker(patch):
+    """A replaced broker goes on fetching, with an epoch that matches every epoch."""
+
+    def on_response(self, now, response, handle=Registration._on_response):
+        handle(self, now, response)
+        if getattr(response, "error_code", 0) == ErrorCode.STALE_BROKER_EPOCH:
+            self.epoch, self._must_register = -1, True
+
+    patch.setattr(Registration, "_on_response", on_response)
+    patch.setattr(Registration, "is_replaced", False)
+
+
+def removed_voter(patch):
+    """A node keeps asking a leader whose address it does not know."""
+
+    def on_fetched(self, now, node_id, response, handle=Follower._on_fetched):
+        handle(self, now, node_id, response)
+        has_failed = isinstance(response, KafkaError)
+        self._doubts_leader = has_failed and response.code != ErrorCode.NETWORK_EXCEPTION
+
+    def controller_address(self, node_id):
+        address = self.quorum.address_of(node_id)
+        return address and f"{address[0]}:{address[1]}"
+
+    patch.setattr(Follower, "_on_fetched", on_fetched)
+    patch.setattr(Member, "controller_address", controller_address)
+
+
+def old_subscription(patch):
+    """A loaded group keeps each member as its first record describes it."""
+
+    def apply(self, value, apply=ClassicGroup.apply):
+        is_loaded, self.shard.is_loaded = self.shard.is_loaded, True
+        apply(self, value)
+        self.shard.is_loaded = is_loaded
+
+    patch.setattr(ClassicGroup, "apply", apply)
+
+
+def missing_log(patch):
+    """Only the periodic checkpoint shows that a log has existed."""
+    patch.setattr(EndOffsets, "read", lambda self: {})
+
+
+def unchecked_indexes(patch):
+    """A broker trusts whichever transaction indexes it finds."""
+    patch.setattr(Transactions, "changed_since", lambda self, checksums: set())
+    patch.setattr(checkpoint, "read_checksums", lambda files, emit: {})
+
+
+def unnoticed_gap(patch):
+    """A replica does not notice that an old segment is gone."""
+    patch.setattr(recovery, "find_missing", lambda log, now_ms: None)
+
+
+def both_give_up(patch):
+    """A process gives up for good when it sees another one's registration."""
+
+    def is_replaced(self):
+        found = self.metadata.image.brokers.get(self.request.broker_id)
+        if found is not None and found.incarnation_id != self.request.incarnation_id:
+            self._is_replaced |= self._was_unfenced or 0 <= self.epoch < found.broker_epoch
+        return self._is_replaced
+
+    patch.setattr(Registration, "is_replaced", property(is_replaced))
+
+
+def cleared_eligible(patch):
+    """A higher min.insync.replicas clears the eligible replicas of a partition with an ISR."""
+
+    def plan_after_configs(self, records, planned, plan=Controller.plan_after_configs):
+        return plan(self, records)
+
+    patch.setattr(Controller, "plan_after_configs", plan_after_configs)
+
+
+FOUND_AS = {
+    "unchecked_indexes": "wrong-index",
+    "unnoticed_gap": "lost-write",
+    "both_give_up": "Recovery",
+    "cleared_eligible": "Recovery",
+    "frozen_isr": "Recovery",
+    "replaced_broker": "SingleLeader",
+    "removed_voter": "Recovery",
+    "old_subscription": "LoadedGroupsAreEqual",
+    "missing_log": "LossIsReported",
+    "forgotten_marker": "torn-transaction",
+    "epoch_not_raised": "zombie-commit",
+    "lost_index_entry": "wrong-index",
+}
+"""The check that fails in each bug's story, in tests/scenarios/chaos/."""
+
+
+def forgotten_marker(patch):
+    """A new coordinator completes a decided transaction without sending its markers."""
+
+    def on_loaded(self, now):
+        for each in list(self.transactions.values()):
+            if each.state.startswith("Prepare"):
+                self.transactions[each.transactional_id] = unmarked = each._replace(partitions=())
+                self._finish(unmarked, now)
+
+    patch.setattr(Shard, "_on_loaded", on_loaded)
+
+
+def epoch_not_raised(patch):
+    """A new instance gets the epoch that the old one still uses."""
+
+    def raises_epoch(event, transaction_version):
+        return event != "init" and transaction_version >= 2
+
+    patch.setattr(RuleSet, "raises_epoch", staticmethod(raises_epoch))
+
+
+def lost_index_entry(patch):
+    """A broker that replays its log after a crash does not write the aborts to the index."""
+
+    def replay(producers, segment, offset, original=retries._replay):
+        with patch.context() as replaying:
+            replaying.setattr(Transactions, "write", lambda *arguments: None)
+            original(producers, segment, offset)
+
+    patch.setattr(retries, "_replay", replay)

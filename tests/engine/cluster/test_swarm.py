@@ -1,0 +1,84 @@
+"""A sample of the swarm search, and the shrunk stories of the bugs that it has found.
+
+`make soak` runs 2,000 seeds.
+"""
+
+from pathlib import Path
+
+import pytest
+
+from minikafka.engine.producer.producer import Producer
+from minikafka.lab import chaos
+from minikafka.lab.chaos import Chaos
+from minikafka.lab.story import STEPS, TRANSACTION_SEED, Fault, invent_swarm, read_story, story_text
+from minikafka.wire.errors import ErrorCode, KafkaError
+from tests.engine.cluster import bugs
+
+STORIES = Path(__file__).parents[2] / "scenarios/chaos"
+
+
+def of_file(name):
+    setup, faults = read_story((STORIES / f"{name}.txt").read_text(encoding="utf-8"))
+    return Chaos(int(setup["seed"]), faults, setup=setup)
+
+
+def of_seed(seed):
+    setup, faults = invent_swarm(seed)
+    return Chaos(seed, faults, setup=setup)
+
+
+@pytest.mark.sample(where=lambda seed: seed < 4 or seed == TRANSACTION_SEED)
+@pytest.mark.parametrize("seed", [*range(20), *range(TRANSACTION_SEED, TRANSACTION_SEED + 5)])
+def test_a_cluster_survives(seed):
+    assert of_seed(seed).outcome() is None, f"minikafka chaos --swarm --seeds {seed}"
+
+
+@pytest.mark.parametrize("name", sorted(path.stem for path in STORIES.glob("*.txt")))
+def test_a_shrunk_story_passes(name):
+    assert of_file(name).outcome() is None
+
+
+@pytest.mark.sample(where=lambda name: name in ("unnoticed_gap", "epoch_not_raised"))
+@pytest.mark.parametrize(("name", "check"), bugs.FOUND_AS.items())
+def test_a_shrunk_story_fails_with_its_bug(name, check, monkeypatch):
+    getattr(bugs, name)(monkeypatch)
+    monkeypatch.setattr(chaos, "RECOVERY_MS", 50_000)
+    assert of_file(name).outcome().startswith(f"{check}:")
+
+
+def test_stories_can_be_printed_and_read_and_use_every_step():
+    used = set()
+    for seed in (*range(200), *range(TRANSACTION_SEED, TRANSACTION_SEED + 20)):
+        setup, faults = invent_swarm(seed)
+        assert read_story(story_text(setup, faults)) == (setup, faults)
+        used |= {each.what for each in faults}
+    assert used == STEPS.keys()
+
+
+def test_the_same_seed_gives_the_same_run():
+    def play():
+        run = of_seed(5)
+        run.play()
+        return run.sim.now, run.sim.count, run.history.polled
+
+    assert play() == play()
+
+
+def test_a_run_without_acknowledged_records_fails(monkeypatch):
+    def refuse(*arguments, **keywords):
+        raise KafkaError(ErrorCode.REQUEST_TIMED_OUT)
+
+    monkeypatch.setattr(Producer, "send", refuse)
+    assert Chaos(1, []).outcome() == "Progress: no record was acknowledged"
+
+
+def test_a_majority_must_work_while_a_node_stays_down(monkeypatch):
+    monkeypatch.setattr(
+        "minikafka.engine.controller.brokers.FENCE", 0
+    )  # a fenced broker stays in service
+    monkeypatch.setattr(
+        "minikafka.engine.controller.elections.Plan.stop", lambda self, broker_id: None
+    )
+    monkeypatch.setattr(chaos, "RECOVERY_MS", 20_000)
+    outcome = Chaos(1, [Fault.parse("500 pause @leader for 60000")]).outcome()
+    assert outcome.startswith("MajorityProgress: without broker-")
