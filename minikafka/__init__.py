@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from minikafka.engine.consumer.consumer import Consumer, Wakeup
     from minikafka.engine.consumer.member import CommitFailed
     from minikafka.engine.consumer.membership import SubscriptionPattern
+    from minikafka.engine.disk.files import RealFiles
     from minikafka.engine.launch.running import run, run_async
     from minikafka.engine.launch.serve import local_broker
     from minikafka.engine.producer.errors import TransactionError
@@ -65,6 +66,7 @@ _MODULES = {
     "Node": "node",
     "OffsetAndMetadata": "engine.client.arguments",
     "Producer": "engine.producer.producer",
+    "RealFiles": "engine.disk.files",
     "RuleError": "ruleset",
     "Simulator": "simulator.simulator",
     "Sockets": "engine.runtime.tcp",
@@ -97,6 +99,7 @@ __all__ = [
     "Node",
     "OffsetAndMetadata",
     "Producer",
+    "RealFiles",
     "RuleError",
     "Simulator",
     "Sockets",

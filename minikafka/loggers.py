@@ -95,6 +95,7 @@ EVENTS = {
     "roll": (LOG, Level.DEBUG),
     "flush": (LOG, Level.DEBUG),
     "append": (LOG, Level.TRACE),
+    "high_watermark": (LOG, Level.TRACE),
     "connected": (NETWORK, Level.DEBUG),
     "disconnected": (NETWORK, Level.DEBUG),
     "authenticated": (NETWORK, Level.DEBUG),

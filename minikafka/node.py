@@ -197,6 +197,17 @@ class Node:
     on_bug: Callable[[Message, Exception], None] | None = None
     """Closes the connection of a request whose handling has raised. Set by the socket driver."""
 
+    served: Mapping[int, tuple[int, int]] = {}
+    """The first and the last version of each request that a server accepts, by API key. Any other
+    request closes its connection. `serve` fills this in."""
+    request_types: Mapping[int, type[Any]] = {}
+    """The classes of those requests. Kafka's own need not be listed."""
+
+    # A server's limits, which the socket driver enforces:
+    max_request_bytes = (1 << 31) - 1
+    max_queued_bytes = -1  # for all requests that are being received; negative: no limit
+    max_idle_ms = 0  # then a silent connection is closed; 0 or less: never
+
     resets_connections = False
     """Whether closing a connection discards its unsent bytes. Otherwise TCP still sends them."""
 
@@ -223,6 +234,15 @@ class Node:
         # how far `now` is ahead of the wall clock
         self.clock_lead_us: Callable[[], int] = lambda: 0
         self.files: Files  # only for nodes that are hosted with files
+
+    def serve(self, request: type[Any], first: int, last: int) -> None:
+        """Accept these versions of a request: one of Kafka's, or a `Message` class of your own."""
+        self.served = {**self.served, request.API_KEY: (first, last)}
+        self.request_types = {**self.request_types, request.API_KEY: request}
+
+    def max_connections_from(self, address: str | None) -> int:
+        """A server's limit on the connections from one IP address, or from all for None."""
+        return NEVER
 
     def start(self, now: int) -> None:
         """Called once, before all other methods."""

@@ -36,7 +36,7 @@ KINDS = (
     *("sent", "delivered", "left", "closed", "dropped", "timer", "parked", "completed"),
     *("crashed", "killed", "paused", "resumed", "cut", "healed", "slowed", "quickened"),
     *("batch_opened", "batch_closed", "batch_split", "batch_retried", "batch_failed"),
-    *("batch_acknowledged", "producer_id", "callback_failed", "high_watermark"),
+    *("batch_acknowledged", "producer_id", "callback_failed"),
     *("transaction_begun", "transaction_ended"),
     *("process_started", "process_ended", "process_failed", "process_killed"),
     *("process_paused", "process_resumed"),

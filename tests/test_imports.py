@@ -9,11 +9,11 @@ import pytest
 PACKAGE = Path(__file__).parent.parent / "minikafka"
 
 LAYERS = """
-    rules record wire engine/disk engine engine/log engine/raft engine/metadata engine/security
+    rules record wire tiny engine/disk engine engine/log engine/raft engine/metadata engine/security
     engine/replica engine/controller engine/coordinator engine/group engine/transaction
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
     engine/program.py streams connect connect/connectors engine/broker/settings
-    engine/broker/storage engine/broker engine/broker/apis simulator engine/launch
+    engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
     __init__.py testing pytest_plugin.py viz lab bench cli/web cli __main__.py
 """.split()
 """A folder or file imports only those that come before it. The top-level modules that are not

@@ -25,6 +25,7 @@ WORLD = {"asyncio", "os", "random", "selectors", "socket", "subprocess", "thread
 # ... and where they may be used. Everything else is a machine that is told what happens.
 MAY_USE_WORLD = (
     *("engine/runtime/", "engine/launch/", "engine/disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
+    "tiny/__main__.py",
     "testing/",  # starts a broker process
     "lab/processes.py",  # starts servers for the chapters
     "connect/connectors/",  # files and databases

@@ -29,7 +29,7 @@ from statistics import median
 from typing import Any, TypeVar
 
 from minikafka.bench.apart import apart
-from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server
+from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server, Tiny
 from minikafka.testing.security import Security
 
 OURS, APACHE, DISK = "minikafka", "apache", "disk"
@@ -63,6 +63,8 @@ class Plan:
     size_bytes: int = 200_000_000
     beside_apache: bool = True
     tls: bool = field(default=False, kw_only=True)
+    tiny: bool = field(default=False, kw_only=True)
+    """Put the tiny broker in our place, and the engine in Apache Kafka's."""
 
     @property
     def step_count(self) -> int:
@@ -79,7 +81,9 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="minikafka-bench-") as place, ExitStack() as stack:
         directory = Path(place)
         servers: dict[str, Server] = {OURS: Minikafka(directory / OURS)}
-        if plan.beside_apache:
+        if plan.tiny:
+            servers = {OURS: Tiny(directory / "tiny"), APACHE: servers[OURS]}
+        elif plan.beside_apache:
             servers[APACHE] = ApacheKafka(directory / APACHE, jvm=FAST)
         security = Security(None, plan.tls, place)
         addresses = {}
@@ -138,7 +142,8 @@ def one_round(
     admin = AdminClient({"bootstrap.servers": server.address, "log_level": 0})
     admin.create_topics([NewTopic(topic, 1, 1)])[topic].result()
     figures = apart(load.measure, address or server.address, topic, size_bytes, security)
-    admin.delete_topics([topic])[topic].result()
+    if not isinstance(server, Tiny):  # it cannot delete anything
+        admin.delete_topics([topic])[topic].result()
     return figures
 
 
@@ -209,9 +214,9 @@ def machine_text(results: dict[str, Any]) -> str:
 def report(results: dict[str, Any], measures: Mapping[str, str] = MEASURES) -> str:
     """The results as a table: the best round, with the median in parentheses."""
     figures, ratios = results["figures"], results["times_better"]
-    lines = [
-        f"{'best (median)':40}{'minikafka':>20}{'Apache Kafka':>20}{'times better':>20}",
-    ]
+    is_tiny = results["plan"].get("tiny")
+    ours, other = ("tiny", "the engine") if is_tiny else ("minikafka", "Apache Kafka")
+    lines = [f"{'best (median)':40}{ours:>20}{other:>20}{'times better':>20}"]
     for measure, title in measures.items():
         if measure in figures[OURS]:
             theirs = figures.get(APACHE, {}).get(measure)
@@ -220,7 +225,7 @@ def report(results: dict[str, Any], measures: Mapping[str, str] = MEASURES) -> s
     if DISK in figures:
         lines.append(f"{'bare disk: ' + MEASURES['write']:40}{cell(figures[DISK]['write']):>20}")
     lines.append(machine_text(results))
-    if APACHE in figures:
+    if APACHE in figures and not is_tiny:
         options = " ".join(results["jvm"])
         lines.append(f"Apache Kafka runs with its start script's options: java {options}")
     return "\n".join(lines)

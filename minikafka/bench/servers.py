@@ -195,6 +195,21 @@ class Minikafka(Server):
         ]
 
 
+class Tiny(Server):
+    """One of `brokers` tiny brokers, whose ports follow each other from `first_port` on."""
+
+    name = "tiny"
+
+    def __init__(self, directory: Path, node: int = 1, brokers: int = 1, first_port: int = 0) -> None:
+        super().__init__(directory)
+        first_port = first_port or self.port
+        self.port = first_port + node - 1
+        self._options = f"--node={node}", f"--brokers={brokers}", f"--port={first_port}"
+
+    def command(self) -> list[str]:
+        return [sys.executable, "-m", "minikafka.tiny", f"--data={self.data}", *self._options]
+
+
 class ApacheKafka(Server):
     """Apache Kafka with broker and controller in one process (KRaft, combined mode)."""
 

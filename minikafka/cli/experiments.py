@@ -208,7 +208,10 @@ bench.command_class = LinuxCommand
 @alone
 @results_file
 @click.option("--tls", is_flag=True, help="Encrypt the load's connections. This needs trustme.")
-def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None, tls: bool) -> None:
+@click.option("--tiny", is_flag=True, help="Compare the tiny broker with the engine instead.")
+def bench_broker(
+    rounds: int, size_mb: int, alone: bool, file: IO[str] | None, tls: bool, tiny: bool
+) -> None:
     """Compare the broker's speed with Apache Kafka's.
 
     librdkafka generates the load. Disk speed is measured too.
@@ -216,7 +219,10 @@ def bench_broker(rounds: int, size_mb: int, alone: bool, file: IO[str] | None, t
     require_librdkafka()
     from minikafka.bench import broker
 
-    run_benchmark(broker, broker.Plan(rounds, size_mb * 1_000_000, not alone, tls=tls), file)
+    if tiny and (tls or alone):
+        raise click.UsageError("--tiny works with neither --tls nor --alone")
+    plan = broker.Plan(rounds, size_mb * 1_000_000, not alone, tls=tls, tiny=tiny)
+    run_benchmark(broker, plan, file)
 
 
 @bench.command("clients")

@@ -191,7 +191,7 @@ class Trial:
             ours = replace(self, rules={}).play()[2] if self.rules else error
             if ours is not None:
                 raise ours
-        nodes = {host.node.static.node_id: host.name for host in sim.cluster_hosts()}
+        nodes = {host.node_id: host.name for host in sim.cluster_hosts()}
         limit_ms, programs = sim.now // MS + OVERTIME_MS, tuple(sim.processes)
         return replace(self, limit_ms=limit_ms, nodes=nodes, programs=programs), sim, harm
 

@@ -37,6 +37,7 @@ from minikafka.record.batch import (
     equal_lengths,
 )
 from minikafka.record.compression import DECOMPRESSED_LIMIT_BYTES
+from minikafka.record.batch import batches
 from minikafka.record.errors import BadCount, BadDelta, BadLength
 from minikafka.record.varint import VARINTS, read_uvarint, read_varint
 
@@ -85,6 +86,12 @@ def decode(
     """
     columns = decode_columns(buffer, position, header, limit_bytes=limit_bytes, check_crc=check_crc)
     return list(map(_new_record, repeat(Record), zip(*columns, strict=True)))
+
+
+def records_in(buffer: Buffer) -> list[Record]:
+    """The records in the whole batches of fetched data, without the markers of transactions."""
+    ordinary = ((at, header) for at, header in batches(buffer) if not header.is_control)
+    return [record for at, header in ordinary for record in decode(buffer, at, header)]
 
 
 def decode_columns(

@@ -94,7 +94,7 @@ def expire_timer(host: SimulatedBroker) -> None:
 def set_timeouts(sim: Simulator, *, is_spread: bool) -> None:
     """From now on, make leaderless controllers stand for election together, or in turn."""
     hosts = sim.cluster_hosts()
-    voters = [host for host in hosts if host.node.static.node_id in host.node.quorum.voters.by_id]
+    voters = [host for host in hosts if host.node_id in host.node.quorum.voters.by_id]
     for place, host in enumerate(voters):
         fields = {"how": "together", "every_us": TURN_US, "offset_us": 0}
         if is_spread:

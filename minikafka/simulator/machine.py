@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.runtime.loop import Loop
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
+from minikafka.ruleset import OUR_RULES
 from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.simulator.network import message_bytes
@@ -86,7 +87,12 @@ class SimulatedHost:
     def boot(self) -> None:
         """Create a new node, and start it on the current contents of the disk."""
         sim = self._sim
-        self.node = node = self._make()
+        node = self._make()
+        if node is getattr(self, "node", None):
+            warn_caller(f"{node.name} restarts with all its memory; use sim.server for a new node")
+        self.node = node
+        if node.rules is OUR_RULES:
+            node.rules = sim.rules
         self.name = node.name
         self.place = self.process or node.name
         """Its name in the network. The clients of a process share their links."""
@@ -370,6 +376,17 @@ class SimulatedBroker(SimulatedHost):
 
     node: Broker
     files: MemoryFiles
+
+    @property
+    def node_id(self) -> int:
+        return int(self.name.rpartition("-")[2])
+
+    @property
+    def is_engine(self) -> bool:
+        """Whether `node` is the engine's broker. Otherwise it has come from `sim.server`."""
+        from minikafka.engine.broker.broker import Broker
+
+        return isinstance(self.node, Broker)
 
     def statistics(self) -> Any:
         return self.node.statistics()

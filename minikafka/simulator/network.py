@@ -19,7 +19,7 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from minikafka.node import Channel, Closed, Message, Request, Response, Unmuted
+from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.recording import Recording, recorded
 from minikafka.trace import warn_unknown
@@ -169,12 +169,12 @@ ENDED: Any = object()
 class BytesOnWire:
     """Encodes and decodes the messages of a channel when they travel as bytes."""
 
-    __slots__ = ("_channel", "_client", "_served")
+    __slots__ = ("_channel", "_client", "_server")
 
-    def __init__(self, channel: Channel, served: Any) -> None:
+    def __init__(self, channel: Channel, server: Node) -> None:
         self._channel = channel
         self._client = ClientConnection(channel)
-        self._served = served
+        self._server = server
 
     def encode(self, message: Request | Response) -> bytes:
         """Encode a message as a frame with its size prefix."""
@@ -188,7 +188,7 @@ class BytesOnWire:
     def decode(self, data: bytes, to_server: bool) -> Message:
         frame = bytearray(memoryview(data)[SIZE_BYTES:])
         if to_server:
-            return decode_request(self._channel, frame, self._served)
+            return decode_request(self._channel, frame, self._server.served, self._server.request_types)
         return self._client.decode_response(frame)
 
 

@@ -189,7 +189,7 @@ class Simulator:
     def host(
         self, node: Node, *, listen: str | None = None, files: Files | None = None
     ) -> SimulatedHost:
-        """Run one node (`World.host`). A node that is added this way cannot be restarted."""
+        """Run one node (`World.host`). For a broker that can crash and restart, use `server`."""
         disk = files if isinstance(files, MemoryFiles) else None
         if not isinstance(node, Node):
             raise TypeError(f"node must be a Node, not {node!r}; sim.producer() creates a client")
@@ -203,6 +203,27 @@ class Simulator:
         host = SimulatedHost(self, lambda: node, listen, disk)
         if listen is not None:
             self._hosts[listen] = host
+        return host
+
+    @recorded
+    def server(self, make: Callable[[], Node], node_id: int = 1) -> SimulatedBroker:
+        """Start a broker of your own as broker-N, at "broker-N:9092" and with an empty disk.
+
+        `make` returns a new node. Each restart calls it again, so only the disk is kept.
+        """
+        if isinstance(make, Node) or not callable(make):
+            raise TypeError(f"make must create a node, such as `lambda: MyNode()`, not {make!r}")
+        if type(node_id) is not int or node_id < 1:
+            raise ValueError(f"node_id must be an integer of at least 1, not {node_id!r}")
+
+        def named() -> Node:
+            if not isinstance(node := make(), Node):
+                raise TypeError(f"make must return a Node, not {node!r}")
+            node.name = f"broker-{node_id}"
+            return node
+
+        self._require_free(address := f"broker-{node_id}:9092")
+        self._hosts[address] = host = SimulatedBroker(self, named, address, MemoryFiles(self.hardware))
         return host
 
     @recorded
@@ -691,7 +712,7 @@ class Simulator:
             self.network.direction(server.place, source.place),
         )
         if self._bytes_on_wire:
-            path.codec = BytesOnWire(channel, getattr(server.node, "served", {}))
+            path.codec = BytesOnWire(channel, server.node)
         source.channels[channel] = server.channels[channel] = None
         return True
 

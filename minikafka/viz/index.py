@@ -28,6 +28,7 @@ CREATED = ("topic_created", "partitions_created")
 
 FOLLOWER_FETCH, QUORUM_FETCH = "Fetch by followers", "Fetch in the quorum"
 """Followers fetch to copy a partition, and quorum nodes to copy the metadata log."""
+METADATA_TOPIC = "__cluster_metadata"
 METADATA_ID = bytes(15) + b"\1"
 """Kafka's fixed topic id for the metadata log."""
 
@@ -38,6 +39,7 @@ class Index:
     def __init__(self, trace: Trace) -> None:
         self.servers: dict[str, str] = {}  # address -> node name
         self.topics: dict[str, str] = {}  # topic id -> name
+        self.names: set[str] = set()  # of the topics that have records
         self.arrivals: dict[int, int] = {}  # a "sent" event -> its "delivered" or "dropped" event
         self.closings: dict[int, list[int]] = {}  # the id() of a channel -> when its ends closed
         self._fetches: dict[tuple[int, int], str] = {}  # by exchange
@@ -48,6 +50,8 @@ class Index:
                 self.closings.setdefault(id(what.channel), []).append(time)
             elif kind in CREATED:
                 self.topics[str(what.get("topic_id"))] = what["topic"]
+            elif kind == "append":  # a broker need not give its topics ids
+                self.names.add(what["topic"])
             if isinstance(what, Request) and kind == "delivered":
                 self.servers[what.channel.server] = node
             if isinstance(what, Request) and isinstance(what.body, FetchRequest):
@@ -87,5 +91,5 @@ def api_of(message: Request | Response) -> str:
 def _fetch_by(body: FetchRequest) -> str:
     if max(body.replica_id, body.replica_state.replica_id) < 0:
         return "Fetch"
-    is_metadata = any(topic.topic_id == METADATA_ID for topic in body.topics)
+    is_metadata = any(topic.topic_id == METADATA_ID or topic.topic == METADATA_TOPIC for topic in body.topics)
     return QUORUM_FETCH if is_metadata else FOLLOWER_FETCH

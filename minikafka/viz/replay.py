@@ -146,6 +146,8 @@ FOR_MESSAGES = ("lose", "delay", "repeat")
 FOR_TOPICS = ("send", "min-isr")
 FOR_PROGRAMS = ("kill", "pause", "isolate", "mend")
 FOR_RACKS = ("cut-rack", "mend-rack")
+FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
+"""These reach into a node, so they do not work on one from `sim.server`."""
 _WHAT = {letter: what for what, letter in ACTS.items()}
 _ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
 _PROGRAM_ACT = re.compile(r"(\d{1,12})([kzim])@([\w%-]+)")
@@ -418,7 +420,7 @@ def scene_of(sim: Simulator) -> Scene:
     if sim.trace is None:
         raise ValueError(f"{sim!r} has no trace; create it with trace=True")
     result = scene(sim.trace)
-    if hosts := [host for host in sim.cluster_hosts() if host.name in result.quorum]:
+    if hosts := [host for host in sim.cluster_hosts() if host.name in result.quorum and host.is_engine]:
         config = hosts[0].node.quorum.config
         result.fetch_timeout_us = config.controller_quorum_fetch_timeout_ms * 1_000
         result.session_timeout_us = hosts[0].node.config.broker_session_timeout_ms * 1_000
@@ -435,9 +437,9 @@ def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
 
 def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
     """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
-    ids = sorted({host.node.static.node_id for sim in sims for host in sim.cluster_hosts()})
+    ids = sorted({host.node_id for sim in sims for host in sim.cluster_hosts()})
     in_racks = {
-        host.node.static.node_id for sim in sims for host in sim.broker_hosts() if _rack_of(host)
+        host.node_id for sim in sims for host in sim.broker_hosts() if _rack_of(host)
     }
     end_ms = max(sim.now for sim in sims) // 1_000
     programs = sorted({name for sim in sims for name in sim.processes})
@@ -446,6 +448,8 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
         if any(node not in ids for node in act.nodes):
             raise ValueError(f"cannot {act.words}: the nodes are {ids}")
+        if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
+            raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")
         if act.what in FOR_RACKS and act.broker not in in_racks:
             raise ValueError(f"cannot {act.words}: it has no rack; use sim.cluster(racks=[…])")
         if act.what in FOR_TOPICS and not any(_topics_for(sim, act) for sim in sims):
@@ -456,8 +460,10 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
 
 def begin(sim: Simulator, act: Act) -> None:
     """Carry out an act. It has no effect if its nodes do not exist."""
-    hosts = {host.node.static.node_id: host for host in sim.cluster_hosts()}
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
     if any(node not in hosts for node in act.nodes):
+        return
+    if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
         return
     names = [hosts[node].name for node in act.nodes]
     others = [host.name for node, host in hosts.items() if node != act.broker]
@@ -524,8 +530,12 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
                 process.restart()
 
 
+def _has_only_the_engine(sim: Simulator) -> bool:
+    return all(host.is_engine for host in sim.cluster_hosts())
+
+
 def _rack_of(host: SimulatedBroker) -> str | None:
-    return host.node.static.broker_rack
+    return host.node.static.broker_rack if host.is_engine else None
 
 
 def _links_out_of(sim: Simulator, rack: str | None) -> Iterable[tuple[str, str]]:

@@ -63,12 +63,14 @@ def frame_size(data: Buffer, position: int = 0, limit: int = MAX_REQUEST_BYTES) 
     return size
 
 
-def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -> Request:
+def decode_request(
+    channel: Channel, frame: bytes | bytearray, served: Served, own: Mapping[int, type[Message]] = {}
+) -> Request:
     """Decode a request frame (without its size prefix).
 
     An unknown ApiVersions version yields an empty request of that version, so that the server can
     respond with the versions that it supports (KIP-511). Other APIs and versions that are not in
-    `served` raise MalformedFrame.
+    `served` raise MalformedFrame. `own` has the classes of requests that are not Kafka's.
     """
     if channel.has_bare_tokens:
         return Request(channel, REQUESTS[SASL_AUTHENTICATE](bytes(frame)), BARE, 0, None)
@@ -88,7 +90,7 @@ def decode_request(channel: Channel, frame: bytes | bytearray, served: Served) -
         if position > end:
             raise MalformedFrame(f"a request of {end} bytes has a client id of {length} bytes")
         client_id = frame[_CLIENT_ID_AT:position].decode("utf-8", "replace")
-    cls = REQUESTS[api_key]
+    cls = own[api_key] if api_key in own else REQUESTS[api_key]
     body: Message
     if first <= version <= last:
         if version in cls.FLEXIBLE:

@@ -248,12 +248,9 @@ class Broker(Node):
         epoch = image.leader_epoch if local is None else local.leader_epoch
         return LeaderIdAndEpoch(image.leader, epoch)
 
-    @property
-    def max_connections(self) -> int:
-        return self.config.max_connections
-
-    def max_connections_from(self, address: str) -> int:
-        return self.config.connections_from(address)
+    def max_connections_from(self, address: str | None) -> int:
+        config = self.config
+        return config.max_connections if address is None else config.connections_from(address)
 
     # --- lifecycle ---
     def start(self, now: int) -> None:

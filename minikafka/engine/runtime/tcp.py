@@ -144,7 +144,7 @@ class Driver:
         "_acceptor", "_backlog", "_budget", "_by_number", "_calling", "_clock", "_connections",
         "_connector", "_deferred", "_ended", "_files", "_half_sent", "_has_raised_failure",
         "_housekeeping_at", "_last_logged", "_lock", "_logins", "_loop", "_max_idle_us",
-        "_max_request_bytes", "_poller", "_scratch", "_served", "_starved", "_stop", "_thread",
+        "_max_request_bytes", "_poller", "_scratch", "_starved", "_stop", "_thread",
         "_touched", "_waiters", "_wake", "_wakeup_read_fd", "_wakeup_reader", "_wakeup_writer",
         "address", "connection_limit", "failure", "has_started", "meter", "node", "trace", "unlock",
         "wakeup_fd",
@@ -152,7 +152,7 @@ class Driver:
 
     def __init__(self, node: Node, files: Files | None, trace: Trace | None) -> None:
         """Raises ConfigError if the node's certificates cannot be loaded."""
-        self._max_request_bytes: int = getattr(node, "max_request_bytes", MAX_FRAME_BYTES)
+        self._max_request_bytes: int = node.max_request_bytes
         self._logins = Logins(node.tls_configs, self._max_request_bytes)
         self.node = node
         self.trace = trace
@@ -188,12 +188,11 @@ class Driver:
         """Writing to this descriptor wakes the loop."""
         self._poller.register(self._wakeup_read_fd, READ)
         self._thread: threading.Thread | None = None
-        self._served: Any = getattr(node, "served", {})
-        self._budget = Budget(getattr(node, "max_queued_bytes", -1))
+        self._budget = Budget(node.max_queued_bytes)
         self._starved: dict[Connection, None] = {}  # connections that wait for the budget
         # Connections that were in the middle of a request after a read, the latest at the end.
         self._half_sent: dict[Connection, None] = {}
-        self._max_idle_us: int = getattr(node, "max_idle_ms", 0) * MS
+        self._max_idle_us: int = node.max_idle_ms * MS
         self.connection_limit = NEVER
         """The process-wide connection limit; a node may set a lower limit."""
         self.meter: Meter | None = None
@@ -204,7 +203,7 @@ class Driver:
         node.entropy = SystemRandom()
         node.trace = trace
         node.clock_lead_us = self._clock.lead_us
-        if self._served:  # only servers log their events
+        if node.served:  # only servers log their events
             node.journal = log_event
         if files is not None:
             node.files = files
@@ -585,7 +584,7 @@ class Driver:
     def _accept(self, number: int, now: int) -> None:
         """Accept pending connections. At the limit, pause for a second or until one closes."""
         acceptor = self._acceptor
-        limit = max(getattr(self.node, "max_connections", NEVER), OPERATOR_CONNECTIONS)
+        limit = max(self.node.max_connections_from(None), OPERATOR_CONNECTIONS)
         limit = min(self.connection_limit, limit)
         while len(self._connections) < limit:
             try:
@@ -617,7 +616,7 @@ class Driver:
     def _limit_for(self, host: str) -> int:
         """The node's connection limit for a host. A bug in that hook must not stop the server."""
         try:
-            return int(getattr(self.node, "max_connections_from", lambda host: NEVER)(host))
+            return int(self.node.max_connections_from(host))
         except Exception as error:
             self._log_rate_limited("failed", where="max_connections_from", error=repr(error))
             return NEVER
@@ -725,7 +724,8 @@ class Driver:
     ) -> None:
         message: Message
         if connection.client is None:
-            message = decode_request(connection.channel, frame, self._served)
+            node = self.node
+            message = decode_request(connection.channel, frame, node.served, node.request_types)
             if self.meter is not None:
                 self.meter.arrived(message, len(frame))
         else:

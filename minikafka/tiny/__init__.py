@@ -1,0 +1,44 @@
+"""A whole Kafka in nine files. Read them in this order; each imports only those before it.
+
+      tasks.py         how one thread serves many requests that wait
+      segments.py      a log in Kafka's files
+      broker.py        Produce, Fetch and the metadata: a working broker with one copy
+      batching.py      a producer
+      fetcher.py       a consumer
+      coordinator.py   groups and their offsets
+      partitions.py    copies on other brokers, and the high watermark
+      raft.py          electing the controller
+      failover.py      replacing a dead leader
+
+Their decisions are the functions in `minikafka/rules/`, which the engine calls too. Unmodified
+clients work with this broker, in the simulator and on sockets:
+
+      sim = mk.Simulator(seed=7)                    $ python -m minikafka.tiny
+      tiny.cluster(sim, brokers=3)                  $ echo tea | kcat -P -b 127.0.0.1 -t orders
+      sim.producer().send("orders", b"tea")
+"""
+
+from functools import partial
+from typing import Any
+
+from minikafka.tiny.batching import Producer
+from minikafka.tiny.broker import Broker
+from minikafka.tiny.coordinator import Coordinator
+from minikafka.tiny.failover import Failover
+from minikafka.tiny.fetcher import Consumer
+from minikafka.tiny.partitions import Replication
+from minikafka.tiny.raft import Quorum
+from minikafka.tiny.segments import Config
+
+__all__ = ["PARTS", "Broker", "Config", "Consumer", "Producer", "cluster"]
+
+PARTS = Coordinator, Replication, Quorum, Failover
+
+
+def cluster(sim: Any, brokers: int = 3, parts: Any = PARTS, **configs: int) -> list[Any]:
+    """Start tiny brokers in a simulator, and return their machines once all of them are ready."""
+    ids = range(1, brokers + 1)
+    addresses, config = [f"broker-{each}:9092" for each in ids], Config(**configs)
+    hosts = [sim.server(partial(Broker, each, addresses, config, parts), each) for each in ids]
+    sim.run_until(lambda: all(host.node.is_ready for host in hosts), 60_000)
+    return hosts

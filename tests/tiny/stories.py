@@ -1,0 +1,101 @@
+"""Stories for the tiny Kafka. `search` adds the faults, and judges what the clients see."""
+
+from collections import defaultdict
+from contextlib import suppress
+from functools import partial
+
+import minikafka as mk
+from minikafka import tiny
+
+QUICK = {"broker_session_timeout_ms": 1_500, "replica_lag_time_max_ms": 2_000}
+MEMBER = {"session_timeout_ms": 6_000, "heartbeat_interval_ms": 500, "auto_offset_reset": "earliest"}
+PATIENCE_MS = 90_000
+
+
+def start(sim, partitions=2, copies=3, **configs):
+    hosts = tiny.cluster(sim, **QUICK | configs)
+    sim.admin().create_topics([mk.NewTopic("orders", partitions, copies)])
+    return hosts
+
+
+def shop(sim, acks="all", copies=3):
+    start(sim, 1, copies)
+    till = sim.producer(acks=acks, request_timeout_ms=1_000)
+    sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+    sim.run(8_000)
+
+
+class Seen:
+    """What the readers have seen at each offset. No two of them may differ."""
+
+    def __init__(self):
+        self.logs = defaultdict(dict)
+
+    def add(self, partition, record):
+        log = self.logs[partition]
+        assert log.setdefault(record.offset, record.value) == record.value, "a record has changed"
+        assert record.offset == 0 or record.offset - 1 in log, "a reader has skipped a record"
+
+    def __len__(self):
+        return sum(map(len, self.logs.values()))
+
+    def require(self, count):
+        """The numbers below `count` are there once each, and in order within a partition."""
+        logs = [[int(value) for value in log.values()] for log in self.logs.values()]
+        assert sorted(each for log in logs for each in log) == [*range(count)], "lost or repeated"
+        assert all(log == sorted(log) for log in logs), "records are out of order"
+
+
+def group(sim):
+    """The engine's producer, and a group of two of its consumers, on tiny brokers."""
+    start(sim, min_insync_replicas=2, log_segment_bytes=2_000)
+    till, seen, sent = sim.producer(request_timeout_ms=2_000), Seen(), []
+
+    def sell():
+        sent.append(till.send("orders", b"%d" % len(sent), key=b"%d" % (len(sent) % 5)))
+
+    def read(consumer):
+        records = consumer.poll()
+        for record in records:
+            seen.add(record.partition, record)
+        if records:
+            with suppress(mk.KafkaError):
+                consumer.commit_async(callback=lambda *_: None)
+
+    for name in "ab":
+        consumer = sim.consumer(client_id=name, group_id="g", enable_auto_commit=False, **MEMBER)
+        consumer.subscribe("orders")
+        sim.arrivals(0.01, partial(read, consumer))
+    stop = sim.arrivals(0.006, sell)
+    sim.run(8_000)
+    stop()
+    sim.run_until(lambda: len(seen) >= len(sent) and all(it.done() for it in sent), PATIENCE_MS)
+    assert all(each.done() and each.error() is None for each in sent), "a send has failed"
+    seen.require(len(sent))
+
+
+def own_clients(sim):
+    """The same with tiny's own producer and consumers."""
+    start(sim, min_insync_replicas=2, log_segment_bytes=2_000)
+    at, seen = (sim, sim.address(), "orders"), Seen()
+    till = tiny.Producer(*at, request_timeout_ms=2_000)
+    members = [tiny.Consumer(*at, name, 2_000, "g", **MEMBER) for name in "ab"]
+
+    def read():
+        for member in members:
+            polled = member.poll(50)
+            for partition, records in polled.items():
+                for record in records:
+                    seen.add(partition, record)
+            if polled:
+                member.commit()
+
+    count, end = 0, sim.now + 8_000_000
+    while sim.now < end:
+        till.send(b"%d" % count, b"%d" % (count % 5))
+        count += 1
+        read()
+    till.flush()
+    while len(seen) < count and sim.now < end + PATIENCE_MS * 1_000:
+        read()
+    seen.require(count)

@@ -1,0 +1,222 @@
+"""The tiny broker with each set of parts, and with bad input."""
+
+import pytest
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.record.builder import BatchBuilder
+from minikafka.tiny.tasks import Tasks
+from minikafka.wire.messages.api_versions import ApiVersionsRequest
+from minikafka.wire.messages.create_topics import CreatableTopic, CreateTopicsRequest
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
+from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.topics import partitions_of, with_partitions
+
+E = mk.ErrorCode
+COORDINATOR, REPLICATION, QUORUM, _ = tiny.PARTS
+
+
+def started(brokers=1, parts=tiny.PARTS, **configs):
+    sim = mk.Simulator(seed=7, bytes_on_wire=True)
+    hosts = tiny.cluster(sim, brokers, parts, default_replication_factor=brokers, **configs)
+    return sim, hosts
+
+
+def ask(sim, request, broker=1):
+    node, responses = Tasks("asker"), []
+
+    async def task():
+        responses.append(await node.ask(f"broker-{broker}:9092", request, 60_000))
+
+    node.spawn(task())
+    sim.host(node).wait(lambda: bool(responses), 60_000)
+    return responses[0]
+
+
+def write(sim, *values):
+    producer = tiny.Producer(sim, sim.address(), "t")
+    for value in values:
+        producer.send(value)
+    producer.close()
+
+
+def read(sim, **configs):
+    consumer = tiny.Consumer(sim, sim.address(), "t", auto_offset_reset="earliest", **configs)
+    values = [record.value for records in consumer.poll(20_000).values() for record in records]
+    assert not configs or not values or consumer.commit()
+    consumer.close()
+    return values
+
+
+def batch(**fields):
+    builder = BatchBuilder(**fields)
+    builder.append(0, None, b"tea")
+    return builder.build()
+
+
+def produce(sim, records, topic="t", timeout_ms=1_000):
+    data = {(topic, 0): {"records": records}}
+    request = with_partitions(ProduceRequest, data, acks=-1, timeout_ms=timeout_ms)
+    result = partitions_of(ask(sim, request))[topic, 0]
+    return E(result.error_code) if result.error_code else result.base_offset
+
+
+def test_the_broker_works_without_any_part():
+    sim, (host,) = started(parts=())
+    write(sim, b"a")
+    host.crash()
+    host.restart()
+    write(sim, b"b")
+    assert read(sim) == [b"a", b"b"]
+    assert {each.api_key for each in ask(sim, ApiVersionsRequest()).api_keys} == {0, 1, 2, 3, 18, 19, 22}
+
+
+def test_a_group_resumes_without_replication():
+    sim, (host,) = started(parts=[COORDINATOR])
+    write(sim, b"a")
+    assert read(sim, group_id="g") == [b"a"]
+    host.crash()
+    host.restart()
+    write(sim, b"b")
+    assert read(sim, group_id="g") == [b"b"]
+
+
+@pytest.mark.parametrize("parts", [[REPLICATION], [REPLICATION, QUORUM]], ids=["fixed", "raft"])
+def test_a_follower_leaves_and_rejoins_the_isr_without_failover(parts):
+    sim, hosts = started(3, parts, replica_lag_time_max_ms=1_000)
+    write(sim, b"a")
+    hosts[2].kill()
+    write(sim, b"b")
+    assert hosts[0].node.topics["t"][0].isr == [1, 2]
+    hosts[2].restart()
+    sim.run(5_000)
+    assert hosts[0].node.topics["t"][0].isr == [1, 2, 3]
+    assert len({host.files.read(f"t-0/{0:020}.log") for host in hosts}) == 1
+
+
+def test_a_silent_leader_is_replaced_after_the_session_timeout():
+    sim, hosts = started(3)
+    write(sim, b"a")
+    hosts[0].pause()
+    sim.run(6_000)
+    assert hosts[1].node.topics["t"][0].leader == 1
+    sim.run(7_000)
+    state = hosts[1].node.topics["t"][0]
+    assert (state.leader, state.isr, state.leader_epoch) == (2, [2, 3], 1)
+
+
+def test_a_replica_outside_the_isr_is_not_elected():
+    sim, hosts = started(3)
+    sim.admin().create_topics([mk.NewTopic("t", 1, 2)])
+    hosts[1].kill()
+    write(sim, b"a")
+    hosts[0].kill()
+    hosts[1].restart()
+    sim.run(30_000)
+    assert hosts[1].node.topics["t"][0].leader == -1
+    hosts[0].restart()
+    assert read(sim) == [b"a"]
+
+
+def test_nothing_is_acknowledged_below_min_insync_replicas():
+    sim, hosts = started(3, min_insync_replicas=2)
+    sim.admin().create_topics([mk.NewTopic("t", 1, 2)])
+    hosts[1].kill()
+    sim.run(15_000)
+    assert produce(sim, batch()) is E.REQUEST_TIMED_OUT
+
+
+def test_a_retry_is_recognized_after_a_restart():
+    sim, (host,) = started()
+    write(sim, b"a")
+    first, third = (batch(producer_id=5, producer_epoch=1, base_sequence=n) for n in (0, 2))
+    assert produce(sim, first) == 1
+    host.crash()
+    host.restart()
+    sim.run(2_000)
+    assert [produce(sim, first), produce(sim, third)] == [1, E.OUT_OF_ORDER_SEQUENCE_NUMBER]
+
+
+@pytest.mark.parametrize(
+    ("records", "error"),
+    [
+        (batch()[:-2] + b"!\0", E.CORRUPT_MESSAGE),
+        (batch()[:-1], E.CORRUPT_MESSAGE),
+        (b"", E.CORRUPT_MESSAGE),
+        (None, E.CORRUPT_MESSAGE),
+        (batch() * 2, E.INVALID_RECORD),
+        (batch(control=True), E.INVALID_RECORD),
+        (batch(transactional=True), E.INVALID_RECORD),
+    ],
+    ids=["crc", "short", "empty", "null", "two", "control", "transactional"],
+)
+def test_a_bad_batch_is_refused(records, error):
+    sim, _ = started()
+    write(sim, b"a")
+    assert [produce(sim, records), produce(sim, batch())] == [error, 1]
+
+
+@pytest.mark.parametrize("topic", ["__cluster_metadata", "__consumer_offsets"])
+def test_a_client_cannot_write_to_an_internal_log(topic):
+    assert produce(started()[0], batch(), topic) is E.INVALID_TOPIC_EXCEPTION
+
+
+@pytest.mark.parametrize("parts", [(), tiny.PARTS], ids=["alone", "whole"])
+@pytest.mark.parametrize("name", ["../x", "..", "", "a b", "a" * 250, "둘"])
+def test_a_bad_name_is_refused(name, parts):
+    sim, (host,) = started(parts=parts)
+    created = ask(sim, CreateTopicsRequest([CreatableTopic(name, 1, 1)]))
+    described = ask(sim, MetadataRequest([MetadataRequestTopic(name=name)]))
+    errors = [each.topics[0].error_code for each in (created, described)]
+    assert errors == [E.INVALID_TOPIC_EXCEPTION] * 2
+    assert host.files.list() == ["__cluster_metadata-0"]
+
+
+@pytest.mark.parametrize(
+    ("topic", "error"),
+    [
+        (mk.NewTopic("t"), E.TOPIC_ALREADY_EXISTS),
+        (mk.NewTopic("u", 101), E.INVALID_PARTITIONS),
+        (mk.NewTopic("u", 1, 2), E.INVALID_REPLICATION_FACTOR),
+        (mk.NewTopic("u", configs={"retention.ms": "1"}), E.INVALID_REQUEST),
+    ],
+)
+def test_a_topic_that_cannot_be_is_refused(topic, error):
+    sim, _ = started()
+    write(sim, b"a")
+    with pytest.raises(mk.KafkaError, match=error.name):
+        sim.admin().create_topics([topic])
+
+
+def test_the_largest_topic_can_be_created():
+    sim, hosts = started(3)
+    sim.admin().create_topics([mk.NewTopic("a" * 249, 100, 3)])
+    sim.run(1_000)
+    assert [len(host.node.partitions) for host in hosts] == [101] * 3
+
+
+def test_a_fetch_waits_for_its_bytes_or_its_time():
+    sim, _ = started()
+    write(sim, b"a")
+
+    def fetch(offset, **options):
+        asked, began = {("t", 0): {"fetch_offset": offset, "partition_max_bytes": 999}}, sim.now
+        request = with_partitions(FetchRequest, asked, max_wait_ms=500, **options)
+        result = partitions_of(ask(sim, request))["t", 0]
+        return result.error_code, bool(result.records), round((sim.now - began) / 100_000)
+
+    assert fetch(0, min_bytes=1) == (E.NONE, True, 0)
+    assert fetch(0, min_bytes=999) == (E.NONE, True, 5)
+    assert fetch(1, min_bytes=1) == (E.NONE, False, 5)
+    assert fetch(2, min_bytes=1) == (E.OFFSET_OUT_OF_RANGE, False, 0)
+    sim.call_later(200, lambda: write(sim, b"b"))
+    assert fetch(1, min_bytes=1) == (E.NONE, True, 2)
+
+
+def test_a_learner_can_replace_any_function(monkeypatch):
+    monkeypatch.setattr("minikafka.tiny.broker.Partition.find_duplicate", lambda self, new: None)
+    sim, _ = started()
+    write(sim, b"a")
+    again = batch(producer_id=5, producer_epoch=1, base_sequence=0)
+    assert [produce(sim, again), produce(sim, again)] == [1, 2]

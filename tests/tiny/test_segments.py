@@ -1,0 +1,95 @@
+"""A tiny log: reads, rolling, truncation, and what a crash leaves."""
+
+import pytest
+
+import minikafka as mk
+from minikafka.record.builder import BatchBuilder
+from minikafka.record.records import records_in
+from minikafka.simulator.disk import MemoryFiles
+from minikafka.tiny.segments import Config, Log
+
+FIRST = f"t-0/{0:020}.log"
+
+
+def opened(files, **configs):
+    node = mk.Node("n")
+    node.files = files
+    return Log(node, "t", 0, Config(**configs))
+
+
+def append(log, count=1, epoch=0):
+    """Add batches of three records, whose values are their offsets."""
+    for _ in range(count):
+        batch = BatchBuilder()
+        for offset in range(log.end_offset, log.end_offset + 3):
+            batch.append(0, None, b"%08d" % offset)
+        log.append(batch.build(log.end_offset, epoch))
+    return log
+
+
+def offsets(data):
+    records = records_in(data)
+    assert [int(each.value) for each in records] == [each.offset for each in records]
+    return [each.offset for each in records]
+
+
+@pytest.mark.parametrize("segment_bytes", [1, 500, 1 << 30])
+def test_each_offset_is_found_before_and_after_a_restart(segment_bytes):
+    log = append(opened(files := MemoryFiles(), log_segment_bytes=segment_bytes), 100)
+    files.crash(None)
+    for each in log, opened(files):
+        for offset in range(300):
+            first = offset - offset % 3
+            assert offsets(each.read(offset, 300, 1)) == [first, first + 1, first + 2]
+        assert each.read(300, 300, 1_000) == b""
+    assert len(files.list("t-0")) == {1: 100, 500: 25, 1 << 30: 1}[segment_bytes]
+
+
+def test_a_read_stops_at_the_given_end():
+    assert offsets(append(opened(MemoryFiles()), 5).read(3, 9, 1_000)) == [*range(3, 9)]
+
+
+def test_a_torn_tail_is_cut_at_the_start():
+    whole = append(opened(MemoryFiles()), 2).read(0, 6, 1_000)
+    half = len(whole) // 2
+    torn = [whole[:size] for size in range(half, len(whole))]
+    for data in *torn, whole[:-1] + b"!", whole[:half] + bytes(half):
+        (files := MemoryFiles()).make_directory("t-0")
+        files.replace(FIRST, data)
+        assert offsets(append(opened(files)).read(0, 6, 1_000)) == [*range(6)]
+        assert files.read(FIRST) == whole
+
+
+def test_damage_before_the_last_segment_is_refused_and_nothing_is_deleted():
+    append(opened(files := MemoryFiles(), log_segment_bytes=250), 6)
+    files.replace(FIRST, files.read(FIRST)[:-1] + b"!")
+    before = {name: files.read(f"t-0/{name}") for name in files.list("t-0")}
+    with pytest.raises(OSError, match="t-0 is damaged at offset 3"):
+        opened(files)
+    assert {name: files.read(f"t-0/{name}") for name in files.list("t-0")} == before
+
+
+@pytest.mark.parametrize("offset", range(19))
+def test_truncation_removes_whole_batches_and_their_epochs_for_good(offset):
+    log = opened(files := MemoryFiles(), log_segment_bytes=250)
+    for epoch in range(6):
+        append(log, epoch=epoch)
+    log.truncate(offset)
+    end = offset - offset % 3
+    assert (log.end_offset, log.end_of_epoch(9)) == (end, (end // 3 - 1, end))
+    append(log, 2, epoch=7)
+    files.crash(None)
+    assert opened(files).end_of_epoch(9) == (7, end + 6)
+
+
+def test_the_work_for_a_batch_does_not_grow_with_the_log(monkeypatch):
+    def reads(count):
+        log, sizes = append(opened(MemoryFiles()), count), []
+        file, read = type(log.segments[0].file), type(log.segments[0].file).read
+        with monkeypatch.context() as patch:
+            patch.setattr(file, "read", lambda *given: sizes.append(given[2]) or read(*given))
+            for offset in range(0, log.end_offset, log.end_offset // 100):
+                append(log).read(offset, log.end_offset, 200)
+        return sum(sizes)
+
+    assert reads(10_000) <= 1.5 * reads(1_000)
