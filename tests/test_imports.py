@@ -15,7 +15,7 @@ LAYERS = """
     engine/program.py streams connect connect/connectors engine/broker/settings
     engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
     __init__.py testing pytest_plugin.py viz lab bench cli/web cli __main__.py
-""".split()
+""".split()  # noqa: SIM905
 """A folder or file imports only those that come before it. The top-level modules that are not
 listed, such as node.py, share a layer with wire/."""
 

@@ -24,7 +24,15 @@ NOTEBOOKS = sorted(path for path in ROOT.glob("notebooks/*.ipynb") if "." not in
 WORLD = {"asyncio", "os", "random", "selectors", "socket", "subprocess", "threading", "time"}
 # ... and where they may be used. Everything else is a machine that is told what happens.
 MAY_USE_WORLD = (
-    *("engine/runtime/", "engine/launch/", "engine/disk/", "cli/", "bench/", "viz/", "lab/progress.py"),
+    *(
+        "engine/runtime/",
+        "engine/launch/",
+        "engine/disk/",
+        "cli/",
+        "bench/",
+        "viz/",
+        "lab/progress.py",
+    ),
     "tiny/__main__.py",
     "testing/",  # starts a broker process
     "lab/processes.py",  # starts servers for the chapters
@@ -111,7 +119,15 @@ def test_a_broker_loads_only_what_it_needs() -> None:
     others = {name.partition(".")[0] for name in modules} - sys.stdlib_module_names
     assert others <= {"minikafka", "click", "fastcrc"}
     assert not modules & {"asyncio", "ssl", "dataclasses", "concurrent.futures", "logging"}
-    clients = ("engine.admin", "engine.producer", "engine.consumer", "lab", "viz", "bench", "simulator")
+    clients = (
+        "engine.admin",
+        "engine.producer",
+        "engine.consumer",
+        "lab",
+        "viz",
+        "bench",
+        "simulator",
+    )
     unused = tuple(f"minikafka.{name}" for name in (*clients, "testing"))
     assert not [name for name in modules if name.startswith(unused)]
 

@@ -200,7 +200,9 @@ class Tiny(Server):
 
     name = "tiny"
 
-    def __init__(self, directory: Path, node: int = 1, brokers: int = 1, first_port: int = 0) -> None:
+    def __init__(
+        self, directory: Path, node: int = 1, brokers: int = 1, first_port: int = 0
+    ) -> None:
         super().__init__(directory)
         first_port = first_port or self.port
         self.port = first_port + node - 1

@@ -33,11 +33,11 @@ from minikafka.record.batch import (
     SHORT_RUN,
     BatchHeader,
     Buffer,
+    batches,
     check_crc,
     equal_lengths,
 )
 from minikafka.record.compression import DECOMPRESSED_LIMIT_BYTES
-from minikafka.record.batch import batches
 from minikafka.record.errors import BadCount, BadDelta, BadLength
 from minikafka.record.varint import VARINTS, read_uvarint, read_varint
 

@@ -188,7 +188,9 @@ class BytesOnWire:
     def decode(self, data: bytes, to_server: bool) -> Message:
         frame = bytearray(memoryview(data)[SIZE_BYTES:])
         if to_server:
-            return decode_request(self._channel, frame, self._server.served, self._server.request_types)
+            return decode_request(
+                self._channel, frame, self._server.served, self._server.request_types
+            )
         return self._client.decode_response(frame)
 
 

@@ -223,7 +223,9 @@ class Simulator:
             return node
 
         self._require_free(address := f"broker-{node_id}:9092")
-        self._hosts[address] = host = SimulatedBroker(self, named, address, MemoryFiles(self.hardware))
+        self._hosts[address] = host = SimulatedBroker(
+            self, named, address, MemoryFiles(self.hardware)
+        )
         return host
 
     @recorded

@@ -11,9 +11,9 @@ A batch leaves its queue only when it is acknowledged. If no response comes, the
 know whether the batch was written, and sends it again. With `acks=all`, each batch carries the
 producer's id and a sequence number, so the leader recognizes such a retry.
 
-Not done: `buffer.memory` and compression (engine/producer/accumulator.py). Not done: several topics,
-several requests in flight, `acks=0`, and a result for each record (engine/producer/sender.py). An
-error that no retry can mend ends the client.
+Not done: `buffer.memory` and compression (engine/producer/accumulator.py).
+Not done: several topics, several requests in flight, `acks=0`, and a result for each record
+(engine/producer/sender.py). An error that no retry can mend ends the client.
 """
 
 from collections import defaultdict, deque

@@ -110,9 +110,9 @@ class Partition:
         """The offset that this batch got the first time. None means that it is to be written."""
         if new.producer_id < 0:
             return None  # its producer is not idempotent, so a retry is written again
-        *expected, offset = self.log.history_of(new)
+        epoch, next_sequence, offset = self.log.history_of(new)
         given = new.producer_epoch, new.base_sequence
-        verdict = self.rules.batch_verdict(*given, *expected, offset is not None)
+        verdict = self.rules.batch_verdict(*given, epoch, next_sequence, offset is not None)
         if verdict not in ("new", "duplicate"):
             raise KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
         return offset if verdict == "duplicate" else None
@@ -132,7 +132,7 @@ class Partition:
 
 
 class Broker(Server):
-    """Broker `node_id` of those at `addresses`. Each part is called with the broker at its start."""
+    """Broker `node_id` of those at `addresses`. `start` calls each part with the broker."""
 
     partition_class = metadata_class = Partition
 
@@ -225,8 +225,9 @@ class Broker(Server):
 
     async def describe(self, name: str, may_create: bool) -> metadata.MetadataResponseTopic:
         error = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        if name not in self.topics and may_create:
-            error = await self.create_topic(name)
+        if name not in (*self.topics, *INTERNAL) and may_create:
+            refusal = await self.create_topic(name)
+            error = refusal if refusal is ErrorCode.INVALID_TOPIC_EXCEPTION else error
         found = [
             metadata.MetadataResponsePartition(0, it.index, it.leader, -1, it.replicas, it.isr)
             for it in self.topics.get(name, {}).values()

@@ -14,8 +14,9 @@ starts there. So **whatever was returned but not committed is returned again** a
 Without a `group_id`, the consumer reads all partitions, and needs no coordinator.
 
 Not done: several topics, automatic commits and `read_committed` (engine/consumer/consumer.py), and
-`fetch.max.bytes` (engine/consumer/fetcher.py). Not done: leaving a group, and `max.poll.interval.ms`
-(engine/consumer/membership.py). All members of the group must read the same topic.
+`fetch.max.bytes` (engine/consumer/fetcher.py).
+Not done: leaving a group, and `max.poll.interval.ms` (engine/consumer/membership.py). All members
+of the group must read the same topic.
 """
 
 from contextlib import suppress

@@ -157,7 +157,7 @@ class Replica(Partition):
 class ProposeRequest(schema.Message, api_key=1000, versions="0"):
     """Asks the controller to store new states of partitions, given as JSON."""
 
-    states: str = types.string()
+    states: bytes = types.bytes_()
 
 
 class ProposeResponse(schema.Message, answers=ProposeRequest):
@@ -174,10 +174,11 @@ class Replication:
         broker.route(ProposeRequest, self.handle_propose)
 
     async def propose(self, states: list[State]) -> None:
-        await ask_controller(self.broker, ProposeRequest(json.dumps([*map(asdict, states)])))
+        text = json.dumps([asdict(state) for state in states])
+        await ask_controller(self.broker, ProposeRequest(text.encode()))
 
     async def handle_propose(self, request: ProposeRequest) -> ProposeResponse:
-        """Accept only states that follow the current ones. Otherwise their author is out of date."""
+        """Accept only states that follow the current ones. Otherwise the sender is behind."""
         await catch_up(self.broker)
         states = [State(**fields) for fields in json.loads(request.states)]
         for new in states:

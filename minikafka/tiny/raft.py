@@ -15,7 +15,7 @@ A majority has flushed each committed record, and a majority must vote for each 
 share a voter, and it refuses a candidate whose log is behind its own. So **every leader has all
 committed records**. A voter stores its vote before it answers, so an epoch has only one leader.
 
-Differs: a voter follows the candidate that it has voted for. Kafka's leader announces itself instead.
+Differs: a voter follows the candidate that it has voted for. Kafka's leader announces itself.
 Not done: snapshots (engine/raft/snapshots.py), so a start applies the whole log. Not done: brokers
 that do not vote, and changing the voters (engine/raft/reconfiguration.py).
 """

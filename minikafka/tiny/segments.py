@@ -16,7 +16,7 @@ Differs: each batch is flushed, so a crash loses at most the batch that was bein
 flushes only its metadata log. It is faster that way, and relies on the copies on other machines.
 Not done: rolling by time (engine/log/segment.py), retention (engine/log/retention.py) and
 compaction (engine/log/cleaner.py), so a log only grows.
-Not done: index files and checkpoints, so each recovery reads the whole log (engine/log/recovery.py).
+Not done: index files and checkpoints, so a recovery reads the whole log (engine/log/recovery.py).
 """
 
 import json

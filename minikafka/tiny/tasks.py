@@ -131,7 +131,9 @@ class Server(Tasks):
     def receive(self, now: int, message: Message) -> None:
         if isinstance(message, Request):
             self.spawn(self.respond(message))
-        super().receive(now, message)
+            self.poll(now)
+        else:
+            super().receive(now, message)
 
     async def respond(self, request: Request) -> None:
         version = request.version

@@ -91,5 +91,7 @@ def api_of(message: Request | Response) -> str:
 def _fetch_by(body: FetchRequest) -> str:
     if max(body.replica_id, body.replica_state.replica_id) < 0:
         return "Fetch"
-    is_metadata = any(topic.topic_id == METADATA_ID or topic.topic == METADATA_TOPIC for topic in body.topics)
+    is_metadata = any(
+        topic.topic_id == METADATA_ID or topic.topic == METADATA_TOPIC for topic in body.topics
+    )
     return QUORUM_FETCH if is_metadata else FOLLOWER_FETCH

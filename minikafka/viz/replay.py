@@ -420,7 +420,9 @@ def scene_of(sim: Simulator) -> Scene:
     if sim.trace is None:
         raise ValueError(f"{sim!r} has no trace; create it with trace=True")
     result = scene(sim.trace)
-    if hosts := [host for host in sim.cluster_hosts() if host.name in result.quorum and host.is_engine]:
+    if hosts := [
+        host for host in sim.cluster_hosts() if host.name in result.quorum and host.is_engine
+    ]:
         config = hosts[0].node.quorum.config
         result.fetch_timeout_us = config.controller_quorum_fetch_timeout_ms * 1_000
         result.session_timeout_us = hosts[0].node.config.broker_session_timeout_ms * 1_000
@@ -438,9 +440,7 @@ def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
 def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
     """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
     ids = sorted({host.node_id for sim in sims for host in sim.cluster_hosts()})
-    in_racks = {
-        host.node_id for sim in sims for host in sim.broker_hosts() if _rack_of(host)
-    }
+    in_racks = {host.node_id for sim in sims for host in sim.broker_hosts() if _rack_of(host)}
     end_ms = max(sim.now for sim in sims) // 1_000
     programs = sorted({name for sim in sims for name in sim.processes})
     for act in acts:

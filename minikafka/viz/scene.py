@@ -192,10 +192,16 @@ class _SceneBuilder:
     def build(self) -> Scene:
         scene, trace = self.scene, self._trace
         self._index = Index(trace)
-        self._shown = {name for name in (*self._index.topics.values(), *self._index.names) if not name.startswith("__")}
+        self._shown = {
+            name
+            for name in (*self._index.topics.values(), *self._index.names)
+            if not name.startswith("__")
+        }
         programs = Programs(trace)
         self._node, scene.programs, scene.beats = programs.node, programs.states, programs.beats
-        nodes = {event.node for event in trace.of("quorum_role", "append", "topic_created", "follows")}
+        nodes = {
+            event.node for event in trace.of("quorum_role", "append", "topic_created", "follows")
+        }
         for name in sorted(nodes, key=lambda name: (len(name), name)):
             (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
         self._read_logs(tell(trace, index=self._index))
@@ -573,7 +579,11 @@ class _SceneBuilder:
     def _fetch_label(self, message: Request | Response, api: str) -> tuple[str, str]:
         """The records in a response, or a follower's new offset. Other fetches get no label."""
         topics = message.body.topics if isinstance(message, Request) else message.body.responses
-        shown = [topic for topic in topics if (topic.topic or self._index.topic(topic.topic_id)) in self._shown]
+        shown = [
+            topic
+            for topic in topics
+            if (topic.topic or self._index.topic(topic.topic_id)) in self._shown
+        ]
         parts = [part for topic in shown for part in topic.partitions]
         if isinstance(message, Request):
             offset = f"from {parts[0].fetch_offset}" if len(parts) == 1 else ""

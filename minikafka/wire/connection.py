@@ -64,7 +64,10 @@ def frame_size(data: Buffer, position: int = 0, limit: int = MAX_REQUEST_BYTES) 
 
 
 def decode_request(
-    channel: Channel, frame: bytes | bytearray, served: Served, own: Mapping[int, type[Message]] = {}
+    channel: Channel,
+    frame: bytes | bytearray,
+    served: Served,
+    own: Mapping[int, type[Message]] = {},
 ) -> Request:
     """Decode a request frame (without its size prefix).
 

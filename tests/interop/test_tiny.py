@@ -4,6 +4,7 @@ import asyncio
 import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 
 import pytest
@@ -33,8 +34,6 @@ def free_row(count):
 
 @contextmanager
 def tiny_cluster(folder, count):
-    from concurrent.futures import ThreadPoolExecutor
-
     first = free_row(count)
     nodes = [Tiny(folder / str(n), n, count, first) for n in range(1, count + 1)]
     with ExitStack() as stack, ThreadPoolExecutor(count) as pool:
@@ -48,7 +47,9 @@ def tiny_cluster(folder, count):
 def nodes(request, tmp_path_factory):
     with tiny_cluster(tmp_path_factory.mktemp("tiny"), request.param) as running:
         yield running
-        assert [line for node in running for line in node.output().split("\n") if " ERROR " in line] == []
+        assert [
+            line for node in running for line in node.output().split("\n") if " ERROR " in line
+        ] == []
 
 
 # Each client writes some values, and then reads as many in a group, which it leaves with a commit.
@@ -121,7 +122,8 @@ def with_tiny(address, topic, values, _, session_timeout_ms=6_000):
     with closing(tiny.Consumer(mk.Sockets(), address, topic, group_id=topic, **member)) as consumer:
         found = []
         while len(found) < len(values):
-            assert (polled := consumer.poll(60_000))
+            polled = consumer.poll(60_000)
+            assert polled
             found += [record.value for records in polled.values() for record in records]
         assert consumer.commit()
         return found
@@ -135,7 +137,14 @@ def resumes(client, address, topic, request):
         assert sorted(client(address, topic, values, request)) == values
 
 
-CLIENTS = with_kcat, with_confluent_kafka, with_kafka_python, with_aiokafka, with_java, with_the_engine
+CLIENTS = (
+    with_kcat,
+    with_confluent_kafka,
+    with_kafka_python,
+    with_aiokafka,
+    with_java,
+    with_the_engine,
+)
 
 
 @pytest.mark.sample(where=lambda nodes: nodes == 3)

@@ -27,7 +27,10 @@ def test_nothing_is_lost_or_repeated(tmp_path):
 
         def all_grow():
             before = ends()
-            wait_until(lambda: all(ends().get(tp, 0) > before.get(tp, 0) + 9 for tp in PARTITIONS), "no writes")
+            wait_until(
+                lambda: all(ends().get(tp, 0) > before.get(tp, 0) + 9 for tp in PARTITIONS),
+                "no writes",
+            )
 
         writer = pool.submit(clients.write)
         readers = [pool.submit(clients.read, f"consumer-{number}") for number in (1, 2)]

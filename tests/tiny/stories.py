@@ -8,7 +8,11 @@ import minikafka as mk
 from minikafka import tiny
 
 QUICK = {"broker_session_timeout_ms": 1_500, "replica_lag_time_max_ms": 2_000}
-MEMBER = {"session_timeout_ms": 6_000, "heartbeat_interval_ms": 500, "auto_offset_reset": "earliest"}
+MEMBER = {
+    "session_timeout_ms": 6_000,
+    "heartbeat_interval_ms": 500,
+    "auto_offset_reset": "earliest",
+}
 PATIENCE_MS = 90_000
 
 

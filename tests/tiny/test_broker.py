@@ -69,7 +69,15 @@ def test_the_broker_works_without_any_part():
     host.restart()
     write(sim, b"b")
     assert read(sim) == [b"a", b"b"]
-    assert {each.api_key for each in ask(sim, ApiVersionsRequest()).api_keys} == {0, 1, 2, 3, 18, 19, 22}
+    assert {each.api_key for each in ask(sim, ApiVersionsRequest()).api_keys} == {
+        0,
+        1,
+        2,
+        3,
+        18,
+        19,
+        22,
+    }
 
 
 def test_a_group_resumes_without_replication():

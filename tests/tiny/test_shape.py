@@ -13,7 +13,10 @@ import minikafka as mk
 from minikafka import tiny
 
 PACKAGE = Path(mk.__file__).parent
-ORDER = "tasks segments broker batching fetcher coordinator partitions raft failover __init__".split()
+ORDER = [
+    *("tasks", "segments", "broker", "batching", "fetcher", "coordinator", "partitions", "raft"),
+    *("failover", "__init__"),
+]
 TEXTS = {name: (PACKAGE / f"tiny/{name}.py").read_text(encoding="utf-8") for name in ORDER}
 MANUAL = (PACKAGE.parent / "docs/nodes.md").read_text(encoding="utf-8")
 
@@ -29,13 +32,15 @@ def test_a_file_imports_only_those_before_it_and_what_the_manual_offers(name):
     for node in ast.walk(ast.parse(TEXTS[name])):
         if isinstance(node, ast.Import):
             assert {each.name for each in node.names} <= sys.stdlib_module_names
-        elif isinstance(node, ast.ImportFrom) and node.module not in sys.stdlib_module_names:
+        elif isinstance(node, ast.ImportFrom) and node.module.partition(".")[0] not in sys.stdlib_module_names:
             if node.module.startswith("minikafka.tiny."):
                 assert node.module.rpartition(".")[2] in ORDER[: ORDER.index(name)]
             elif not node.module.startswith("minikafka.wire.messages"):
                 assert not node.module.startswith("minikafka.engine")
                 assert f"`{node.module}" in MANUAL
-                assert not [it.name for it in node.names if not re.search(rf"\b{it.name}\b", MANUAL)]
+                assert not [
+                    it.name for it in node.names if not re.search(rf"\b{it.name}\b", MANUAL)
+                ]
 
 
 @pytest.mark.parametrize("name", ORDER[:-1])
@@ -62,6 +67,7 @@ def test_one_record_executes_few_lines():
         if (path := Path(frame.f_code.co_filename)).is_relative_to(PACKAGE):
             lines[path.relative_to(PACKAGE).as_posix()].add(frame.f_lineno)
             return note
+        return None
 
     travel()  # connects, and creates the topic
     before = sys.gettrace()
