@@ -2,7 +2,7 @@
 
 Only a theatre needs them, so `scene(trace)` leaves them out.
 
-The trace has no event for a commit in the quorum. A leader's commit point is taken from the fetch
+The engine has no event for a commit in the quorum. A leader's commit point is taken from the fetch
 responses that it sends at once, and a follower's from its next fetch.
 """
 
@@ -12,16 +12,16 @@ from collections.abc import Iterator, Sequence
 from inspect import getdoc
 from typing import Any
 
-from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
 from minikafka.viz.alarms import AlarmHistory
 from minikafka.viz.decisions import Decision, Reasons, parameters_of
-from minikafka.viz.index import QUORUM_FETCH, Index
+from minikafka.viz.index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
 from minikafka.viz.scene import Replica, Scene
 from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.fetch import HIGH_WATERMARK_NOT_SENT
 from minikafka.wire.messages.vote import VoteResponse
 from minikafka.wire.schema import Struct
 from minikafka.wire.types import UuidKind
@@ -91,7 +91,12 @@ class _Details:
             if change == ("Follower", "Prospective") and event.cause != NO_CAUSE:  # not an act
                 self._explain(event, self._reasons.own(ident, "max_silence_ms", at_once=False))
             self._roles[event.node] = what["role"]
-        elif event.kind == "quorum_truncated":
+        elif (event.kind, topic) == ("high_watermark", METADATA_TOPIC):
+            _set(log.high_watermark, event.time, what["offset"])
+        elif event.kind == "quorum_truncated" or (event.kind, topic) == (
+            "truncate",
+            METADATA_TOPIC,
+        ):
             _set(log.log_end, event.time, what["offset"])
             words = f"{event.node} truncates its metadata log to offset {what['offset']}"
             self._scene.beats.append([event.time, "lost", words])
@@ -119,12 +124,14 @@ class _Details:
         elif isinstance(message, Request):
             part = body.topics[0].partitions[0]
             _set(log.log_end, event.time, part.fetch_offset)
-            _set(log.high_watermark, event.time, max(0, part.high_watermark))
+            if part.high_watermark != HIGH_WATERMARK_NOT_SENT:
+                _set(log.high_watermark, event.time, max(0, part.high_watermark))
         elif body.responses:
             part = body.responses[0].partitions[0]
             self._add_records(ident, event, part.records)
-            self._alarms.on_fetched(event.time, part.records, part.high_watermark)
-            is_known = part.high_watermark >= 0
+            if body.responses[0].topic_id == METADATA_ID:  # otherwise its records are not Kafka's
+                self._alarms.on_fetched(event.time, part.records, part.high_watermark)
+            is_known = part.high_watermark > 0
             if is_known and _set(log.high_watermark, event.time, part.high_watermark):
                 self._explain(event, self._reasons.own(ident, "committed_offset", at_once=False))
 

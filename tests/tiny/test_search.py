@@ -58,7 +58,7 @@ def test_both_brokers_store_the_same_records():
         sim.admin().create_topics([mk.NewTopic("orders", 3, 3)])
         till = sim.producer()
         for number in range(90):
-            till.send("orders", b"%d" % number, key=b"%d" % (number % 7), timestamp=number)
+            till.send("orders", b"%d" % number, key=b"%d" % (number % 7), timestamp_ms=number)
             sim.run(10)
             if number % 30 == 15:
                 hosts[number // 30].kill()
@@ -70,7 +70,9 @@ def test_both_brokers_store_the_same_records():
         reader.assign([("orders", index) for index in range(3)])
         while polled := reader.poll(3_000):
             records += polled
-        return sorted((it.partition, it.offset, it.key, it.value, it.timestamp) for it in records)
+        return sorted(
+            (it.partition, it.offset, it.key, it.value, it.timestamp_ms) for it in records
+        )
 
     records = story(tiny.cluster)
     assert len(records) == 90 and records == story(mk.Simulator.cluster)

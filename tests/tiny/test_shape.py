@@ -32,7 +32,10 @@ def test_a_file_imports_only_those_before_it_and_what_the_manual_offers(name):
     for node in ast.walk(ast.parse(TEXTS[name])):
         if isinstance(node, ast.Import):
             assert {each.name for each in node.names} <= sys.stdlib_module_names
-        elif isinstance(node, ast.ImportFrom) and node.module.partition(".")[0] not in sys.stdlib_module_names:
+        elif (
+            isinstance(node, ast.ImportFrom)
+            and node.module.partition(".")[0] not in sys.stdlib_module_names
+        ):
             if node.module.startswith("minikafka.tiny."):
                 assert node.module.rpartition(".")[2] in ORDER[: ORDER.index(name)]
             elif not node.module.startswith("minikafka.wire.messages"):

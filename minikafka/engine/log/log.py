@@ -27,7 +27,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from minikafka.engine.disk.files import Bytes, FileSlice, flush_later, rename_together
+from minikafka.engine.disk.files import Bytes, flush_later, rename_together
 from minikafka.engine.log.checkpoint import PARTITION_METADATA, Emit, write_topic_id
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.epochs import LeaderEpochs
@@ -63,6 +63,7 @@ from minikafka.record.errors import RecordError
 from minikafka.record.records import decode
 from minikafka.ruleset import OUR_RULES, RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.types import Sendable
 
 if TYPE_CHECKING:
     from minikafka.engine.log.end_offsets import EndOffsets
@@ -94,7 +95,7 @@ class FetchedData(NamedTuple):
     """
 
     first_offset: int
-    records: bytes | FileSlice
+    records: bytes | Sendable
     size_bytes: int
 
 

@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterable, Iterator
 from struct import Struct
 from typing import NamedTuple
 
-from minikafka.engine.disk.files import Bytes, FileSlice
+from minikafka.engine.disk.files import Bytes
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.index import NO_TIMESTAMP, OffsetIndex, TimeIndex
 from minikafka.engine.log.names import INDEX_SUFFIX, LOG_SUFFIX, TIME_INDEX_SUFFIX
@@ -38,6 +38,7 @@ from minikafka.record.crc import crc32c
 from minikafka.record.errors import BadDelta, BadLength, CorruptBatch
 from minikafka.record.records import Record, decode
 from minikafka.ruleset import RuleSet
+from minikafka.wire.types import Sendable
 
 MAX_POSITION = (1 << 31) - 1
 MAX_RELATIVE_OFFSET = (1 << 31) - 1
@@ -319,7 +320,7 @@ class Segment:
         offset = self.base_offset + relative
         return offset if offset == base_offset + last_delta else None
 
-    def slice(self, position: int, count: int) -> bytes | FileSlice:
+    def slice(self, position: int, count: int) -> bytes | Sendable:
         """A slice of the log file, for sending."""
         return self.log.slice(position, count)
 

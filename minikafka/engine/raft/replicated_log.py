@@ -21,7 +21,7 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from minikafka.engine.disk.files import FileSlice, remove_later
+from minikafka.engine.disk.files import remove_later
 from minikafka.engine.log.checkpoint import Emit
 from minikafka.engine.log.config import UNLIMITED, LogConfig
 from minikafka.engine.log.directory import METADATA_TOPIC
@@ -51,6 +51,7 @@ from minikafka.wire.messages.metadata_records import (
     record_version,
 )
 from minikafka.wire.schema import Message
+from minikafka.wire.types import Sendable
 
 DIRECTORY = f"{METADATA_TOPIC}-0"
 TOPIC_ID = bytes(15) + b"\x01"
@@ -203,7 +204,7 @@ class ReplicatedLog:
         self.history.truncate(self.end_offset)
 
     # --- read -----------------------------------------------------------------------------------
-    def read(self, offset: int, max_bytes: int) -> bytes | FileSlice:
+    def read(self, offset: int, max_bytes: int) -> bytes | Sendable:
         """Records for a follower, up to the end of the log."""
         return self.log.read(offset, max_bytes).records
 

@@ -21,12 +21,13 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from minikafka.engine.disk.files import FileSlice, flush_later
+from minikafka.engine.disk.files import flush_later
 from minikafka.files import Files
 from minikafka.record.batch import HEADER_BYTES, BatchHeader, batches, check_crc, read_header
 from minikafka.record.control import ControlType, decode_control_key
 from minikafka.record.errors import RecordError
 from minikafka.record.records import decode
+from minikafka.wire.types import Sendable
 
 SUFFIX = ".checkpoint"
 PART_SUFFIX = ".checkpoint.part"
@@ -76,7 +77,7 @@ class Snapshots:
     def size_bytes(self, snapshot: SnapshotId) -> int:
         return self.files.open(self.path(snapshot)).size_bytes
 
-    def slice(self, snapshot: SnapshotId, position: int, count: int) -> bytes | FileSlice:
+    def slice(self, snapshot: SnapshotId, position: int, count: int) -> bytes | Sendable:
         return self.files.open(self.path(snapshot)).slice(position, count)
 
     def batches(
