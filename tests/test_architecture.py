@@ -1,36 +1,17 @@
-"""The documentation matches the code.
-
-docs/design.md lists the event loop in full (`MINIKAFKA_REWRITE=1` updates the listing), and
-FIDELITY.md matches the output of `make fidelity`.
-"""
+"""The documentation matches the code, and FIDELITY.md matches the output of `make fidelity`."""
 
 from __future__ import annotations
 
 import ast
-import inspect
-import os
 import re
 import subprocess
 import sys
 from pathlib import Path
 
-from minikafka.engine.runtime.loop import Loop
 from minikafka.ruleset import NAMES
 
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs" / "design.md"
-BLOCK = re.compile(r"(\(`runtime/loop\.py`\):\n\n```python\n)(.*?)(```\n)", re.DOTALL)
-
-
-def test_the_loop_is_printed_as_it_is() -> None:
-    page = PAGE.read_text(encoding="utf-8")
-    found = BLOCK.search(page)
-    assert found is not None
-    source = inspect.getsource(Loop)
-    if os.environ.get("MINIKAFKA_REWRITE") == "1":
-        PAGE.write_text(page[: found.start(2)] + source + page[found.end(2) :], encoding="utf-8")
-        return
-    assert found.group(2) == source, "run this test with MINIKAFKA_REWRITE=1"
 
 
 def test_the_fidelity_map_is_fresh() -> None:

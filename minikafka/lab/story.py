@@ -13,6 +13,9 @@ a story is also a story. Settings may come first:
 only a few kinds for each seed, and its own settings. Rare combinations then happen often, because
 no other step gets in their way (Groce et al., *Swarm Testing*). docs/chaos.md lists the steps.
 `invent_for` draws in the same way for a reader's own cluster (searching.py).
+
+A new feature adds its steps and limits to the tables here. A bug that the search finds becomes a
+shrunk story in tests/scenarios/chaos/, and tests/engine/cluster/bugs.py can put the bug back.
 """
 
 from __future__ import annotations

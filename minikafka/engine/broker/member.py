@@ -9,6 +9,9 @@ as it starts. A member learns from other nodes what is committed, and opens its 
 has caught up. Its clients wait until the controller unfences it. After that, it serves them like a
 stand-alone broker.
 
+With older metadata, a member would set aside the logs of new topics. If a log is damaged, too short
+or missing, the broker registers as after a power failure, so the controller prefers other replicas.
+
 A dedicated controller does not register as a broker, so it hosts no partitions and serves no
 clients. It has only controller listeners; api_table.py lists their APIs.
 """
