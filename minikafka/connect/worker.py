@@ -12,7 +12,8 @@ When a worker dies, the group assigns its slots to the others.
 **Leases.** A worker that was paused or cut off may have lost its slots without knowing it. It
 therefore commits to the group regularly, which only a member can do. Each commit is a lease for
 nine tenths of a session timeout. When it ends, the tasks drop their unsent records and close their
-connections, so that no old record follows the newer ones of a successor.
+connections, so that no old record follows the newer ones of a successor. That includes the records
+in TCP's buffers, and the database sink rolls back.
 
 **Switching.** A new config can move a partition or a table from one task to another, which runs on
 another worker. That worker may not have read the config yet. So each task's owner writes to the
