@@ -6,7 +6,7 @@
 `pickle` does the copying, because it is much faster than `copy.deepcopy`. Its bytes never leave
 this object. Some state cannot be copied: a generator, such as a cleaner run in progress, or a
 global variable that a story's function uses. Then there is no checkpoint, and a fork starts from an
-earlier one or from time 0.
+earlier one or from time 0. The same holds if a scheduled function uses a class of the story's own.
 """
 
 from __future__ import annotations

@@ -11,8 +11,7 @@ shows those trade-offs:
       a message         =  bytes / link.bytes_per_us  +  latency_us  +  up to jitter_us
 
 Messages that arrive during a turn wait, and the next turn handles them together. This produces
-group commit. A Python program and its producer share one interpreter, so responses also wait while
-the program computes.
+group commit.
 
 Not done: the model ignores multiple cores, caches, seeks, compression levels and decompression.
 """

@@ -13,7 +13,8 @@ refused, and so is a subclass. Unlike pickle, this runs no code from a topic.
 A dataclass is stored with all its attributes, and is rebuilt without `__init__`, which might
 compute them again. An attribute of another type is left to `__init__`, if that gives an equal one.
 A key is stored more briefly, because its text is its identity: a dataclass has only the arguments
-of `__init__`, and a datetime has its offset instead of its zone.
+of `__init__`, and a datetime has its offset instead of its zone. A fixed offset of another library,
+such as dateutil, comes back as a `timezone`.
 
 Differs: Kafka Streams needs serdes for stores and internal topics, and has other formats there.
 """

@@ -9,8 +9,9 @@ as it starts. A member learns from other nodes what is committed, and opens its 
 has caught up. Its clients wait until the controller unfences it. After that, it serves them like a
 stand-alone broker.
 
-With older metadata, a member would set aside the logs of new topics. If a log is damaged, too short
-or missing, the broker registers as after a power failure, so the controller prefers other replicas.
+A member that opened its logs before it had caught up would set aside those of new topics. If a log
+is damaged, too short or missing, the broker registers as it would after a power failure, so the
+controller prefers the other replicas.
 
 A dedicated controller does not register as a broker, so it hosts no partitions and serves no
 clients. It has only controller listeners; api_table.py lists their APIs.

@@ -15,7 +15,8 @@ grows, so a length alone costs nothing. It may grow only while all that it still
 The frame that grew last can always finish, and then frees its memory for the one before it, so
 frames never wait for each other in a circle (the banker's algorithm). A frame of ordinary size pays
 for all its bytes at once, because many of them would otherwise fill the budget half read.
-Small frames need no budget, but the number of half-sent frames is limited.
+Small frames need no budget, but the number of half-sent frames is limited. Beyond that limit, the
+connection that was read longest ago is closed. Freed memory goes to the smallest waiting frame.
 
 Differs: `queued.max.request.bytes` is 256 MiB by default, not unlimited. It does not count requests
 of up to 64 KiB, and may be less than `socket.request.max.bytes`: a larger request is read alone.
