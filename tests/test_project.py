@@ -144,6 +144,7 @@ def examples(page: str) -> str:
         ("README.md", "[0, 1, 2, 3, 4, 5, 6, 7]"),
         ("docs/python.md", "two teas"),
         ("docs/connect.md", "PAUSED"),
+        ("docs/nodes.md", "lost"),
     ],
 )
 def test_the_examples_of_the_documentation_run(page: str, output: str) -> None:

@@ -16,6 +16,18 @@ clients work with this broker, in the simulator and on sockets:
       sim = mk.Simulator(seed=7)                    $ python -m minikafka.tiny
       tiny.cluster(sim, brokers=3)                  $ echo tea | kcat -P -b 127.0.0.1 -t orders
       sim.producer().send("orders", b"tea")
+
+Kafka uses three words for several things:
+
+      leader   of a partition: the broker that takes its writes
+               of the metadata log: the *controller*, which appoints the other leaders
+               of a group: the member that assigns the partitions
+      epoch    a number that rises with each change, so that what is older can be refused
+               `leader_epoch` counts a partition's leaders. Raft calls it the term
+               `partition_epoch` counts all changes of its leader and its in-sync replicas
+               `producer_epoch` counts how often a producer has started its numbering again
+      commit   a record: enough brokers have it, so it will never be taken back
+               an offset: a group stores how far it has read
 """
 
 from functools import partial
@@ -40,5 +52,5 @@ def cluster(sim: Any, brokers: int = 3, parts: Any = PARTS, **configs: int) -> l
     ids = range(1, brokers + 1)
     addresses, config = [f"broker-{each}:9092" for each in ids], Config(**configs)
     hosts = [sim.server(partial(Broker, each, addresses, config, parts), each) for each in ids]
-    sim.run_until(lambda: all(host.node.is_ready for host in hosts), 60_000)
+    sim.run_until(lambda: all(host.node.may_serve() for host in hosts), 60_000)
     return hosts

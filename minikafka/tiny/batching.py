@@ -24,7 +24,9 @@ from minikafka.node import MS, NEVER, World, duration_us
 from minikafka.record.builder import BatchBuilder
 from minikafka.tiny.tasks import NOBODY, Condition, Handler, Tasks, checked
 from minikafka.wire.errors import KafkaError
-from minikafka.wire.messages import init_producer_id, metadata, produce
+from minikafka.wire.messages import metadata
+from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
+from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import partitions_of, with_partitions
 
 RETRY_BACKOFF_MS, MAX_BLOCK_MS = 100, 120_000
@@ -164,10 +166,9 @@ class Producer(Client):
         return sorted(led, key=lambda batch: batch.opened_at)
 
     def ready_at(self, batch: Batch) -> int:
-        reasons = batch.is_closed, False, self.is_flushing
-        return batch.opened_at + duration_us(
-            self.node.rules.ready_after_ms(self.linger_ms, *reasons)
-        )
+        reasons = batch.is_closed, False, self.is_flushing  # it never lacks memory
+        wait_ms = self.node.rules.ready_after_ms(self.linger_ms, *reasons)
+        return batch.opened_at + duration_us(wait_ms)
 
     async def talk_to(self, broker: int) -> None:
         def first_ready_at() -> int:
@@ -177,25 +178,22 @@ class Producer(Client):
         while first_ready_at() > node.now:
             await node.wait_for_change(first_ready_at, (first_ready_at() - node.now) / MS)
         if self.acks == -1 and self.producer_id < 0:
-            given = await node.ask(
-                self.brokers[broker], init_producer_id.InitProducerIdRequest(None)
-            )
+            given = await node.ask(self.brokers[broker], InitProducerIdRequest(None))
             self.producer_id = given.producer_id if self.producer_id < 0 else self.producer_id
             return
         batches = self.next_batches(broker)
         sizes = [batch.estimated_size_bytes for batch in batches]
         batches = [batches[i] for i in node.rules.batches_in_request(sizes, self.max_request_size)]
         data = {(self.topic, batch.index): {"records": self.seal(batch)} for batch in batches}
-        request = with_partitions(
-            produce.ProduceRequest, data, acks=self.acks, timeout_ms=timeout_ms
-        )
+        request = with_partitions(ProduceRequest, data, acks=self.acks, timeout_ms=timeout_ms)
         try:
             results = partitions_of(await node.ask(self.brokers[broker], request, timeout_ms))
         finally:
             for batch in batches:
                 batch.is_in_flight = False
+        # An error ends this step, so the acknowledged batches come first.
         for (_, index), result in sorted(results.items(), key=lambda it: it[1].error_code != 0):
-            offset, batch = checked(result).base_offset, self.queues[index].popleft()  # errors last
+            offset, batch = checked(result).base_offset, self.queues[index].popleft()
             self.emit("batch_acknowledged", index, base_offset=offset, records=batch.count)
 
     def seal(self, batch: Batch) -> bytes:

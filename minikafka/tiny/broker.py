@@ -19,7 +19,9 @@ committed at once. The later files are *parts* that plug in:
 
 Not done: transactions (engine/transaction/), security (engine/security/), and topic configs and
 all other administration (engine/broker/apis/). CreateTopics refuses configs.
-Not done: the offset for a time (engine/broker/apis/k02_list_offsets.py).
+Not done: the offset for a time (engine/broker/apis/k02_list_offsets.py), and placing replicas only
+on live brokers (engine/controller/placement.py).
+Differs: a fetch that has reached the end of a closed segment still waits for its `min_bytes`.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from minikafka.node import MS
+from minikafka.node import MS, NEVER
 from minikafka.record.batch import BatchHeader, read_header, stamp
 from minikafka.tiny.segments import Config, Log, batch_of, checked_batch
 from minikafka.tiny.tasks import Handler, Server
@@ -39,6 +41,7 @@ from minikafka.wire.topics import check_topic_name, partitions_of, with_partitio
 
 INTERNAL = METADATA, OFFSETS = "__cluster_metadata", "__consumer_offsets"
 """The brokers write these two logs themselves, and apply each entry when it is committed."""
+ALL = -1  # `acks=all`
 TIMEOUT_MS = 2_000
 
 
@@ -110,16 +113,16 @@ class Partition:
         """The offset that this batch got the first time. None means that it is to be written."""
         if new.producer_id < 0:
             return None  # its producer is not idempotent, so a retry is written again
-        epoch, next_sequence, offset = self.log.history_of(new)
+        known_epoch, next_sequence, offset = self.log.history_of(new)
         given = new.producer_epoch, new.base_sequence
-        verdict = self.rules.batch_verdict(*given, epoch, next_sequence, offset is not None)
+        verdict = self.rules.batch_verdict(*given, known_epoch, next_sequence, offset is not None)
         if verdict not in ("new", "duplicate"):
             raise KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
         return offset if verdict == "duplicate" else None
 
     async def store(self, *entries: tuple[str, object]) -> None:
         """Write to an internal log. The entries share a batch, so all take effect, or none."""
-        await self.write(batch_of(entries, self.broker.now // MS), -1, TIMEOUT_MS)
+        await self.write(batch_of(entries, self.broker.now // MS), ALL, TIMEOUT_MS)
 
     def read(self, asked: fetch.FetchPartition, reader: int, max_bytes: int) -> dict[str, Any]:
         """Answer one partition of a fetch. `reader` is a follower's id, or -1 for a consumer."""
@@ -127,7 +130,7 @@ class Partition:
             raise KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE)
         committed = self.high_watermark
         end = self.rules.readable_end(reader >= 0, committed, self.log.end_offset)
-        records = self.log.read(asked.fetch_offset, end, min(max_bytes, asked.partition_max_bytes))
+        records = self.log.read(asked.fetch_offset, end, max_bytes)
         return {"records": records, "high_watermark": committed, "last_stable_offset": committed}
 
 
@@ -145,7 +148,7 @@ class Broker(Server):
         self.partitions: dict[tuple[str, int], Partition] = {}  # those with a copy here
         self.appliers: dict[str, Callable[[Any], None]] = {"partition": self.apply}
         self.propose: Handler = self.decide  # partitions.py sends proposals to the controller
-        self.is_ready = True  # with failover.py, not until the controller has heard of this start
+        self.is_ready, self.serves_until = True, NEVER  # failover.py explains and sets these two
         self.route(produce.ProduceRequest, self.handle_produce)
         self.route(fetch.FetchRequest, self.handle_fetch)
         self.route(list_offsets.ListOffsetsRequest, self.handle_list_offsets)
@@ -161,10 +164,13 @@ class Broker(Server):
         self.metadata = self.partitions[METADATA, 0] = self.metadata_class(self, first)
         self.metadata.become(self.metadata.state)
 
+    def may_serve(self, topic: str = "") -> bool:
+        return topic == METADATA or (self.is_ready and self.now < self.serves_until)
+
     def led(self, topic: str, index: int) -> Partition:
         """The partition, if this broker leads it. Otherwise the client must look for its leader."""
         partition = self.partitions.get((topic, index))
-        if partition is None or not partition.is_leader:
+        if partition is None or not partition.is_leader or not self.may_serve(topic):
             raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         return partition
 
@@ -176,7 +182,7 @@ class Broker(Server):
         async def append(topic: str, index: int, data: Any) -> dict[str, int]:
             if topic in INTERNAL:
                 raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION)
-            batch, acks = checked_batch(data.records), request.acks or 1
+            batch, acks = checked_batch(data.records), request.acks or 1  # 0 waits as 1 does
             offset = await self.led(topic, index).write(batch, acks, request.timeout_ms)
             return {"base_offset": offset}
 
@@ -192,43 +198,46 @@ class Broker(Server):
             return [(each.state, each.log.end_offset, each.high_watermark) for each in partitions]
 
         while True:
-            results, size_bytes = {}, 0
+            results, size_bytes, max_bytes = {}, 0, request.max_bytes or 1
             for key, entry in asked.items():
                 try:
-                    room = max(request.max_bytes, 1) - size_bytes
+                    room = min(max_bytes - size_bytes, entry.partition_max_bytes or 1)
                     results[key] = self.led(*key).read(entry, request.replica_id, room)
                     size_bytes += len(results[key]["records"])
                 except KafkaError as error:
                     results[key] = {"records": b"", "error_code": error.code}
             can_grow = self.now < end and all("high_watermark" in it for it in results.values())
-            if self.rules.answers_fetch(size_bytes, request.min_bytes, request.max_bytes, can_grow):
+            if self.rules.answers_fetch(size_bytes, request.min_bytes, max_bytes, can_grow):
                 return with_partitions(fetch.FetchResponse, results)
             await self.wait_for_change(look, (end - self.now) / MS)
 
     async def handle_list_offsets(self, request: list_offsets.ListOffsetsRequest) -> object:
         async def find(topic: str, index: int, asked: Any) -> dict[str, int]:
-            committed = self.led(topic, index).high_watermark
+            it = self.led(topic, index)
+            if it.high_watermark < it.epoch_start:  # a new leader may not know it yet (KIP-207)
+                raise KafkaError(ErrorCode.LEADER_NOT_AVAILABLE)
             if asked.timestamp not in (list_offsets.EARLIEST, list_offsets.LATEST):
                 raise KafkaError(ErrorCode.INVALID_REQUEST)
-            return {"offset": committed if asked.timestamp == list_offsets.LATEST else 0}
+            return {"offset": it.high_watermark if asked.timestamp == list_offsets.LATEST else 0}
 
         return await self.for_each_partition(request, find)
 
     # --- the metadata ---
     async def handle_metadata(self, request: metadata.MetadataRequest) -> object:
         """Any broker tells a client who leads each partition."""
-        await self.wait(lambda: self.is_ready)
+        await self.wait(self.may_serve, 60_000)  # meanwhile, the client asks another broker
         names = list(self.topics) if request.topics is None else [it.name for it in request.topics]
         topics = [await self.describe(str(it), request.allow_auto_topic_creation) for it in names]
         brokers = [metadata.MetadataResponseBroker(*self.endpoint_of(it)) for it in self.addresses]
-        return metadata.MetadataResponse(0, brokers, "tiny", self.node_id, topics)
+        # Clients send CreateTopics to `controller_id`. Every broker takes it, so this one does.
+        return metadata.MetadataResponse(brokers=brokers, controller_id=self.node_id, topics=topics)
 
     async def describe(self, name: str, may_create: bool) -> metadata.MetadataResponseTopic:
         error = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if name not in (*self.topics, *INTERNAL) and may_create:
             refusal = await self.create_topic(name)
             error = refusal if refusal is ErrorCode.INVALID_TOPIC_EXCEPTION else error
-        found = [
+        found = [  # each without an error code (0), and without its leader epoch (-1)
             metadata.MetadataResponsePartition(0, it.index, it.leader, -1, it.replicas, it.isr)
             for it in self.topics.get(name, {}).values()
         ]
@@ -238,7 +247,7 @@ class Broker(Server):
         results = []
         for it in request.topics:
             error = ErrorCode.INVALID_REQUEST
-            if not (it.configs or it.assignments or request.validate_only):
+            if not (it.configs or it.assignments or request.validate_only or it.name in INTERNAL):
                 error = await self.create_topic(it.name, it.num_partitions, it.replication_factor)
             results.append(create_topics.CreatableTopicResult(it.name, error_code=error))
         return create_topics.CreateTopicsResponse(topics=results)
@@ -247,7 +256,7 @@ class Broker(Server):
         """Put the copies of a partition on neighbouring brokers. The first of them leads."""
         count = self.config.num_partitions if count == -1 else count
         copies = self.config.default_replication_factor if copies == -1 else copies
-        if name in self.topics or name == METADATA:
+        if name in self.topics:
             return ErrorCode.TOPIC_ALREADY_EXISTS
         if not 1 <= count <= 100:
             return ErrorCode.INVALID_PARTITIONS

@@ -16,8 +16,10 @@ is the coordinator**. Offsets are therefore replicated like any records, and a n
 Not done: more than one such partition, Kafka's format for its records, and storing the members, so
 a new coordinator makes all of them join again (engine/group/shard.py). Not done: static members
 (engine/group/classic.py), and the consumer protocol of KIP-848 (engine/group/consumer.py).
+Differs: a member's session also runs out while it waits for the leader's SyncGroup.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -66,8 +68,10 @@ class Group:
             join_group.JoinGroupResponseMember(other, metadata=each.subscriptions[assignor])
             for other, each in self.members.items()
         ]
-        group = self.generation, None, assignor, leader, False
-        return join_group.JoinGroupResponse(0, 0, *group, name, everybody if name == leader else [])
+        response = join_group.JoinGroupResponse(generation_id=self.generation, member_id=name)
+        response.leader, response.protocol_name = leader, assignor
+        response.members = everybody if name == leader else []
+        return response
 
     def rebalance(self) -> None:
         """The other members learn of it from their next heartbeat."""
@@ -80,6 +84,7 @@ class Group:
 
         def is_complete() -> bool:
             counts = len(self.members), sum(each.has_joined for each in self.members.values())
+            # It expects no others, and it is never overdue: `wait` has the time limit.
             return self.broker.rules.completes_join(*counts, False, False)
 
         await self.broker.wait(is_complete, timeout_ms)
@@ -139,7 +144,7 @@ class Coordinator:
 
     def __init__(self, broker: Broker) -> None:
         self.broker, route, group = broker, broker.route, self.group
-        self.groups: dict[str, Group] = {}
+        self.groups: dict[tuple[str, int], Group] = {}
         self.offsets: dict[str, dict[tuple[str, int], dict[str, Any]]] = {}  # by group
         broker.appliers["offset"] = self.apply
         route(FindCoordinatorRequest, self.handle_find_coordinator)
@@ -161,18 +166,19 @@ class Coordinator:
 
     def group(self, request: Any) -> Group:
         """A new leader serves groups once it has applied all that its predecessor has committed."""
-        it = self.broker.partitions.get((OFFSETS, 0))
-        if it is None or not it.is_leader or it.high_watermark < it.epoch_start:
-            raise KafkaError(ErrorCode.NOT_COORDINATOR)
-        return self.groups.setdefault(request.group_id, Group(self.broker))
+        with suppress(KafkaError):
+            it = self.broker.led(OFFSETS, 0)
+            if it.high_watermark >= it.epoch_start:
+                key = request.group_id, it.state.leader_epoch  # members of an earlier one are gone
+                return self.groups.setdefault(key, Group(self.broker))
+        raise KafkaError(ErrorCode.NOT_COORDINATOR)
 
     async def handle_offset_commit(self, request: offset_commit.OffsetCommitRequest) -> object:
         async def commit(topic: str, index: int, it: Any) -> dict[str, int]:
             group, given = self.group(request), request.generation_id_or_member_epoch
             current = group.generation if request.member_id in group.members else None
-            if error := self.broker.rules.commit_error(
-                group.state, given, current, [group.generation]
-            ):
+            owned_since = [group.generation]  # a classic group knows no better
+            if error := self.broker.rules.commit_error(group.state, given, current, owned_since):
                 raise KafkaError(ErrorCode[error])
             entry = [request.group_id, topic, index, it.committed_offset, it.committed_metadata]
             try:
@@ -185,10 +191,8 @@ class Coordinator:
 
     def apply(self, entry: list[Any]) -> None:
         group, topic, index, offset, text = entry
-        self.offsets.setdefault(group, {})[topic, index] = {
-            "committed_offset": offset,
-            "metadata": text,
-        }
+        fields = {"committed_offset": offset, "metadata": text}
+        self.offsets.setdefault(group, {})[topic, index] = fields
 
     async def handle_offset_fetch(self, request: OffsetFetchRequest) -> object:
         self.group(request)

@@ -1,19 +1,23 @@
 """Failover: the controller notices a dead broker, and gives its partitions to others.
 
       broker 1 ── heartbeat ── heartbeat ── ✕
-      controller                  ├─────── 9 s ───────┤ fences broker 1. In one batch:
+      controller                  ├─────── 9 s ───────┤ *fences* it: takes it for dead, and stores
                                                         orders-0  leader 1 → 2, ISR [2, 3]
-                                                        orders-1  leader 3,     ISR [3, 2]
+                                                        orders-2  leader 3,     ISR [3, 2]
 
 **Why an acknowledged record survives its leader.** With `acks=all`, the leader answered only when
 the whole ISR had the record (partitions.py). The new leader comes from that ISR, so it has the
 record too. The decision is in the metadata log, which any new controller has (raft.py). The old
-leader may be alive and unaware, but it can commit nothing more: the new one no longer fetches.
+leader may be alive and unaware, but it can commit only what the new one has fetched from it.
+All this needs a topic with several replicas. Kafka's default is one.
 
 If the whole ISR is dead, the partition waits for one of them. Any other replica may lack records.
 
 A broker that restarts applies the metadata log from its beginning, and must not act on old roles.
-So it takes no role until it reads that the controller has heard of this very start.
+So it takes no role until it reads that the controller has heard of this very start: `is_ready`.
+
+Differs: a broker whose heartbeats have had no answer for 9 s may have been replaced, so it stops
+serving: `serves_until`. Kafka's goes on, and its clients compare leader epochs instead (KIP-320).
 
 Not done: replicas that have lost records in a crash (KIP-966, engine/controller/elections.py). Here
 each record is flushed. Not done: a clean shutdown (engine/controller/brokers.py), and noticing that
@@ -26,7 +30,7 @@ from typing import Any
 
 from minikafka.node import MS
 from minikafka.tiny.broker import Broker, State
-from minikafka.tiny.partitions import ask_controller, catch_up
+from minikafka.tiny.partitions import ask_controller, wait_until_settled
 from minikafka.tiny.tasks import NOBODY
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
@@ -39,7 +43,8 @@ class Failover:
         self.broker, self.incarnation = broker, broker.random.getrandbits(62)  # names this start
         self.alive: dict[int, int] = {}  # the incarnation of each broker that is not fenced
         self.heard_at = dict.fromkeys(broker.addresses, broker.now)
-        broker.is_ready, broker.appliers["brokers"] = False, self.apply
+        broker.is_ready, broker.serves_until = False, 0
+        broker.appliers["brokers"] = self.apply
         broker.route(BrokerHeartbeatRequest, self.handle_heartbeat)
         broker.spawn(self.send_heartbeats())
         broker.spawn(self.watch())
@@ -50,17 +55,21 @@ class Failover:
 
     async def send_heartbeats(self) -> None:
         request = BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)
-        interval_ms = min(2_000, self.broker.config.broker_session_timeout_ms / 4)
+        timeout_ms = self.broker.config.broker_session_timeout_ms
+        interval_ms = min(2_000, timeout_ms / 4)
         while True:
             with suppress(KafkaError):
+                until = self.broker.now + timeout_ms * MS
                 await ask_controller(self.broker, request, interval_ms)
-            await self.broker.sleep(interval_ms if self.broker.is_ready else 100)
+                self.broker.serves_until = until
+                await self.broker.sleep(interval_ms)
+            await self.broker.sleep(100)
 
     # --- as the controller ---
     async def handle_heartbeat(self, request: BrokerHeartbeatRequest) -> object:
         name, incarnation = request.broker_id, request.broker_epoch
         self.heard_at[name] = self.broker.now
-        await catch_up(self.broker)
+        await wait_until_settled(self.broker)
         if self.alive.get(name) != incarnation:
             await self.decide(self.alive | {name: incarnation}, returned=name)
         return BrokerHeartbeatResponse()
@@ -74,28 +83,30 @@ class Failover:
             if not broker.metadata.is_leader:
                 self.heard_at = dict.fromkeys(broker.addresses, broker.now)
             with suppress(KafkaError):
-                await catch_up(broker)
-                heard = [
-                    name for name in self.alive if broker.now - self.heard_at[name] <= limit_us
-                ]
+                await wait_until_settled(broker)
+                since = broker.now - limit_us
+                heard = [name for name in self.alive if self.heard_at.get(name, 0) >= since]
                 await self.decide({name: self.alive[name] for name in heard})
 
     async def decide(self, alive: dict[int, int], returned: int = NOBODY) -> None:
-        """Store who is alive, together with what follows from it for the partitions."""
+        """Store who is alive, together with what follows from it for the partitions.
+
+        A broker that has `returned` becomes ready by the first entry. The entries after it repeat
+        the states of all its partitions, so that it takes its roles.
+        """
         entries: list[Any] = [("brokers", [*alive.items()])] if alive != self.alive else []
         for old in (state for topic in self.broker.topics.values() for state in topic.values()):
             new = self.elect(old, alive)
-            if new != old or returned in old.replicas:  # a new state gives that broker its role
-                entries.append(
-                    ("partition", asdict(new) | {"partition_epoch": old.partition_epoch + 1})
-                )
+            if new != old or returned in old.replicas:
+                new = replace(new, partition_epoch=old.partition_epoch + 1)
+                entries.append(("partition", asdict(new)))
         if entries:
             await self.broker.metadata.store(*entries)
 
     def elect(self, old: State, alive: dict[int, int]) -> State:
         isr = [each for each in old.isr if each in alive] or old.isr
         preferences = [old.leader, *old.replicas]
+        # There are no eligible replicas, no last leader to fall back on, and no unclean elections.
         leader = self.broker.rules.next_leader(preferences, alive, isr, [], None, False) or NOBODY
-        return replace(
-            old, leader=leader, isr=isr, leader_epoch=old.leader_epoch + (leader != old.leader)
-        )
+        leader_epoch = old.leader_epoch + (leader != old.leader)
+        return replace(old, leader=leader, isr=isr, leader_epoch=leader_epoch)

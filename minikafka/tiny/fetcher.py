@@ -10,6 +10,7 @@
 A broker keeps nothing about a reader. The consumer's *position* is the offset of the next record
 that `poll` returns. `commit` stores the positions for the group, and the next owner of a partition
 starts there. So **whatever was returned but not committed is returned again** after a failure.
+Until the first commit, `auto_offset_reset` says where to start, and `latest` skips such records.
 
 Without a `group_id`, the consumer reads all partitions, and needs no coordinator.
 
@@ -118,8 +119,9 @@ class Consumer(Client):
             else:  # the first batch may begin before the position
                 records = records_in(checked(result).records or b"")
                 self.fetched[index] = [each for each in records if each.offset >= wanted[index]]
-                for _, header in () if self.fetched[index] else batches(result.records or b""):
-                    self.move(index, header.next_offset)  # it has only a transaction's marker
+                if not self.fetched[index]:  # other brokers also send the markers of transactions
+                    for _, header in batches(result.records or b""):
+                        self.move(index, header.next_offset)
 
     def request_for(self, wanted: dict[int, Any]) -> object:
         """A fetch, or first a request for the positions that are not known yet."""
@@ -143,9 +145,8 @@ class Consumer(Client):
             mine = partitions_of(await self.join())
             request = with_partitions(OffsetFetchRequest, mine, group_id=self.group_id)
             for (_, index), it in partitions_of(await node.ask(self.coordinator, request)).items():
-                self.start_at(
-                    index, None if checked(it).committed_offset < 0 else it.committed_offset
-                )
+                offset = checked(it).committed_offset
+                self.start_at(index, None if offset < 0 else offset)
             while True:
                 await node.sleep(self.heartbeat_interval_ms)
                 heartbeat = HeartbeatRequest(self.group_id, self.generation, self.member_id)
@@ -160,29 +161,24 @@ class Consumer(Client):
         node, group, timeouts = self.node, self.group_id, (self.session_timeout_ms, MAX_BLOCK_MS)
         subscription = protocol.pack(protocol.ConsumerProtocolSubscription([self.topic]))
         offers = [join_group.JoinGroupRequestProtocol("range", subscription)]
-        request = join_group.JoinGroupRequest(
-            group, *timeouts, self.member_id, None, "consumer", offers
-        )
+        request = join_group.JoinGroupRequest(group, *timeouts, self.member_id, protocols=offers)
+        request.protocol_type = "consumer"
         joined = await node.ask(self.coordinator, request, sum(timeouts))
         self.member_id, self.generation = joined.member_id, joined.generation_id
         sync = sync_group.SyncGroupRequest(group, self.generation, self.member_id)
         for place, member in enumerate(joined.members):
             share = node.rules.range_assignment(len(self.leaders), len(joined.members))[place]
-            own = protocol.ConsumerProtocolAssignment(
-                [protocol.TopicPartitions(self.topic, [*share])]
-            )
-            sync.assignments.append(
-                sync_group.SyncGroupRequestAssignment(member.member_id, protocol.pack(own))
-            )
+            own = protocol.TopicPartitions(self.topic, [*share])
+            data = protocol.pack(protocol.ConsumerProtocolAssignment([own]))
+            sync.assignments.append(sync_group.SyncGroupRequestAssignment(member.member_id, data))
         synced = await node.ask(self.coordinator, sync, sum(timeouts))
         return protocol.unpack(protocol.ConsumerProtocolAssignment, synced.assignment)
 
     async def send_commit(self) -> None:
         known = {index: at for index, at in self.positions.items() if at not in RESETS}
         offsets = {(self.topic, index): {"committed_offset": at} for index, at in known.items()}
-        request = with_partitions(
-            offset_commit.OffsetCommitRequest, offsets, group_id=self.group_id
-        )
+        request = with_partitions(offset_commit.OffsetCommitRequest, offsets)
+        request.group_id = self.group_id
         request.member_id, request.generation_id_or_member_epoch = self.member_id, self.generation
         self.is_committed = False
         with suppress(KafkaError):

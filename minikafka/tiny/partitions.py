@@ -10,7 +10,8 @@ it, and only then answers `acks=all`. So any of them can take over without losin
 A follower that lags would stop all commits, so the leader has it removed from the ISR. The leader
 cannot do that alone. The controller elects the next leader from the ISR in the metadata, so the
 leader goes on waiting for the follower until the change is committed there. This also stops a
-leader that was replaced without knowing it: its followers have left, and it can commit nothing.
+leader that was replaced without knowing it. It commits only what its successor has fetched, and it
+cannot have the successor removed, because its `partition_epoch` is out of date.
 
 Such a leader has appended records that its successor lacks. When it becomes a follower, the epoch
 in its fetch shows where the two logs part, and it truncates its own (KIP-101).
@@ -24,9 +25,10 @@ Not done: moving replicas, and giving a partition back to its first leader (engi
 import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
+from math import inf
 from typing import Any
 
-from minikafka.node import MS, NEVER
+from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.tiny.broker import METADATA, TIMEOUT_MS, Broker, Partition, State
 from minikafka.tiny.tasks import NOBODY, checked
@@ -43,28 +45,28 @@ class Follower:
     fetched_at: int
     caught_up_at: int  # when it last had the leader's whole log
     end_offset: int = -1  # unknown until it fetches
-    leader_end_offset: int = NEVER  # at `fetched_at`
+    end_at_last_fetch: float = inf  # of the leader's log, at `fetched_at`
 
 
 class Replica(Partition):
     """One of several copies of a partition."""
 
-    term = NOBODY, -1  # the leader and its epoch
+    reign = NOBODY, -1  # the leader and its epoch
 
     def become(self, state: State) -> None:
         """Each state has its own task, which ends when the next state comes."""
         broker, before, self.state = self.broker, self.state, state
         self.joining: set[int] = set()  # followers that are proposed for the ISR
-        if self.term != (state.leader, state.leader_epoch):
-            self.term, self.epoch_start = (state.leader, state.leader_epoch), self.log.end_offset
+        if self.reign != (state.leader, state.leader_epoch):
+            self.reign, self.epoch_start = (state.leader, state.leader_epoch), self.log.end_offset
             others = [each for each in state.replicas if each != broker.node_id]
             self.followers = {each: Follower(broker.now, broker.now) for each in others}
             role = {"leader": state.leader, "leader_epoch": state.leader_epoch, "isr": state.isr}
             self.log.emit("leads" if self.is_leader else "follows", **role, offset=self.epoch_start)
             if not self.is_leader and state.topic != METADATA:
-                self.truncate(
-                    self.rules.offset_to_follow_from(self.high_watermark, self.epoch_start)
-                )
+                # This removes nothing. Replace the rule to see the bug that KIP-101 has mended.
+                keep = self.rules.offset_to_follow_from(self.high_watermark, self.log.end_offset)
+                self.truncate(keep)
         elif self.is_leader and state.isr != before.isr:
             self.log.emit("isr_changed", isr=state.isr, before=before.isr)
         if state.leader != NOBODY:
@@ -84,16 +86,18 @@ class Replica(Partition):
 
     def on_fetch(self, follower: Follower, offset: int) -> None:
         now, end = self.broker.now, self.log.end_offset
-        if offset >= min(end, follower.leader_end_offset):  # a busy log grows between two fetches
+        # A busy log keeps growing. If the follower has what was there at its last fetch, it was
+        # caught up at that time.
+        if offset >= min(end, follower.end_at_last_fetch):
             follower.caught_up_at = now if offset == end else follower.fetched_at
-        follower.end_offset, follower.fetched_at, follower.leader_end_offset = offset, now, end
+        follower.end_offset, follower.fetched_at, follower.end_at_last_fetch = offset, now, end
         self.advance()
 
     def advance(self) -> None:
         ends = {name: each.end_offset for name, each in self.followers.items()}
-        own, members = (self.high_watermark, self.log.end_offset), (self.state.isr, self.joining)
+        old, end, isr = self.high_watermark, self.log.end_offset, self.state.isr
         min_isr = 1 if self.state.topic == METADATA else self.broker.config.min_insync_replicas
-        self.commit(self.rules.high_watermark(*own, ends, *members, min_isr))
+        self.commit(self.rules.high_watermark(old, end, ends, isr, self.joining, min_isr))
 
     def belongs_in_isr(self, replica: int) -> bool:
         if (follower := self.followers.get(replica)) is None:
@@ -125,7 +129,7 @@ class Replica(Partition):
     # --- as a follower ---
     async def follow(self, state: State) -> None:
         broker, log, key = self.broker, self.log, (state.topic, state.index)
-        while self.state is state:
+        while await broker.wait(lambda: broker.may_serve(state.topic)) and self.state is state:
             asked = {"fetch_offset": log.end_offset, "last_fetched_epoch": log.last_epoch}
             asked |= {"current_leader_epoch": state.leader_epoch, "partition_max_bytes": 1 << 20}
             request = with_partitions(FetchRequest, {key: asked}, replica_id=broker.node_id)
@@ -179,12 +183,12 @@ class Replication:
 
     async def handle_propose(self, request: ProposeRequest) -> ProposeResponse:
         """Accept only states that follow the current ones. Otherwise the sender is behind."""
-        await catch_up(self.broker)
+        await wait_until_settled(self.broker)
         states = [State(**fields) for fields in json.loads(request.states)]
         for new in states:
             old = self.broker.topics.get(new.topic, {}).get(new.index)
             if new.partition_epoch != (old.partition_epoch + 1 if old else 0):
-                raise KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS)
+                raise KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS)  # only CreateTopics reads it
         await self.broker.decide(states)
         return ProposeResponse()
 
@@ -195,9 +199,10 @@ async def ask_controller(broker: Broker, request: object, timeout_ms: float = 3_
     await broker.ask(broker.addresses[broker.metadata.state.leader], request, timeout_ms)
 
 
-async def catch_up(broker: Broker) -> None:
+async def wait_until_settled(broker: Broker) -> None:
     """Wait until the controller has applied all earlier decisions, so that it can make the next.
 
+    The caller must plan and store that one without an `await` in between.
     Raises KafkaError if this broker is not the controller, or if it cannot commit.
     """
     own = broker.metadata

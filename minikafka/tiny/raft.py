@@ -1,10 +1,13 @@
 """Raft: the brokers elect the controller, because nobody is left to appoint it.
 
-                       no leader for 2 s          a majority            a majority
-      Unattached, ─────────────────► Prospective ────────────► Candidate ────────────► Leader
-      Follower                       "would you?"              epoch + 1
-          ▲                                                    "do you?"                 │
-          └──────────── a later epoch, or no majority has fetched for 3 s ───────────────┘
+      Follower     has not heard from the leader for 2 s              ─► Prospective
+      Prospective  a majority says "I would vote for you"             ─► Candidate, in a new epoch
+      Candidate    a majority votes for it                            ─► Leader
+      Leader       no majority has fetched for 3 s                    ─► Resigned
+      anybody      hears of a leader, or votes for a candidate        ─► Follower
+      anybody      hears of a later epoch, but not of its leader      ─► Unattached
+
+Whoever is left without a leader becomes Prospective after a short, random time.
 
 **The metadata log is an ordinary partition.** Its followers fetch, and truncate where they have
 diverged, with the code of partitions.py. Only two things differ. Votes choose its leader, not the
@@ -74,17 +77,16 @@ class Raft(Replica):
 
     def hears_leader(self) -> bool:
         silence_ms = 0 if self.is_leader else (self.broker.now - self.heard_at) / MS
-        limit_ms = self.rules.max_silence_ms(self.timeout_ms, False)
+        limit_ms = self.rules.max_silence_ms(self.timeout_ms, False)  # it may be alive
         return self.state.leader != NOBODY and silence_ms < limit_ms
 
     async def run(self) -> None:
         """Look at random intervals, so that two voters rarely stand for election at once."""
         while True:
             await self.broker.sleep(self.broker.random.uniform(50, 400))
+            now = self.broker.now
             if self.is_leader:
-                silences = [
-                    (self.broker.now - it.fetched_at) / MS for it in self.followers.values()
-                ]
+                silences = [(now - each.fetched_at) / MS for each in self.followers.values()]
                 if not self.rules.resigns_in_ms([0, *silences], self.timeout_ms):
                     self.enter("Resigned", self.epoch)
             elif not self.hears_leader():
@@ -127,7 +129,7 @@ class Raft(Replica):
         self.learn(it.replica_epoch, NOBODY)
         logs = (it.last_offset_epoch, it.last_offset), (self.log.last_epoch, self.log.end_offset)
         knows_leader = self.state.leader != NOBODY
-        if it.replica_epoch < self.epoch:
+        if it.replica_epoch < self.epoch or it.replica_id not in self.followers:
             grants = False
         elif it.pre_vote:
             grants = self.rules.grants_pre_vote(*logs, self.hears_leader())

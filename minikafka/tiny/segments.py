@@ -1,8 +1,9 @@
 """Segments: a partition's log, in Kafka's files.
 
 A log is a sequence of *batches*. Each is stored as the producer built it, and sent to readers as it
-is stored. Its header has its first offset, its size, a checksum, the *epoch* of the leader that
-wrote it, and the producer's id. The log is cut into files, named after their first offsets:
+is stored. Its header has its first offset, its size and a checksum. It also says which producer
+has sent it, and under which of the partition's leaders (the *leader epoch*); only the later files
+need those two. The log is cut into files, which are named after their first offsets:
 
       orders-0/00000000000000000000.log   ▐0-4▌▐5-6▌▐7-11▌▐12▌▐13-19▌     closed
       orders-0/00000000000000000020.log   ▐20-22▌▐23-2…                   active: may be torn
@@ -92,6 +93,7 @@ class Log:
         """Add a batch that begins at `end_offset`."""
         header, active = read_header(batch), self.segments[-1]
         size_bytes, limit = active.size_bytes, self.config.log_segment_bytes
+        # The other arguments say that neither its age nor its index ends a segment.
         if size_bytes and self.node.rules.rolls(size_bytes, len(batch), 0, False, limit, NEVER):
             active = self.open_segment()
             self.emit("roll", base_offset=self.end_offset)
@@ -112,11 +114,11 @@ class Log:
         self.producers[header.producer_id].append(header)
 
     def end_of_epoch(self, epoch: int) -> tuple[int, int]:
-        """The log's latest epoch that is no later than this one, and the offset where it ends."""
+        """For partitions.py: the latest leader epoch up to this one, and the offset of its end."""
         return max((each for each in self.epoch_ends.items() if each[0] <= epoch), default=(-1, 0))
 
     def history_of(self, new: BatchHeader) -> tuple[int, int, int | None]:
-        """What the log knows of a batch's producer: its epoch and its next sequence number.
+        """For broker.py: the `producer_epoch` of a batch's producer, and its next sequence number.
 
         The third value is the offset of that very batch, if it is among the producer's last five.
         """

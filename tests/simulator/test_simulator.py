@@ -173,6 +173,7 @@ def test_a_busy_node_handles_what_waited_in_one_turn() -> None:
     assert [time for time, _ in server.heard] == [1000, 2000, 2000, 2000, 2000]
 
 
+@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_a_crash_resets_connections_and_forgets_the_disk() -> None:
     sim = Simulator(hardware=FREE, network=PLAIN)
     disk = MemoryFiles(FREE)
@@ -200,6 +201,7 @@ def test_a_crash_resets_connections_and_forgets_the_disk() -> None:
     assert caller.heard[-1][1] == "c"
 
 
+@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_timers_run_again_after_a_restart() -> None:
     sim = Simulator(hardware=FREE)
     node = Ticker(10)
@@ -226,6 +228,7 @@ def test_a_dead_machine_does_not_answer() -> None:
     assert [what for _, what in caller.heard] == ["connection reset"]
 
 
+@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_a_second_life_draws_other_numbers() -> None:
     class Draws(Echo):
         def start(self, now: int) -> None:

@@ -7,6 +7,7 @@ from minikafka import tiny
 from minikafka.record.builder import BatchBuilder
 from minikafka.tiny.tasks import Tasks
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
+from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 from minikafka.wire.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
@@ -114,6 +115,51 @@ def test_a_silent_leader_is_replaced_after_the_session_timeout():
     assert (state.leader, state.isr, state.leader_epoch) == (2, [2, 3], 1)
 
 
+def test_a_leader_that_is_cut_off_sends_its_clients_away():
+    sim, hosts = started(3)
+    write(sim, b"a")
+    consumer = tiny.Consumer(sim, sim.address(), "t", auto_offset_reset="earliest")
+    assert consumer.poll(5_000)[0][0].value == b"a"
+    for other in hosts[1:]:
+        sim.cut("broker-1", other.name)
+    sim.run(15_000)
+    for offset in range(1, 20):
+        write(sim, b"b")
+        consumer.is_stale = True  # so it asks some broker for the leader
+        assert [record.offset for record in consumer.poll(20_000)[0]] == [offset]
+
+
+def test_a_fenced_follower_does_not_join_the_isr_again_and_again():
+    sim, hosts = started(3, num_partitions=3)
+    write(sim, b"a")
+    controller = next(host for host in hosts if host.node.metadata.is_leader)
+    sim.cut(controller.name, next(host.name for host in hosts if host is not controller))
+    sim.run(15_000)
+    end_offset = controller.node.metadata.log.end_offset
+    sim.run(15_000)
+    assert controller.node.metadata.log.end_offset == end_offset
+
+
+def test_the_latest_offset_does_not_go_back_after_a_restart():
+    sim, hosts = started(3)
+    write(sim, b"a")
+    follower = next(host for host in hosts[1:] if not host.node.metadata.is_leader)
+    sim.network.set_link(follower.name, "broker-1", mk.Link(latency_us=900_000))
+    hosts[0].kill()
+    hosts[0].restart()
+    consumer = tiny.Consumer(sim, sim.address(), "t")
+    assert consumer.poll(20_000) == {} and consumer.positions == {0: 1}
+
+
+def test_a_heartbeat_of_a_stranger_harms_no_later_controller():
+    sim, hosts = started(3)
+    controller = next(host for host in hosts if host.node.metadata.is_leader)
+    ask(sim, BrokerHeartbeatRequest(4, 1), controller.node_id)
+    controller.kill()
+    write(sim, b"a")
+    assert read(sim) == [b"a"]
+
+
 def test_a_replica_outside_the_isr_is_not_elected():
     sim, hosts = started(3)
     sim.admin().create_topics([mk.NewTopic("t", 1, 2)])
@@ -185,6 +231,7 @@ def test_a_bad_name_is_refused(name, parts):
     ("topic", "error"),
     [
         (mk.NewTopic("t"), E.TOPIC_ALREADY_EXISTS),
+        (mk.NewTopic("__consumer_offsets"), E.INVALID_REQUEST),
         (mk.NewTopic("u", 101), E.INVALID_PARTITIONS),
         (mk.NewTopic("u", 1, 2), E.INVALID_REPLICATION_FACTOR),
         (mk.NewTopic("u", configs={"retention.ms": "1"}), E.INVALID_REQUEST),
