@@ -1,4 +1,4 @@
-"""minikafka: Apache Kafka, small enough to read.
+"""minikafka: Apache Kafka in Python. To read a whole Kafka, begin with tiny/__init__.py.
 
 The public names are imported on first use, so that `import minikafka` costs nothing and a
 simulation never loads socket code.

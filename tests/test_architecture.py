@@ -6,7 +6,10 @@ import ast
 import re
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
+
+import pytest
 
 from minikafka.ruleset import NAMES
 
@@ -17,6 +20,14 @@ PAGE = ROOT / "docs" / "design.md"
 def test_the_fidelity_map_is_fresh() -> None:
     done = subprocess.run([sys.executable, "tools/fidelity.py", "--check"], cwd=ROOT)
     assert done.returncode == 0, "run make fidelity"
+
+
+@pytest.mark.parametrize(("page", "file"), [("README", "raft"), ("ARCHITECTURE", "broker")])
+def test_the_front_pages_quote_tiny_word_for_word(page: str, file: str) -> None:
+    text = (ROOT / f"{page}.md").read_text(encoding="utf-8")
+    [quoted] = re.findall(r"```py\n(.*?)```", text, re.DOTALL)
+    source = (ROOT / "minikafka" / "tiny" / f"{file}.py").read_text(encoding="utf-8")
+    assert any(textwrap.indent(quoted, " " * depth) in source for depth in (4, 8))
 
 
 def test_the_tours_visit_every_rule_and_name_only_code_that_exists() -> None:

@@ -3,7 +3,7 @@
     python tools/size.py [FOLDER …]      (default: minikafka tests)
 
 Only code is counted, so that nobody cuts an explanation to save a line. A line counts if it has a
-token other than a comment or a docstring. The package's folders are also added up as four parts,
+token other than a comment or a docstring. The package's folders are also added up as a few parts,
 and its JavaScript and CSS are counted separately.
 """
 
@@ -17,13 +17,14 @@ import tokenize
 from collections import Counter
 from pathlib import Path
 
-MECHANISMS = {
-    *("broker", "consumer", "controller", "group", "log", "metadata", "producer", "raft"),
-    *("replica", "coordinator", "transaction", "security"),
+PARTS = {
+    "the rules": ["rules"],
+    "the tiny Kafka, with its launcher": ["tiny"],
+    "the engine": ["engine"],
+    "what both brokers share": ["wire", "record", ""],
+    "Streams and Connect": ["connect", "streams"],
 }
-APPLICATIONS = {"connect", "streams"}
-TOOLS = {"bench", "cli", "lab", "testing", "viz", "watch"}
-"""The other folders carry the mechanisms: wire, records, drivers, the clients' base and admin."""
+"""The other folders are the simulator, the pictures, the course and the tools."""
 
 _NO_CODE = {
     tokenize.COMMENT,
@@ -71,20 +72,14 @@ def sizes(root: Path) -> Counter[str]:
     return counts
 
 
-def parts(counts: Counter[str]) -> dict[str, int]:
-    """The package's folders, added up as four parts."""
-    by_name = {Path(folder).name: count for folder, count in counts.items()}
-    rules = by_name["rules"]
-    mechanisms = sum(by_name[name] for name in MECHANISMS)
-    tools = sum(by_name[name] for name in TOOLS)
-    applications = sum(by_name[name] for name in APPLICATIONS)
-    rest = counts.total() - rules - mechanisms - applications
-    return {
-        "the rules": rules,
-        "Kafka's mechanisms": mechanisms,
-        "Streams and Connect": applications,
-        f"the rest: {rest - tools:,} carry the mechanisms, {tools:,} are tools": rest,
-    }
+def parts(package: Path, counts: Counter[str]) -> Counter[str]:
+    """The package's folders, added up by `PARTS`."""
+    part_of = {folder: part for part, folders in PARTS.items() for folder in folders}
+    totals = Counter(dict.fromkeys(PARTS, 0))
+    for folder, count in counts.items():
+        top = Path(folder).relative_to(package).parts[:1]
+        totals[part_of.get("".join(top), "the rest")] += count
+    return totals
 
 
 def web_line_count(source: str) -> int:
@@ -94,7 +89,7 @@ def web_line_count(source: str) -> int:
 
 
 def print_parts(package: Path, counts: Counter[str]) -> None:
-    for part, count in parts(counts).items():
+    for part, count in parts(package, counts).items():
         print(f"{count:7,}  {part}")
     paths = [*package.rglob("*.js"), *package.rglob("*.css")]
     count = sum(web_line_count(path.read_text(encoding="utf-8")) for path in paths)

@@ -205,7 +205,7 @@ class Commands(Group):
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="minikafka")
 def commands() -> None:
-    """Apache Kafka, small enough to read.
+    """Apache Kafka in Python.
 
     `minikafka COMMAND --help` explains a command.
     """

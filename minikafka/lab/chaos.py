@@ -1,6 +1,6 @@
 """Plays a story of faults against a simulated cluster under load, and checks that nothing is lost.
 
-      minikafka chaos --swarm --seeds 0:2000        on all cores; prints the seeds that fail
+      minikafka chaos --swarm --seeds 0:4000        on all cores; prints the seeds that fail
       minikafka chaos --swarm --seeds 17 --shrink   what is needed to make seed 17 fail
 
       the story            faults (faults.py) and operators (operations.py) act, as story.py says,

@@ -29,7 +29,7 @@ Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=4_000, view="plain"
 # **Break it yourself.** On the website, press **Run this chapter here**. In a notebook, select the
 # cell above and press `Ctrl`+`Enter`. Then click a broker, and choose **kill**.
 #
-# This is minikafka: Apache Kafka in Python, small enough to read. The same code runs on real
+# This is minikafka: Apache Kafka in Python. The same code runs on real
 # sockets and in a simulator, where you can stop time. ([한국어](index.ko.ipynb))
 #
 # ## The chapters
