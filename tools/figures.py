@@ -21,7 +21,7 @@ from minikafka.bench import trade_chart
 from minikafka.bench.charts import stored
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
-from minikafka.engine.group.classic import TRANSITIONS
+from minikafka.engine.group.classic_states import TRANSITIONS
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.engine import run, still

@@ -30,7 +30,6 @@ from minikafka.bench.line import TIMEOUT_S, Line
 from minikafka.bench.servers import Server, side_by_side, topic
 from minikafka.engine.group.coordinator import TOPIC as OFFSETS_TOPIC
 from minikafka.engine.group.coordinator import java_hash
-from minikafka.wire.compiler import UVARINT
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.heartbeat import HeartbeatRequest
@@ -46,6 +45,7 @@ from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequestTopic,
 )
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from minikafka.wire.primitives import UVARINT
 from minikafka.wire.schema import Message, decode
 
 Figures = dict[str, float]

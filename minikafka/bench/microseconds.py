@@ -34,7 +34,7 @@ from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.log import log
-from minikafka.engine.runtime import tcp
+from minikafka.engine.runtime import network, tcp
 from minikafka.engine.runtime.loop import Loop
 from minikafka.engine.runtime.stream import FrameReader
 from minikafka.node import Channel, Request
@@ -91,10 +91,10 @@ class Pair:
         host, _, port = self.driver.listen("127.0.0.1", 0).rpartition(":")
         self.driver.start()
         self.client = socket.create_connection((host, int(port)))
-        self.driver._round()
+        self.driver.run_round()
         topic = CreatableTopic(name="load", num_partitions=1, replication_factor=1)
         self.request = frame(CreateTopicsRequest(topics=[topic]), 7)
-        self.ask(self.driver._round)
+        self.ask(self.driver.run_round)
         batch = BatchBuilder()
         batch.append(int(1000 * time.time()), None, b"x" * 100)
         data = TopicProduceData("load", partition_data=[PartitionProduceData(0, batch.build())])
@@ -111,24 +111,24 @@ class Pair:
 
     def watch(self, stopwatch: Stopwatch) -> None:
         """Wrap each stage's function with the stopwatch."""
-        (served,) = self.driver._connections.values()
-        poller, sock = self.driver._poller, served.sock
+        (served,) = self.driver.network.connections.values()
+        poller, sock = self.driver.network.poller, served.sock
         poll = stopwatch.watched("wait: epoll_wait", poller.poll)
         receive = stopwatch.watched("receive: recv", sock.recv_into)
         send = stopwatch.watched("send: send", sock.send)
         replaced: list[tuple[Any, str, Any]] = [
-            (self.driver, "_poller", SimpleNamespace(poll=poll)),
+            (self.driver.network, "poller", SimpleNamespace(poll=poll)),
             (served, "sock", SimpleNamespace(recv_into=receive, send=send)),
         ]
         for owner, name, stage in (
             (FrameReader, "feed", "extract the frame"),
-            (tcp, "decode_request", "decode"),
+            (network, "decode_request", "decode"),
             (Loop, "turn", "run the turn"),
             (Broker, "receive", "handle"),
             (log.Log, "append", "append to the log"),
             (log, "check_append", "check the batch"),
             (RealFiles, "write_out", "write: pwritev"),
-            (tcp, "encode_response", "encode"),
+            (network, "encode_response", "encode"),
         ):
             replaced.append((owner, name, stopwatch.watched(stage, getattr(owner, name))))
         for each in replaced:
@@ -150,10 +150,10 @@ def with_client_process(pair: Pair) -> float:
         os._exit(0)
     try:
         for _ in range(WARM_UP):
-            pair.driver._round()
+            pair.driver.run_round()
         began = time.thread_time_ns()
         for _ in range(ROUNDS):
-            pair.driver._round()
+            pair.driver.run_round()
         return (time.thread_time_ns() - began) / ROUNDS
     finally:
         os.kill(client, signal.SIGKILL)
@@ -164,10 +164,10 @@ def measure() -> dict[str, float]:
     """Nanoseconds per request: per stage, in total, and with a separate client process."""
     with tempfile.TemporaryDirectory() as directory:
         pair = Pair(directory)
-        whole_ns = median([pair.ask(pair.driver._round) for _ in range(ROUNDS)][WARM_UP:])
+        whole_ns = median([pair.ask(pair.driver.run_round) for _ in range(ROUNDS)][WARM_UP:])
         stopwatch = Stopwatch()
         pair.watch(stopwatch)
-        make_round = stopwatch.watched(BETWEEN, pair.driver._round)
+        make_round = stopwatch.watched(BETWEEN, pair.driver.run_round)
         laps = []
         for _ in range(ROUNDS // AT_A_TIME):
             for _ in range(AT_A_TIME):

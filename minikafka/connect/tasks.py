@@ -25,7 +25,7 @@ from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.settings import login_of
 from minikafka.connect.store import create_topic, to_json
-from minikafka.engine.producer.producer import DeliveryFuture, Producer
+from minikafka.engine.producer.producer import DeliveryFuture
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -219,8 +219,7 @@ class SourceLoop(Loop):
             value = setup.value_converter.to_bytes(out.value, out.value_schema)
             if out.topic not in self._topics:
                 await self.use_topic(out.topic)
-            future: Any = Producer.send(  # it returns an awaitable only if it has to wait
-                self._producer,
+            future = self._producer.send_or_wait(
                 out.topic,
                 value,
                 key,
@@ -228,7 +227,7 @@ class SourceLoop(Loop):
                 timestamp_ms=out.timestamp_ms,
                 partition=out.partition,
             )
-            if not isinstance(future, DeliveryFuture):  # an `await` for each record would be slow
+            if not isinstance(future, DeliveryFuture):
                 future = await future
         except DataError as error:
             return error

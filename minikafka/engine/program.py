@@ -177,11 +177,7 @@ class App:
             await self._end_children()
             for client in self._clients:  # the output goes first, then the commits
                 if isinstance(client, AsyncProducer) and not client._closed:
-                    client._node.failure = None  # the program may have handled it
-                    if client.config.transactional_id is None:
-                        await client.flush()
-                    elif client._transactional.may_abort:
-                        warn(client.name, UNCOMMITTED)
+                    await client._finish_output()
             for client in sorted(self._clients, key=lambda each: not isinstance(each, Consumer)):
                 await client.close()
             return result
@@ -320,6 +316,10 @@ class AsyncProducer(_Client, Producer):
         """Add a record to a batch, and return a future for its outcome (`Producer.send`)."""
         return await self._outcome(Producer.send(self, *arguments, **keywords))
 
+    send_or_wait: Callable[..., Any] = Producer.send
+    """`send` for busy loops, where an `await` for each record would be slow. It returns the
+    `DeliveryFuture` itself, or if the record has to wait, an awaitable for it."""
+
     @waits
     async def flush(self, timeout_ms: float | None = None) -> None:
         """Like `Producer.flush`, but raises the first error of a record since the last flush.
@@ -347,6 +347,13 @@ class AsyncProducer(_Client, Producer):
         if self._app is not None:
             self._app._raise_mistake()  # or a missing `await` looks like a missing call
         super().begin_transaction()
+
+    async def _finish_output(self) -> None:
+        self._node.failure = None  # the program may have handled it
+        if self.config.transactional_id is None:
+            await self.flush()
+        elif self._transactional.may_abort:
+            warn(self.name, UNCOMMITTED)
 
     async def _close_after_error(self) -> None:
         await self.close(INTERRUPTED_CLOSE_MS)

@@ -224,7 +224,7 @@ class Machines:
         """
         name = next(name for name, host in self.hosts.items() if host is old)
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim._member(f"{old.name}c", member.static, member.membership)
+        new = self.sim.start_member(f"{old.name}c", member.static, member.membership)
         self.invariants.watch(new, is_rival=True)
         self._has_rivals, end = True, self.sim.now + for_ms * 1000
         controllers = [each.name for each in self.hosts.values() if not each.address]
@@ -281,7 +281,7 @@ class Machines:
         name = next(name for name, host in self.hosts.items() if host is old)
         old.pause()
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim._member(f"{old.name}b", member.static, member.membership)
+        new = self.sim.start_member(f"{old.name}b", member.static, member.membership)
         self.hosts[name] = new
         self.invariants.watch(new)
 
@@ -323,4 +323,4 @@ def _old_segments(host: SimulatedBroker, directory: str) -> list[str]:
 
 
 def _is_registering(host: Any) -> bool:
-    return host.node.registration is not None and host.node.registration._must_register
+    return host.node.registration is not None and host.node.registration.must_register

@@ -29,7 +29,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple, cast
 
 from minikafka.engine.broker.member import Member
-from minikafka.engine.group.classic import ClassicGroup, State
+from minikafka.engine.group.classic import ClassicGroup
+from minikafka.engine.group.classic_states import State
 from minikafka.engine.group.shard import Shard
 from minikafka.engine.log.checkpoint import META_PROPERTIES
 from minikafka.engine.log.log import Log
@@ -139,7 +140,7 @@ class Invariants:
         quorum, node_id = member.quorum, member.static.node_id
         if self.hosts[node_id] is host:
             self.members[node_id] = member
-            if member._is_open and self._opened.get(host.name) is not member:
+            if member.is_open and self._opened.get(host.name) is not member:
                 self._check_claim(member)
         if (quorum.role, quorum.epoch, quorum.high_watermark) != self._quorums.get(quorum):
             self._check_quorum(host.name, quorum)
@@ -166,7 +167,7 @@ class Invariants:
         """Compare the logs that a broker has just opened with those of its previous process."""
         node_id = member.static.node_id
         previous, self._opened[member.name] = self._opened.get(member.name), member
-        if previous is None or node_id not in self.unflushed or member._previous_epoch < 0:
+        if previous is None or node_id not in self.unflushed or member.previous_epoch < 0:
             return
         for topic, index, image in member.image.partitions_of(node_id):
             old, new = (each.replicas.find(topic.topic_id, index) for each in (previous, member))
@@ -278,7 +279,7 @@ class Invariants:
     def _check_has(self, name: str, key: Key, isr: Sequence[int], offset: int) -> None:
         for node_id in isr:
             member = self.members[node_id]
-            if not member._is_open:
+            if not member.is_open:
                 continue
             if node_id in self.unflushed and not (name == "StrongIsr" and is_in_service(member)):
                 continue  # the controller or the leader does not know about the loss yet
@@ -292,10 +293,9 @@ class Invariants:
     def check_groups(self) -> None:
         """Load each shard again. A classic rebalance in progress is only in memory."""
         for member in self.members.values():
-            for live in member.groups.shards.values() if member._is_open else ():
+            for live in member.groups.shards.values() if member.is_open else ():
                 loaded = Shard(member.groups, live.log)
-                while loaded._position < live.log.log_end_offset:
-                    loaded._load_next(live.log.log_end_offset)
+                loaded.load_all()
                 for name, group in live.groups.items() if live.is_loaded else ():
                     if group.state in (State.PREPARING, State.COMPLETING):
                         continue
@@ -352,7 +352,7 @@ def read_batches(log: Log, offset: int, end: int) -> Iterator[tuple[bytes, int, 
 
 def is_in_service(member: Any) -> bool:
     """Whether this broker has joined the cluster since it started."""
-    return member._is_open and member.replicas.cluster is not None
+    return member.is_open and member.replicas.cluster is not None
 
 
 def _is_whole(member: Any) -> bool:

@@ -300,7 +300,7 @@ class Simulator:
             raise ValueError(f"name must have only letters and digits, not {name!r}")
         hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
         for member in members(nodes, prefix, configs, self.random_for(f"{prefix}cluster")):
-            hosts.append(self._member(*member))
+            hosts.append(self.start_member(*member))
             hosts[-1].cluster = name
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(
@@ -310,7 +310,9 @@ class Simulator:
             raise Deadlock(f"the cluster has not started after {MAX_START_MS:,} ms")
         return hosts
 
-    def _member(self, name: str, config: BrokerConfig, membership: Membership) -> SimulatedBroker:
+    def start_member(
+        self, name: str, config: BrokerConfig, membership: Membership
+    ) -> SimulatedBroker:
         """Start a cluster node on a new machine with an empty disk."""
         from minikafka.engine.broker.member import Member
         from minikafka.engine.broker.settings.listeners import Endpoint

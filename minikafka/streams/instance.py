@@ -26,7 +26,6 @@ from typing import Any
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.facade import warn
 from minikafka.engine.producer.future import DeliveryFuture
-from minikafka.engine.producer.producer import Producer
 from minikafka.engine.program import App, AsyncProducer
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.placement import Placement
@@ -349,17 +348,11 @@ class Instance:
     async def _send(self, records: Iterable[Output]) -> DeliveryFuture | None:
         """Returns the future of the last record."""
         sent: Any = None
-        producer, send = self._begin(), Producer.send  # it needs `await` only if it has to wait
+        send = self._begin().send_or_wait
         for topic, partition, key, value, time_ms, headers in records:
             try:
                 sent = send(
-                    producer,
-                    topic,
-                    value,
-                    key,
-                    headers=headers,
-                    timestamp_ms=time_ms,
-                    partition=partition,
+                    topic, value, key, headers=headers, timestamp_ms=time_ms, partition=partition
                 )
                 if type(sent) is not DeliveryFuture:
                     sent = await sent

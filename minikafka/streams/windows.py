@@ -15,12 +15,12 @@ session until no record that is on time can reach it.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import INT64_MAX, whole_number
 from minikafka.streams.operators import UNKNOWN, Aggregator, Table
 from minikafka.streams.serdes import Windowed
-from minikafka.streams.stores import LAST
+from minikafka.streams.stores import LAST, Id
 from minikafka.streams.task import Task
 from minikafka.streams.topology import Forward
 
@@ -110,7 +110,7 @@ def time_windows(
                 continue
             id = (text, start, 0)
             result, last_ms = store.get(id) or (None, -1)
-            old = (store.get(id) or (None,))[0] if table.sends_old else UNKNOWN
+            old, _ = (store.get(id) or (None, -1)) if table.sends_old else (UNKNOWN, -1)
             result = how.added(key, value if copy is None else codec.loads(copy), result)
             last_ms = max(timestamp_ms, last_ms)
             store.put(id, result, last_ms, start + open_ms)
@@ -125,6 +125,14 @@ def time_windows(
     return process
 
 
+class _Session(NamedTuple):
+    """The id of a session's row. The end comes first, because sessions are looked up by it."""
+
+    key: str
+    end: int
+    start: int
+
+
 def sessions(
     table: Table,
     windows: SessionWindows,
@@ -133,7 +141,7 @@ def sessions(
     task: Task,
     forward: Forward,
 ) -> Forward:
-    """A row's numbers are the session's end and start.
+    """A row holds a session's result, and whether it has closed.
 
     A row is due twice: when the session closes, and when its retention is over. Until then, a
     record that is on time can still extend it.
@@ -142,32 +150,41 @@ def sessions(
     gap_ms, open_ms = windows.gap_ms, windows.gap_ms + windows.grace_ms + 1
     kept_ms = (windows.retention_ms or 2 * gap_ms + windows.grace_ms) + 1
 
+    def stored_result(id: Id) -> Any:
+        """A second copy of a session's result, which an aggregator has not changed."""
+        if (found := store.get(id)) is None:
+            return None
+        (result, _was_closed), _end = found
+        return result
+
     def add(key: Any, value: Any, timestamp_ms: int) -> None:
         text = codec.key_text(key)
-        later = store.between(text, timestamp_ms - gap_ms)
-        near = [(id, held[0]) for id, held, _ in later if id[2] <= timestamp_ms + gap_ms]
-        start = min([timestamp_ms, *(id[2] for id, _ in near)])
-        end = max([timestamp_ms, *(id[1] for id, _ in near)])
+        near = {
+            _Session(text, end, start): result
+            for (_, end, start), (result, _), _ in store.between(text, timestamp_ms - gap_ms)
+            if start <= timestamp_ms + gap_ms
+        }
+        start = min([timestamp_ms, *(session.start for session in near)])
+        end = max([timestamp_ms, *(session.end for session in near)])
         if end + open_ms <= store.time_ms:
             task.totals["late"] += 1
             return
-        olds = {id: store.get(id) for id, _ in near} if table.sends_old else {}  # second copies
+        olds = {session: stored_result(session) for session in near} if table.sends_old else {}
         result = None if how.initializer is None else how.initializer()
-        for _, other in near:
+        for other in near.values():
             result = other if result is None else how.merge(key, result, other)  # type: ignore[misc]
         result = how.added(key, value, result)
-        store.put(
-            (text, end, start), None if result is None else [result, False], end, end + open_ms
-        )
-        for id, _ in near:
-            if id != (text, end, start):
-                store.delete(id)
+        merged = _Session(text, end, start)
+        store.put(merged, None if result is None else [result, False], end, end + open_ms)
+        for session in near:
+            if session != merged:
+                store.delete(session)
             if start != end and not on_close:
-                old = held[0][0] if (held := olds.get(id)) else UNKNOWN
-                forward(Windowed(key, id[2], id[1]), (None, old), id[1])
+                window = Windowed(key, session.start, session.end)
+                forward(window, (None, olds.get(session, UNKNOWN)), session.end)
         if not on_close:
-            held = olds.get((text, end, start)) if start == end else None
-            forward(Windowed(key, start, end), (result, held and held[0][0]), end)
+            old = olds.get(merged) if start == end else None
+            forward(Windowed(key, start, end), (result, old), end)
 
     def process(key: Any, value: Any, timestamp_ms: int) -> None:
         if key is None:
@@ -176,10 +193,12 @@ def sessions(
         store.time_ms = max(store.time_ms, timestamp_ms)
         add(key, value, timestamp_ms)
         for id, (result, was_closed), end in store.expire():
+            session = _Session(*id)
             if not was_closed:
                 if min(end + kept_ms, LAST) > store.time_ms:
                     store.put(id, [result, True], end, end + kept_ms)
                 if on_close:
-                    forward(Windowed(codec.key_of(id[0]), id[2], end), (result, None), end)
+                    window = Windowed(codec.key_of(session.key), session.start, end)
+                    forward(window, (result, None), end)
 
     return process

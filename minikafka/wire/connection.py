@@ -28,11 +28,11 @@ from struct import Struct as Layout
 from typing import Any
 
 from minikafka.node import Channel, Request, Response
-from minikafka.wire.compiler import skip_tags
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages import REQUESTS
 from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.primitives import skip_tags
 from minikafka.wire.schema import Message, decode, encode
 from minikafka.wire.types import Buffer, Part
 

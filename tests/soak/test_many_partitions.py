@@ -28,13 +28,13 @@ import sys, time
 from minikafka.cli import main
 from minikafka.engine.runtime.tcp import Driver
 
-def timed(driver, run=Driver._round):
+def timed(driver, run=Driver.run_round):
     began = time.thread_time()
     run(driver)
     if (used := time.thread_time() - began) > 0.005:
         print(f"turn_cpu_s={used:.3f}", file=sys.stderr)
 
-Driver._round = timed
+Driver.run_round = timed
 main()
 """
 

@@ -19,6 +19,7 @@ from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.gaps import accept_gaps
 from minikafka.engine.log.log import Log
 from minikafka.engine.log.recovery import open_log
+from minikafka.engine.log.timestamps import offset_for_timestamp
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.compression import Compression
@@ -182,7 +183,7 @@ def test_each_timestamp_is_found_where_the_log_finds_it(interval: int) -> None:
     found = read(NAME, files)
     last = log.segments[-1].largest[0]
     for timestamp in [0, last, last + 1, *range(FIRST_MS - 900, last + 700, 97)]:
-        there, answer = log.offset_for_timestamp(timestamp), asked(found, "timestamp", timestamp)
+        there, answer = offset_for_timestamp(log, timestamp), asked(found, "timestamp", timestamp)
         if there is None:
             assert answer["found"] is None and kinds(answer)[-1] == "end"
         else:
@@ -278,7 +279,7 @@ def test_a_lying_time_entry_is_noticed() -> None:
     data = files.read(path)
     lie = (timestamp + 1).to_bytes(8, "big") + relative.to_bytes(4, "big")
     files.replace(path, data[:36] + lie + data[48:])
-    wanted = log.offset_for_timestamp(timestamp + 2)
+    wanted = offset_for_timestamp(log, timestamp + 2)
     answer = asked(read(NAME, files), "timestamp", timestamp + 2)
     assert wanted is not None and answer["found"]["offset"] == wanted.offset
     assert "lie" in kinds(answer)
@@ -353,7 +354,7 @@ def test_above_a_recovery_point_a_gap_is_a_hole(point: int | None) -> None:
         accept_gaps(again, again.missing)  # as a broker does if it has the only replica
         for _ in range(6):
             time = FIRST_MS + random.randint(-1_000, 12_000)
-            there, answer = again.offset_for_timestamp(time), asked(found, "timestamp", time)
+            there, answer = offset_for_timestamp(again, time), asked(found, "timestamp", time)
             assert (answer["found"] or {}).get("offset") == (there.offset if there else None)
     assert (gaps > 0) == (point is not None)
 

@@ -33,7 +33,7 @@ RECORDS = re.compile(r"_?emit.*|_log.*|log_event|record|add|_die|_write|_give_up
 """The names of the methods that record an event."""
 INTERNAL = (
     r".*\._.*|Broker\.(?!statistics).*|Simulator\.(push|withdraw|record|send|close)"
-    r"|Simulator\.host_in_process|App\.(call|run|abandon)"
+    r"|Simulator\.(host_in_process|start_member)|App\.(call|run|abandon)"
     r"|(Producer|Consumer|Admin)\.(add_callback|begin_end|end|leave_to_parent|wait_for|tell)"
     r"|.*\.(open|model_id|get_state)"
 )

@@ -19,7 +19,6 @@ from minikafka.engine.client.arguments import (
     utf8,
     whole_number,
 )
-from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.messages.add_raft_voter import Listener
 from minikafka.wire.messages.create_topics import (
     CreatableReplicaAssignment,
@@ -27,6 +26,7 @@ from minikafka.wire.messages.create_topics import (
     CreatableTopicConfig,
 )
 from minikafka.wire.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from minikafka.wire.primitives import MAX_STRING_BYTES
 from minikafka.wire.types import is_uuid, uuid_from_text
 
 INT16_MAX = (1 << 15) - 1

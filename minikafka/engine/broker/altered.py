@@ -24,7 +24,12 @@ from minikafka.engine.broker.settings.described import other_values
 from minikafka.engine.broker.settings.dynamic import DYNAMIC, Configs, stored
 from minikafka.engine.broker.settings.ignored import changeable_keys, other_keys
 from minikafka.engine.config import ConfigError, ConfigTable
-from minikafka.engine.controller.configs import Change, Rules, changed_configs, plan_changes
+from minikafka.engine.controller.configs import (
+    AllowedConfigs,
+    Change,
+    changed_configs,
+    plan_changes,
+)
 from minikafka.engine.group.config import GroupConfig, check_together
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.metadata.image import (
@@ -78,7 +83,7 @@ def alter(
                 continue
             check_resource(broker, kind, name)
             own = planned.get(resource, {})
-            plan = plan_changes(_rules(broker, planned, resource), kind, name, own, changes)
+            plan = plan_changes(_allowed(broker, planned, resource), kind, name, own, changes)
             changed = {resource: changed_configs(own, plan)}
             configs = ChainMap(changed, planned)
             follow_ups = broker.controller.plan_after_configs(plan, configs)
@@ -104,8 +109,8 @@ def alter(
         broker.decide(now, request, records, build_response)
 
 
-def _rules(broker: Broker, configs: Configs, resource: Resource) -> Rules:
-    """The rules for changing a resource. `configs` holds the configs for all resources."""
+def _allowed(broker: Broker, configs: Configs, resource: Resource) -> AllowedConfigs:
+    """What a resource's configs may be. `configs` holds the configs for all resources."""
 
     def check_topic(own: Mapping[str, str], changed: Set[str]) -> None:
         LogConfig.check_together(own, vars(broker.config))
@@ -123,13 +128,13 @@ def _rules(broker: Broker, configs: Configs, resource: Resource) -> Rules:
                 raise ConfigError(each.reason)
 
     if resource[0] == TOPIC_RESOURCE:
-        return Rules(LogConfig.TABLE, frozenset(), ErrorCode.INVALID_CONFIG, check_topic)
+        return AllowedConfigs(LogConfig.TABLE, frozenset(), ErrorCode.INVALID_CONFIG, check_topic)
     if resource[0] == GROUP_RESOURCE:
-        return Rules(GroupConfig.TABLE, frozenset(), ErrorCode.INVALID_CONFIG, check_group)
+        return AllowedConfigs(GroupConfig.TABLE, frozenset(), ErrorCode.INVALID_CONFIG, check_group)
     fixed = BrokerConfig.TABLE.keys.keys() | {key.name for key in other_keys()}
     fixed -= DYNAMIC.keys() | changeable_keys().keys()
     table = ConfigTable("broker", [*BrokerConfig.TABLE, *changeable_keys().values()])
-    return Rules(table, fixed, ErrorCode.INVALID_REQUEST, check_broker)
+    return AllowedConfigs(table, fixed, ErrorCode.INVALID_REQUEST, check_broker)
 
 
 def own_configs(broker: Broker, resource: Resource) -> Mapping[str, str]:

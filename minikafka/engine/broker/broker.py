@@ -15,7 +15,7 @@ them. Here one thread delivers all of a turn's requests and then polls once. The
 
 Durable state changes only through records. A handler plans the records, and the response is sent
 when they are committed (`decide`; see replica/decisions.py). The image, the logs and the configs
-reflect only committed records (`_follow`). A quorum commits the records, as in a cluster. A
+reflect only committed records (metadata_follower.py). A quorum commits the records, as in a cluster. A
 stand-alone broker is the only voter, so its records are committed immediately.
 
 At startup, the broker checks which node owns the data directory, reads the metadata log, and opens
@@ -39,7 +39,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.engine.broker.access import Access
 from minikafka.engine.broker.api_table import APIS, SAME, Api, served_versions
 from minikafka.engine.broker.internal_topics import automatic_topic
+from minikafka.engine.broker.metadata_follower import MetadataFollower
 from minikafka.engine.broker.own_requests import ITSELF, OwnRequests
+from minikafka.engine.broker.producer_ids import ProducerIds, Reserved
 from minikafka.engine.broker.purgatory import Purgatory
 from minikafka.engine.broker.quotas import Mutes, Quotas
 from minikafka.engine.broker.refusals import Refusals
@@ -58,11 +60,7 @@ from minikafka.engine.log.directory import Intervals, LogDirectory
 from minikafka.engine.log.names import ignores_case, is_reserved
 from minikafka.engine.metadata.cluster import MIN_ISR
 from minikafka.engine.metadata.image import (
-    BROKER_RESOURCE,
-    TOPIC_RESOURCE,
     MetadataImage,
-    TopicImage,
-    is_unclean_election,
 )
 from minikafka.engine.peers import NO_PEERS, Peers
 from minikafka.engine.raft.config import QuorumConfig
@@ -75,7 +73,7 @@ from minikafka.engine.replica.partition import Partition, PartitionStatistics
 from minikafka.engine.timers import Timers
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.engine.transaction.coordinator import TransactionCoordinator
-from minikafka.loggers import Loggers, hidden
+from minikafka.loggers import Loggers
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.record.records import Record
 from minikafka.rules.failover import kafka_max_silence_ms
@@ -87,15 +85,8 @@ from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.messages.metadata import MetadataResponseBroker
 from minikafka.wire.messages.metadata_records import (
     METADATA_VERSION,
-    ClientQuotaRecord,
-    ConfigRecord,
     NodeListener,
-    PartitionRecord,
-    RemoveTopicRecord,
-    TopicRecord,
-    decode_record,
 )
-from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.authentication import Authenticator
@@ -195,10 +186,10 @@ class Broker(Node):
         self.request_counts: dict[int, int] = {}
         """The number of requests handled, by API key."""
         self.unclean_elections = 0  # in the metadata that this node has followed
-        self._is_open = False  # whether the partitions are open
-        self._loading: MetadataImage | None = None  # the image of a snapshot being loaded
-        self._producer_ids = range(0)  # the unused ids of the reserved block
-        self._reserves_producer_ids = False
+        self.is_open = False
+        """Whether the partitions are open. A node of a cluster first waits for the metadata."""
+        self.follower = MetadataFollower(self)
+        self.producer_ids = ProducerIds(self._reserve_producer_ids)
 
     def advertise(self, address: str) -> None:
         """Advertise the driver's "host:port" to clients, unless advertised.listeners is set."""
@@ -265,7 +256,7 @@ class Broker(Node):
         for _ in self._open_partitions(now):
             pass  # nobody is connected yet
         self.replicas.checkpoint(now)
-        self._follow_coordinators(now)
+        self.follower.follow_coordinators(now)
         given, default = vars(self.static)["min_insync_replicas"], self.controller.min_isr("")
         if MIN_ISR in self.static.given and given != default:
             why = f"the stored default is {default}; change it with `minikafka configs alter`"
@@ -313,12 +304,12 @@ class Broker(Node):
             config, self.timers, self.random, self.emit, self.changed, self.image, self.rules
         )
         self.transactions.peers = self.own_requests
-        self.transactions.next_producer_id = self.next_producer_id
+        self.transactions.next_producer_id = self.producer_ids.take
         self.coordinators = {GROUP_TOPIC: self.groups, TRANSACTION_TOPIC: self.transactions}
         for coordinator in self.coordinators.values():
             coordinator.is_observed = self.is_observed
             coordinator.clock_lead_us = self.clock_lead_us
-        self._is_open = True
+        self.is_open = True
 
     def _note_loss(self) -> None:
         """Records may be missing. A stand-alone broker has nobody to tell."""
@@ -365,15 +356,14 @@ class Broker(Node):
             Committed(self.quorum, self.controller.image),
             self.timers,
             self.controller.image.apply,
-            self._follow,
+            self.follower.apply,
         )
 
     def on_committed(self, records: Iterable[Record], end_offset: int, now: int) -> None:
         if self.is_controller:
             self.decisions.advance(now)
         else:
-            for offset, decided in _runs(records):
-                self._follow(decided, offset, now)
+            self.follower.on_committed(records, now)
         if self.quorum.is_snapshot_due:
             # A single voter commits inside `append`, before the image has the records.
             self.timers.at(now, self._maybe_take_snapshot)
@@ -383,26 +373,13 @@ class Broker(Node):
             self.quorum.take_snapshot(self.image.copy().records(), now)
 
     def begin_snapshot(self, now: int) -> None:
-        self._loading = MetadataImage()
+        self.follower.begin_snapshot(now)
 
     def on_snapshot_records(self, records: Iterable[Record], now: int) -> None:
-        assert self._loading is not None
-        for record in records:
-            self._loading.apply(decode_record(record.value or b""), record.offset)
+        self.follower.on_snapshot_records(records, now)
 
     def end_snapshot(self, end_offset: int, now: int) -> None:
-        assert self._loading is not None
-        before = list(self.image.topics.values())
-        vars(self.image).update(vars(self._loading))
-        self.image.offset = end_offset - 1  # the snapshot's records have their own offsets
-        self.image.acl_changes += 1
-        self._loading = None
-        if self._is_open:
-            self._remove([t for t in before if t.topic_id not in self.image.topics_by_id], now)
-            self._configure_all()
-            for topic in self.image.topics.values():
-                self.replicas.update(topic, now)
-            self._follow_coordinators(now)
+        self.follower.end_snapshot(end_offset, now)
 
     # --- messages ---
     def receive(self, now: int, message: Message) -> None:
@@ -474,14 +451,14 @@ class Broker(Node):
     def poll(self, now: int) -> int:
         while True:
             if self._changed:
-                self._wake(now)
+                self.wake_waiting(now)
             if self.trace is not None:
                 self.trace.cause = NO_CAUSE  # timer events are not caused by a message
             due, maintenance = self.timers.fire(now), self.replicas.poll(now)
             if not self._changed:  # otherwise a completed request may have unblocked another
                 return due if due < maintenance else maintenance
 
-    def _wake(self, now: int) -> None:
+    def wake_waiting(self, now: int) -> None:
         """Recheck the requests waiting on changed partitions, once per request."""
         changed, self._changed = self._changed, {}
         for partition in changed:
@@ -621,133 +598,13 @@ class Broker(Node):
         deadline = None if timeout_ms is None else now + timeout_ms * MS
         self.decisions.propose(records, now, then, deadline)
 
-    def _follow(self, records: Sequence[Any], offset: int, now: int) -> None:
-        """Apply committed metadata records, and open or delete logs accordingly."""
-        if not self._is_open:
-            for at, record in enumerate(records, offset):
-                self.image.apply(record, at)
-            return
-        removed = [
-            self.image.topics_by_id[record.topic_id]
-            for record in records
-            if type(record) is RemoveTopicRecord and record.topic_id in self.image.topics_by_id
-        ]
-        self.image.changed_topics.clear()
-        for at, record in enumerate(records, offset):
-            self.image.apply(record, at)
-        changed = list(self.image.changed_topics)
-        self._remove(removed, now)
-        for topic in removed:
-            self.emit("topic_deleted", topic=topic.name, topic_id=uuid_text(topic.topic_id))
-        self._reconfigure([record for record in records if type(record) is ConfigRecord])
-        for record in records:
-            if type(record) is ClientQuotaRecord:
-                self._emit_quota_change(record)
-            self.unclean_elections += is_unclean_election(record)
-        created = [record.topic_id for record in records if type(record) is TopicRecord]
-        expanded = {record.topic_id for record in records if type(record) is PartitionRecord}
-        for topic_id in changed:
-            topic = self.image.topics_by_id[topic_id]
-            self.replicas.update(topic, now)
-            if topic.name in self.coordinators:
-                self._follow_coordinator(topic.name, now)
-            if topic_id not in expanded:
-                continue
-            self.emit(
-                "topic_created" if topic_id in created else "partitions_created",
-                topic=topic.name,
-                topic_id=uuid_text(topic_id),
-                partitions=len(topic.partitions),
-                leader_epoch=topic.partitions[len(topic.partitions) - 1].leader_epoch,
-            )
-
-    def _remove(self, topics: list[TopicImage], now: int) -> None:
-        """Delete the logs and the committed offsets of topics that have left the image."""
-        for topic in topics:
-            self.replicas.remove(topic, now)
-        if topics:
-            self._wake(now)  # now, because a topic may be recreated in this turn
-            for topic in topics:
-                if topic.name in self.coordinators:
-                    self.coordinators[topic.name].on_own_topic_deleted(now)
-            self.groups.on_topics_deleted([topic.name for topic in topics], now)
-
-    def _follow_coordinators(self, now: int) -> None:
-        for name in self.coordinators:
-            self._follow_coordinator(name, now)
-
-    def _follow_coordinator(self, name: str, now: int) -> None:
-        """Coordinate the keys of those partitions of an internal topic that this broker leads.
-
-        An earlier release created these topics as ordinary ones, whose records are deleted after a
-        week. A coordinator's records must be kept, so the policy is changed to compaction.
-        """
-        topic, coordinator = self.image.topics.get(name), self.coordinators[name]
-        if topic is None:
-            return
-        me = None if self.is_replaced else self.static.node_id
-        led = [index for index, image in topic.partitions.items() if image.leader == me]
-        for index in [index for index in coordinator.shards if index not in led]:
-            coordinator.resign(index, now)
-        partitions = [self.replicas.partition(name, index) for index in led]
-        coordinator.lead(partitions, len(topic.partitions), now)
-        if (
-            self.is_controller
-            and "compact" not in self.config.topic(self.image.topic_configs(name)).cleanup_policy
-        ):
-            record = ConfigRecord(TOPIC_RESOURCE, name, "cleanup.policy", "compact")
-            self.decisions.propose([record], now, lambda now, error: None)
-
-    def _reconfigure(self, changes: list[ConfigRecord]) -> None:
-        """Apply changed configs."""
-        topics = {each.resource_name for each in changes if each.resource_type == TOPIC_RESOURCE}
-        if any(change.resource_type == BROKER_RESOURCE for change in changes):
-            self._configure_all()
-        else:
-            self.replicas.configure(self.config, sorted(topics & self.image.topics.keys()))
-        for change in changes:
-            self.emit(
-                "config_changed",
-                resource=change.resource_name,
-                config=change.name,
-                value=hidden(change.name, change.value),
-            )
-
-    def _configure_all(self) -> None:
-        """Apply the broker's configs, and those of all topics, which inherit its defaults."""
-        self.layers, _ = stored(self.image.configs, self.static)
-        self.config = self.groups.config = self.layers.effective
-        self.replicas.configure(self.config, self.image.topics)
-
-    def _emit_quota_change(self, record: ClientQuotaRecord) -> None:
-        entity = {each.entity_type: each.entity_name for each in record.entity}
-        value = None if record.remove else record.value
-        self.emit("quota_changed", entity=entity, quota=record.key, value=value)
-
-    def next_producer_id(self, now: int) -> int | None:
-        """An unused producer id, or None while the next block of ids is being reserved."""
-        if not self._producer_ids and not self._reserves_producer_ids:
-            self._reserve_producer_ids(now)
-        if not self._producer_ids:
-            return None
-        producer_id, self._producer_ids = self._producer_ids[0], self._producer_ids[1:]
-        return producer_id
-
-    def _reserve_producer_ids(self, now: int) -> None:
-        self._reserves_producer_ids = True
+    def _reserve_producer_ids(self, now: int, reserved: Reserved) -> None:
         first = self.controller.image.next_producer_id
 
-        def reserved(now: int, error: KafkaError | None) -> None:
-            self._reserves_producer_ids = False
-            if error is None:
-                self._producer_ids = range(first, first + PRODUCER_ID_BLOCK)
+        def then(now: int, error: KafkaError | None) -> None:
+            reserved(range(first, first + PRODUCER_ID_BLOCK) if error is None else range(0))
 
-        self.decisions.propose(self.controller.plan_producer_ids(), now, reserved)
-
-    @property
-    def is_open(self) -> bool:
-        """Whether the partitions are open. A node of a cluster first waits for the metadata."""
-        return self._is_open
+        self.decisions.propose(self.controller.plan_producer_ids(), now, then)
 
     def statistics(self) -> BrokerStatistics:
         """A snapshot of the broker's state, for figures, tests and the command line."""
@@ -759,19 +616,3 @@ class Broker(Node):
             fetch_sessions=len(self.sessions),
             metadata_offset=self.image.offset,
         )
-
-
-def _runs(records: Iterable[Record]) -> Iterator[tuple[int, list[Any]]]:
-    """Decode the records into runs of consecutive offsets, each with its first offset.
-
-    The quorum's control records leave gaps between the runs.
-    """
-    first, run = 0, list[Any]()
-    for record in records:
-        if record.offset != first + len(run):
-            if run:
-                yield first, run
-            first, run = record.offset, []
-        run.append(decode_record(record.value or b""))
-    if run:
-        yield first, run

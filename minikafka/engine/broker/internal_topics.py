@@ -6,7 +6,7 @@
 
 Only automatic creation follows these rules. A client that sends CreateTopics gets what it asks for,
 as in Kafka, and a topic that already exists is unchanged. The exception is that the first two are
-always compacted (`Broker._follow_coordinator`), or their state would be lost.
+always compacted (metadata_follower.py), or their state would be lost.
 
 A cluster creates such a topic only when enough brokers are registered for its replication factor.
 

@@ -32,6 +32,7 @@ from minikafka.engine.broker.forwarding import Forwarded, is_from_deposed, unwra
 from minikafka.engine.broker.internal_topics import automatic_topic
 from minikafka.engine.broker.join_problems import JoinProblems
 from minikafka.engine.broker.levels import is_for_loggers
+from minikafka.engine.broker.producer_ids import Reserved
 from minikafka.engine.broker.registration import (
     BOOT_ID,
     STOPPED,
@@ -139,7 +140,7 @@ class Member(Broker):
         node_id, files, membership = self.static.node_id, self.files, self.membership
         self.identity = identify(files, node_id, self.random, membership.cluster_id)
         self.cluster_id = self.identity.cluster_id
-        self._previous_epoch = read_previous_epoch(files)
+        self.previous_epoch = read_previous_epoch(files)
         own = [each for at, each in self.listeners.items() if at in self.controller_addresses]
         me = membership.voters.by_id.get(node_id) or Voter(node_id, listeners=listeners_of(own))
         me = me._replace(directory_id=self.identity.directory_uuid)
@@ -161,7 +162,7 @@ class Member(Broker):
     def stop(self, now: int) -> None:
         self.quorum.resign(now)
         self.quorum.close(now)
-        if self._is_open:
+        if self.is_open:
             self.replicas.close(now)
             if self.registration is not None and self.registration.previous_epoch >= 0:
                 write_epoch(self.files, STOPPED, self.registration.previous_epoch)
@@ -173,7 +174,7 @@ class Member(Broker):
 
     def poll(self, now: int) -> int:
         while True:
-            due = super().poll(now) if self._is_open else self.timers.fire(now)
+            due = super().poll(now) if self.is_open else self.timers.fire(now)
             timer_count = self.timers.created_count
             due = min(due, self.quorum_peers.poll(now), self.broker_peers.poll(now))
             # The callback of a failed request may have set a timer, which `due` does not include.
@@ -232,7 +233,7 @@ class Member(Broker):
             if self.is_replaced or was_replaced:
                 self._is_serving = False
                 self.replicas.assign_all(now)
-                self._follow_coordinators(now)
+                self.follower.follow_coordinators(now)
             if was_replaced or (self._is_serving and self.directories.is_watching):
                 self.directories.assign(now)
             self.registration.on_metadata(now)
@@ -249,11 +250,11 @@ class Member(Broker):
         """Open the partitions once this node has caught up with the committed metadata."""
         if not self._has_caught_up and self.quorum.is_caught_up:
             self._has_caught_up = True
-            steps = self._open_partitions(now, lost_power=self._previous_epoch < 0)
+            steps = self._open_partitions(now, lost_power=self.previous_epoch < 0)
             self.quorum.work(steps, self._on_opened, now)
 
     def _note_loss(self) -> None:
-        self._previous_epoch = -1  # so the controller prefers the other replicas as leaders
+        self.previous_epoch = -1  # so the controller prefers the other replicas as leaders
         write_epoch(self.files, STOPPED, -1)
 
     def _on_opened(self, now: int) -> None:
@@ -267,7 +268,7 @@ class Member(Broker):
         request = BrokerRegistrationRequest(
             broker_id=config.node_id,
             cluster_id=self.cluster_id,
-            incarnation_id=choose_incarnation_id(self.files, self._previous_epoch, self.random),
+            incarnation_id=choose_incarnation_id(self.files, self.previous_epoch, self.random),
             listeners=[
                 each for at, each in self.listeners.items() if at not in self.controller_addresses
             ],
@@ -279,7 +280,7 @@ class Member(Broker):
             request,
             config,
             self.files,
-            self._previous_epoch,
+            self.previous_epoch,
             self.quorum_peers,
             self.timers,
             self,
@@ -291,7 +292,7 @@ class Member(Broker):
     def _on_unfenced(self, now: int) -> None:
         """Start replicating and serving clients, now that this broker is unfenced."""
         self.replicas.join(_ClusterView(self), now)
-        self._follow_coordinators(now)
+        self.follower.follow_coordinators(now)
         self.directories.assign(now)
         self._maybe_serve(now)
 
@@ -366,7 +367,7 @@ class Member(Broker):
             self._deciding.pop(message.channel, None)
             if self.active is not None:
                 self.active.on_closed(message.channel, now)
-            if self._is_open:
+            if self.is_open:
                 super().receive(now, message)
             elif self.authenticator is not None:
                 self.authenticator.forget(message.channel)
@@ -376,7 +377,7 @@ class Member(Broker):
         channel = request.channel
         if channel.server in self.controller_addresses:
             api = APIS.get(request.body.API_KEY)
-            if self._is_open or api is None or api.on_controller != SAME:
+            if self.is_open or api is None or api.on_controller != SAME:
                 return False
         elif self.is_replaced:  # the client then tries another broker
             self.outbox.append(Closed(channel, "another process has replaced this broker"))
@@ -405,7 +406,7 @@ class Member(Broker):
 
     def open_envelope(self, now: int, outer: Request) -> EnvelopeResponse | None:
         """Receive the request in an envelope. `respond` wraps its response."""
-        if self.active is None or not self._is_open:
+        if self.active is None or not self.is_open:
             return EnvelopeResponse(error_code=ErrorCode.NOT_CONTROLLER)
         try:
             inner = unwrap(outer)
@@ -509,20 +510,19 @@ class Member(Broker):
         sent = body if is_own else Forwarded(request, self).envelope()
         self._ask_active(now, sent, lambda now, response: None)
 
-    def _reserve_producer_ids(self, now: int) -> None:
-        registration = self.registration
-        if registration is None or self.controller_id is None:
-            return
-        self._reserves_producer_ids = True
-
-        def reserved(now: int, response: Any) -> None:
-            self._reserves_producer_ids = False
-            if not isinstance(response, KafkaError) and response.error_code == ErrorCode.NONE:
+    def _reserve_producer_ids(self, now: int, reserved: Reserved) -> None:
+        def then(now: int, response: Any) -> None:
+            if isinstance(response, KafkaError) or response.error_code != ErrorCode.NONE:
+                reserved(range(0))
+            else:
                 first = response.producer_id_start
-                self._producer_ids = range(first, first + response.producer_id_len)
+                reserved(range(first, first + response.producer_id_len))
 
-        body = AllocateProducerIdsRequest(self.static.node_id, registration.epoch)
-        self._ask_active(now, body, reserved)
+        if self.registration is None or self.controller_id is None:
+            reserved(range(0))
+        else:
+            body = AllocateProducerIdsRequest(self.static.node_id, self.registration.epoch)
+            self._ask_active(now, body, then)
 
 
 class _ClusterView:

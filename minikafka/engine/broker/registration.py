@@ -134,7 +134,7 @@ class Registration:
         self.on_unfenced = on_unfenced
         self.on_result = on_result
         self.epoch = -1
-        self._must_register = True
+        self.must_register = True
         self._is_replaced = False
         self.is_fenced = True
         self.is_leaving = False  # waiting for permission to stop
@@ -166,10 +166,10 @@ class Registration:
             self._schedule(now, RETRY_MS)
             return
         body: Any = self.request
-        if self._must_register and not self.is_replaced:
+        if self.must_register and not self.is_replaced:
             body.previous_broker_epoch = self.previous_epoch
         else:
-            self._must_register = False
+            self.must_register = False
             body = BrokerHeartbeatRequest(
                 broker_id=self.request.broker_id,
                 broker_epoch=self.epoch,
@@ -233,10 +233,10 @@ class Registration:
                 ErrorCode.BROKER_ID_NOT_REGISTERED,
             ):
                 self.is_fenced = True
-                self._must_register |= self._is_unregistered
+                self.must_register |= self._is_unregistered
             self._schedule(now, self.heartbeat_ms if self.is_replaced else RETRY_MS)
-        elif self._must_register:
-            self._must_register = False
+        elif self.must_register:
+            self.must_register = False
             self.epoch = self.previous_epoch = response.broker_epoch
             write_epoch(self.files, self.files.boot_id, self.epoch)
             if self.files.exists(INCARNATION_ID):

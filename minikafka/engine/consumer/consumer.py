@@ -54,8 +54,8 @@ from minikafka.engine.consumer.partition import NO_EPOCH
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.consumer.statistics import ConsumerStatistics
 from minikafka.node import MS, WorldStopped
-from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.primitives import MAX_STRING_BYTES
 
 if TYPE_CHECKING:
     from minikafka.node import World

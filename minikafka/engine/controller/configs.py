@@ -22,10 +22,10 @@ from typing import NamedTuple
 
 from minikafka.engine.config import ConfigError, ConfigKey, ConfigTable, ConfigType, text_of
 from minikafka.engine.metadata.image import BROKER_RESOURCE, TOPIC_RESOURCE
-from minikafka.wire.compiler import MAX_STRING_BYTES
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.incremental_alter_configs import Operation
 from minikafka.wire.messages.metadata_records import ClearElrRecord, ConfigRecord
+from minikafka.wire.primitives import MAX_STRING_BYTES
 
 
 class Change(NamedTuple):
@@ -36,8 +36,8 @@ class Change(NamedTuple):
     value: str | None
 
 
-class Rules(NamedTuple):
-    """The config rules for one resource type.
+class AllowedConfigs(NamedTuple):
+    """What the configs of one resource type may be.
 
     Configs in `fixed` cannot change while a broker runs. `refusal` is the error code for a bad
     value. `check` gets the resulting overrides and the changed names, and raises ConfigError if
@@ -51,24 +51,24 @@ class Rules(NamedTuple):
 
 
 def plan_changes(
-    rules: Rules, kind: int, name: str, own: Mapping[str, str], changes: Sequence[Change]
+    allowed: AllowedConfigs, kind: int, name: str, own: Mapping[str, str], changes: Sequence[Change]
 ) -> list[ConfigRecord]:
     """The records that apply these changes to a resource whose current overrides are `own`.
 
-    Raises KafkaError INVALID_REQUEST, INVALID_CONFIG or `rules.refusal`.
+    Raises KafkaError INVALID_REQUEST, INVALID_CONFIG or `allowed.refusal`.
     """
     check_changes(changes)
-    fixed = [c.name for c in changes if c.name in rules.fixed and c.operation != Operation.DELETE]
+    fixed = [c.name for c in changes if c.name in allowed.fixed and c.operation != Operation.DELETE]
     if fixed:
         raise KafkaError(
             ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {fixed}"
         )
-    wanted = {change.name: _new_value(rules, own, change) for change in changes}
+    wanted = {change.name: _new_value(allowed, own, change) for change in changes}
     merged = {key: value for key, value in {**own, **wanted}.items() if value is not None}
     try:
-        rules.check(merged, wanted.keys())
+        allowed.check(merged, wanted.keys())
     except ConfigError as error:
-        raise KafkaError(rules.refusal, str(error)) from None
+        raise KafkaError(allowed.refusal, str(error)) from None
     return [
         ConfigRecord(kind, name, config, value)
         for config, value in wanted.items()
@@ -122,16 +122,16 @@ def reset_changes(own: Mapping[str, str], wanted: Sequence[tuple[str, str | None
     return changes + [Change(name, Operation.DELETE, None) for name in own if name not in named]
 
 
-def _new_value(rules: Rules, own: Mapping[str, str], change: Change) -> str | None:
+def _new_value(allowed: AllowedConfigs, own: Mapping[str, str], change: Change) -> str | None:
     """The value of a config after a change, or None if it is deleted."""
     name, operation, value = change
     if operation == Operation.DELETE:
         return None
     assert value is not None, "already validated"
-    if name not in rules.table.keys:
-        kind = rules.table.kind
+    if name not in allowed.table.keys:
+        kind = allowed.table.kind
         raise KafkaError(ErrorCode.INVALID_CONFIG, f"Unknown {kind} config name: {name}")
-    key = rules.table[name]
+    key = allowed.table[name]
     if operation in (Operation.APPEND, Operation.SUBTRACT):
         value = _changed_list(key, own.get(name), operation, value)
     elif operation != Operation.SET:
@@ -145,7 +145,7 @@ def _new_value(rules: Rules, own: Mapping[str, str], change: Change) -> str | No
     try:
         key.parse(value)
     except ConfigError as error:
-        raise KafkaError(rules.refusal, str(error)) from None
+        raise KafkaError(allowed.refusal, str(error)) from None
     return value
 
 

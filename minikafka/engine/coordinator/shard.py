@@ -135,6 +135,11 @@ class ShardBase(Generic[C, R]):
         """Close the shard when this broker stops leading the partition."""
         self.decisions.resign(now, error)
 
+    def load_all(self) -> None:
+        """Read the whole log at once, for a check. A broker reads it in slices."""
+        while self._position < self.log.log_end_offset:
+            self._load_next(self.log.log_end_offset)
+
     def _load_next(self, end_offset: int) -> None:
         """Apply one slice. If the log is damaged, search for the next batch with a doubling step
         size. This takes few steps, even across a gap of a million offsets.

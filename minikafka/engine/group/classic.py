@@ -31,11 +31,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from enum import Enum
 from typing import NamedTuple
 
 from minikafka.engine.coordinator.shard import ShardBase
 from minikafka.engine.group.classic_member import Member, Reply, protocols_of, uuid4
+from minikafka.engine.group.classic_states import ERROR_CODES, TRANSITIONS, State
 from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.group.records import GroupMetadataKey, GroupMetadataValue, GroupRecord
 from minikafka.engine.timers import Timer
@@ -49,56 +49,6 @@ from minikafka.wire.messages.join_group import (
 )
 from minikafka.wire.messages.leave_group import MemberIdentity
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-
-
-class State(Enum):
-    """The states of a group, with Kafka's names.
-
-    Empty ─► PreparingRebalance ─► CompletingRebalance ─► Stable
-    Empty ◄─ PreparingRebalance ◄─ CompletingRebalance
-             PreparingRebalance ◄──────────────────────── Stable
-    Empty ─► Dead
-    """
-
-    EMPTY = "Empty"
-    PREPARING = "PreparingRebalance"
-    COMPLETING = "CompletingRebalance"
-    STABLE = "Stable"
-    DEAD = "Dead"
-
-    __hash__ = object.__hash__  # faster than Enum's, and every request looks up a state
-
-
-TRANSITIONS: dict[tuple[State, State], str] = {
-    (State.EMPTY, State.PREPARING): "a member joins",
-    (State.PREPARING, State.COMPLETING): "all members have joined, or time is up",
-    (State.PREPARING, State.EMPTY): "no members remain",
-    (State.COMPLETING, State.STABLE): "the leader's assignment is in the log",
-    (State.COMPLETING, State.PREPARING): "a member joins, leaves or times out",
-    (State.STABLE, State.PREPARING): "a member joins, leaves or times out",
-    (State.EMPTY, State.DEAD): "the group is deleted or expires",
-}
-"""All transitions. The figure, the documentation and the property tests read this table."""
-
-
-class ErrorCodes(NamedTuple):
-    """The error codes for requests from members of the current generation."""
-
-    heartbeat: ErrorCode
-    sync: ErrorCode
-
-
-ERROR_CODES = {
-    State.PREPARING: ErrorCodes(
-        heartbeat=ErrorCode.REBALANCE_IN_PROGRESS,
-        sync=ErrorCode.REBALANCE_IN_PROGRESS,
-    ),
-    State.COMPLETING: ErrorCodes(
-        heartbeat=ErrorCode.NONE,
-        sync=ErrorCode.NONE,  # as soon as the leader has sent its assignment
-    ),
-    State.STABLE: ErrorCodes(ErrorCode.NONE, ErrorCode.NONE),
-}
 
 NEW_MEMBER_TIMEOUT_MS = 300_000
 """The session timeout while a new member awaits its first JoinGroup response (no heartbeats)."""

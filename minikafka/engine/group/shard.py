@@ -17,8 +17,9 @@ from typing import Any
 
 from minikafka.engine.coordinator.context import CoordinatorContext, attempt
 from minikafka.engine.coordinator.shard import ShardBase, ShardLog
-from minikafka.engine.group.classic import CONSUMER, ClassicGroup, Client, State
+from minikafka.engine.group.classic import CONSUMER, ClassicGroup, Client
 from minikafka.engine.group.classic_member import Reply
+from minikafka.engine.group.classic_states import State
 from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.group.consumer import (
     JOIN,

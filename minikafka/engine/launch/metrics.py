@@ -88,7 +88,7 @@ def serve_metrics(
     server.set_app(guarded)  # the registry is empty until the guard is in place
     registry.register(_Collector(driver, broker))  # type: ignore[arg-type, unused-ignore]
     ProcessCollector(registry=registry)
-    driver.meter = Meter(registry)
+    driver.network.meter = Meter(registry)
 
     def end() -> None:
         server.shutdown()

@@ -19,9 +19,10 @@ from minikafka.engine.broker.settings.security import ListenerConfig
 from minikafka.engine.broker.storage.identity import check_alone
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.runtime.accepting import CannotListen, own_name, written
+from minikafka.engine.runtime.driver_log import log_event
 from minikafka.engine.runtime.logins import Gate
 from minikafka.engine.runtime.system import YOUNG_OBJECTS, on_stop_signals, raise_descriptor_limit
-from minikafka.engine.runtime.tcp import Driver, log_event
+from minikafka.engine.runtime.tcp import Driver
 from minikafka.loggers import Level, Loggers
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.trace import Trace
@@ -174,7 +175,7 @@ def broker_driver(
             listeners = (*config.every_listener, *controller_listeners)
         gates = [_gate(config.of_listener(listener.name)) for listener in listeners]
         driver = Driver(broker, files, trace)
-        driver.connection_limit = descriptors - open_limit
+        driver.network.acceptor.process_limit = descriptors - open_limit
         for listener, gate in zip(listeners, gates, strict=True):
             address = driver.listen(*listener.endpoint, gate)
             broker.secure(listener.name, address)

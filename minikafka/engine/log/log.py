@@ -45,7 +45,7 @@ from minikafka.engine.log.names import (
 )
 from minikafka.engine.log.producers import Producers, SentBatch
 from minikafka.engine.log.retries import rebuild_producers, restore_batches
-from minikafka.engine.log.segment import FoundTime, RollLimits, Segment
+from minikafka.engine.log.segment import RollLimits, Segment
 from minikafka.engine.log.transactions import Aborted
 from minikafka.engine.log.validate import (
     AppendRules,
@@ -485,43 +485,6 @@ class Log:
             return segment.size_bytes
         place = segment.find(end)
         return segment.size_bytes if place is None else place.position
-
-    def offset_for_timestamp(self, timestamp: int) -> FoundTime | None:
-        """The first record at or after this timestamp (ms), or None if all are older."""
-        try:
-            for segment in self.segments:
-                if segment.largest[0] >= timestamp:
-                    found = segment.find_timestamp(timestamp, self.log_start_offset)
-                    if found is not None and found.offset >= self.complete_to:
-                        why = f"{self} has lost records before offset {found.offset}"
-                        raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, why)
-                    if found is not None:
-                        return found
-        except RecordError as error:
-            raise KafkaError(code_of(error), str(error)) from error
-        return None
-
-    def max_timestamp_offset(self) -> FoundTime | None:
-        """The first record with the largest timestamp; None for an empty log.
-
-        Like Kafka, this looks at all records on disk, so the result may lie below the log start
-        offset until its segment is deleted.
-        """
-        found: list[FoundTime] = []
-        try:
-            for segment in sorted(self.segments, key=lambda segment: -segment.largest[0]):
-                if any(each.timestamp > segment.largest[0] for each in found):
-                    break
-                if (newest := segment.find_max_timestamp()) is not None:
-                    found.append(newest)
-        except RecordError as error:
-            raise KafkaError(code_of(error), str(error)) from error
-        return max(found, key=lambda each: (each.timestamp, -each.offset), default=None)
-
-    def earliest(self) -> FoundTime:
-        """The log start offset with its epoch, and without a timestamp."""
-        epoch = self.epochs.epoch_at(self.log_start_offset)
-        return FoundTime(NO_TIMESTAMP, self.log_start_offset, epoch)
 
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
         """The epoch and offset where `epoch` ended in this log; see LeaderEpochs.end_offset."""

@@ -201,7 +201,7 @@ def has_online(broker: RegisterBrokerRecord, directory: bytes) -> bool:
 
 
 class MetadataImage:
-    """All cluster metadata. Only `apply` changes it.
+    """All cluster metadata. Only `apply` and `restore` change it.
 
     A broker is stored as its registration record, with the current values of `fenced`,
     `in_controlled_shutdown` and the directories. Such a record is replaced, never changed, so
@@ -359,6 +359,17 @@ class MetadataImage:
             case _:
                 return False
         return True
+
+    def restore(self, snapshot: MetadataImage, end_offset: int) -> None:
+        """Take over the tables of a snapshot. The parts of a broker all share this one object."""
+        self.brokers, self.controllers = snapshot.brokers, snapshot.controllers
+        self.topics, self.topics_by_id = snapshot.topics, snapshot.topics_by_id
+        self.configs, self.quotas = snapshot.configs, snapshot.quotas
+        self.features, self.security = snapshot.features, snapshot.security
+        self._hosted, self.next_producer_id = snapshot._hosted, snapshot.next_producer_id
+        self.transaction = snapshot.transaction
+        self.offset = end_offset - 1  # the snapshot's records have their own offsets
+        self.acl_changes += 1
 
     def copy(self) -> MetadataImage:
         """An independent copy of this image."""

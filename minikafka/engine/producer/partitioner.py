@@ -48,6 +48,7 @@ from itertools import accumulate
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
+from minikafka.node import MS
 from minikafka.rules.batching import murmur2 as murmur2
 from minikafka.rules.batching import partition_of_key as partition_of_key
 
@@ -55,6 +56,8 @@ if TYPE_CHECKING:
     from random import Random
 
     from minikafka.engine.client.metadata import PartitionInfo, TopicInfo
+    from minikafka.engine.producer.accumulator import Accumulator, Record
+    from minikafka.engine.producer.config import ProducerConfig
 
 Partitioner = Callable[[str, "bytes | None", "bytes | None", "Mapping[int, PartitionInfo]"], int]
 """Takes topic, key, value and the topic's partitions by number, and returns a partition."""
@@ -106,6 +109,38 @@ class StickyPartition:
         self._bytes += size_bytes
         if self._bytes >= 2 * self._batch_size:
             self.current = NONE_DRAWN
+
+
+class KeylessChooser:
+    """Moves a topic's keyless records to another partition, and avoids slow brokers."""
+
+    def __init__(self, config: ProducerConfig, accumulator: Accumulator) -> None:
+        self._config, self._accumulator = config, accumulator
+        self.stuck_since: dict[int, int] = {}
+        """For each broker with a due batch: the time when it stopped accepting requests."""
+
+    def maybe_draw(
+        self, now: int, info: TopicInfo, sticky: StickyPartition, record: Record
+    ) -> bool:
+        """Switch the partition, if a switch is due. Returns whether it was."""
+        queue = self._accumulator.queue
+        if sticky.current in info.partitions and (
+            not sticky.has_enough()
+            or self._accumulator.open_batch(queue((info.name, sticky.current)), record) is not None
+        ):
+            return False
+        parts = info.partitions
+        choices = [number for number in parts if parts[number].leader >= 0] or list(parts)
+        waiting = None
+        if self._config.partitioner_adaptive_partitioning_enable:
+            choices = [n for n in choices if self._is_available(now, parts[n])] or choices
+            waiting = [queue((info.name, number)).backlog for number in choices]
+        sticky.draw(choices, waiting)
+        return True
+
+    def _is_available(self, now: int, partition: PartitionInfo) -> bool:
+        limit_us = self._config.partitioner_availability_timeout_ms * MS
+        return limit_us == 0 or now - self.stuck_since.get(partition.leader, now) <= limit_us
 
 
 def _draw(

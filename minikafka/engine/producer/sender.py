@@ -26,7 +26,7 @@ from operator import itemgetter
 from typing import Any
 
 from minikafka.engine.client.connections import Connection
-from minikafka.engine.client.metadata import NO_LEADER, PartitionInfo, TopicInfo
+from minikafka.engine.client.metadata import NO_LEADER, TopicInfo
 from minikafka.engine.client.node import ClientNode
 from minikafka.engine.producer.accumulator import (
     NO_OFFSET,
@@ -38,7 +38,7 @@ from minikafka.engine.producer.accumulator import (
     Record,
 )
 from minikafka.engine.producer.config import ProducerConfig
-from minikafka.engine.producer.partitioner import StickyPartition
+from minikafka.engine.producer.partitioner import KeylessChooser, StickyPartition
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import RECORD_OVERHEAD_BYTES, size_upper_bound
@@ -79,8 +79,7 @@ class SenderNode(ClientNode):
         self._pending_callbacks: dict[object, None] = {}  # batches and calls with callbacks to run
         self._used_at: dict[str, int] = {}  # when a topic's last batch was opened
         self._sticky: dict[str, StickyPartition] = {}
-        self._stuck_since: dict[int, int] = {}
-        """For each broker with a due batch: the time when it stopped accepting requests."""
+        self._keyless = KeylessChooser(config, self.accumulator)
         self._asking_id = False
         self._id_attempts = 0
         self._id_not_before = 0
@@ -126,7 +125,9 @@ class SenderNode(ClientNode):
         sticky = None
         if partition is None:
             if key is None or self.config.partitioner_ignore_keys:
-                sticky = self._sticky.get(topic) or self._new_sticky(topic)
+                sticky = self._sticky.get(topic) or self._sticky.setdefault(
+                    topic, StickyPartition(self.config.batch_size, self.random)
+                )
                 partition = sticky.current
             else:
                 info = self._info(topic, None)
@@ -176,7 +177,8 @@ class SenderNode(ClientNode):
         if size_bytes + HEADER_BYTES > self.config.max_request_size:
             self._require_fits(record, "max.request.size", self.config.max_request_size)
         if sticky is not None:
-            self._maybe_draw(now, info, sticky, record)
+            if self._keyless.maybe_draw(now, info, sticky, record):
+                self.turn_wanted = True  # a batch may have been closed
             partition = sticky.current
         elif partition not in info.partitions:
             self.metadata.want_partition(topic, partition)  # partitions may have been added
@@ -228,37 +230,6 @@ class SenderNode(ClientNode):
             return False
         return bool(info.partitions) if partition is None else partition in info.partitions
 
-    def _new_sticky(self, topic: str) -> StickyPartition:
-        sticky = StickyPartition(self.config.batch_size, self.random)
-        self._sticky[topic] = sticky
-        return sticky
-
-    def _maybe_draw(
-        self, now: int, info: TopicInfo, sticky: StickyPartition, record: Record
-    ) -> None:
-        """Switch the partition for keyless records, if a switch is due."""
-        queue = self.accumulator.queue
-        if sticky.current in info.partitions and (
-            not sticky.has_enough()
-            or self.accumulator.open_batch(queue((info.name, sticky.current)), record) is not None
-        ):
-            return
-        self.turn_wanted = True  # a batch may have been closed
-        with_leader = [
-            number for number, partition in info.partitions.items() if partition.leader >= 0
-        ]
-        choices = with_leader or list(info.partitions)
-        waiting = None
-        if self.config.partitioner_adaptive_partitioning_enable:
-            parts = info.partitions
-            choices = [n for n in choices if self._is_available(now, parts[n])] or choices
-            waiting = [queue((info.name, number)).backlog for number in choices]
-        sticky.draw(choices, waiting)
-
-    def _is_available(self, now: int, partition: PartitionInfo) -> bool:
-        limit_us = self.config.partitioner_availability_timeout_ms * MS
-        return limit_us == 0 or now - self._stuck_since.get(partition.leader, now) <= limit_us
-
     # --- sending batches -------------------------------------------------------------------
     def work(self, now: int) -> None:
         self.turn_wanted = False
@@ -305,14 +276,14 @@ class SenderNode(ClientNode):
                 leaders[self.metadata.leader_of(topic, index)] = None
             elif at < NEVER:
                 self.wake_at(at)
-        if stuck := self._stuck_since:
-            self._stuck_since = {}
+        if stuck := self._keyless.stuck_since:
+            self._keyless.stuck_since = {}
         if NO_LEADER in leaders:
             self._fail_denied(now)
         for leader in leaders:
             connection = self.ready(now, leader) if leader != NO_LEADER else None
             if connection is None or not self._send_to(now, connection, leader):
-                self._stuck_since[leader] = stuck.get(leader, now)
+                self._keyless.stuck_since[leader] = stuck.get(leader, now)
 
     def _fail_denied(self, now: int) -> None:
         """Fail the batches that wait for a leader which the brokers will never name."""

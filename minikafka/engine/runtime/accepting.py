@@ -16,10 +16,13 @@ from __future__ import annotations
 import errno
 import socket
 from collections import Counter
+from collections.abc import Iterator
 from functools import cache
 from typing import NamedTuple
 
+from minikafka.engine.runtime.driver_log import DriverLog
 from minikafka.engine.runtime.system import READ, Poller, error_text
+from minikafka.node import NEVER, Node
 
 EVERY_ADDRESS = ("", "::")
 BACKLOG = 1024
@@ -59,8 +62,10 @@ class Acceptor:
 
     def __init__(self, poller: Poller) -> None:
         self._poller = poller
+        self.process_limit = NEVER
+        """The connections that the process has descriptors for. A node may set a lower limit."""
         self._listeners: dict[int, tuple[socket.socket, str]] = {}
-        self._is_open = False
+        self.is_open = False
         self._count_by_host: Counter[str] = Counter()
         """How many connections each host has."""
 
@@ -81,17 +86,38 @@ class Acceptor:
 
     def open(self) -> None:
         """Start or resume accepting connections."""
-        if not self._is_open:
+        if not self.is_open:
             for number in self._listeners:
                 self._poller.register(number, READ)
-            self._is_open = True
+            self.is_open = True
 
     def pause(self) -> None:
         """Stop accepting. New connections wait in the operating system's queue."""
-        if self._is_open:
+        if self.is_open:
             for number in self._listeners:
                 self._poller.unregister(number)
-            self._is_open = False
+            self.is_open = False
+
+    def admit(self, number: int, open_count: int, node: Node, log: DriverLog) -> Iterator[Accepted]:
+        """Yield the pending connections that the limits allow. At the total limit, pause."""
+        limit = max(node.max_connections_from(None), OPERATOR_CONNECTIONS)
+        while open_count < min(self.process_limit, limit):
+            try:
+                accepted = self.accept(number)
+            except OSError:  # no descriptors are left
+                break
+            if accepted is None:
+                return
+            host, least = accepted.host, OPERATOR_CONNECTIONS if accepted.is_local else 0
+            if self.count(host) > max(_limit_for(host, node, log), least):
+                accepted.sock.close()
+                self.forget(host)
+                log.emit_rarely("too_many_connections", client=host, connections=self.count(host))
+            else:
+                open_count += 1
+                yield accepted
+        self.pause()
+        log.emit_rarely("no_more_connections", connections=open_count)
 
     def accept(self, number: int) -> Accepted | None:
         """Accept the next pending connection on a socket, if there is one.
@@ -130,6 +156,15 @@ class Acceptor:
     def close(self) -> None:
         for sock, _ in self._listeners.values():
             sock.close()
+
+
+def _limit_for(host: str, node: Node, log: DriverLog) -> int:
+    """The node's connection limit for a host. A bug in that hook must not stop the server."""
+    try:
+        return int(node.max_connections_from(host))
+    except Exception as error:
+        log.emit_rarely("failed", where="max_connections_from", error=repr(error))
+        return NEVER
 
 
 def server_socket(host: str, port: int) -> socket.socket:

@@ -15,8 +15,8 @@ the version in which a record is written: see `record_version`.
 
 from __future__ import annotations
 
-from minikafka.wire.compiler import UVARINT, uvarint
 from minikafka.wire.errors import MalformedFrame
+from minikafka.wire.primitives import UVARINT, uvarint
 from minikafka.wire.schema import Message, Struct, decode, encode
 from minikafka.wire.types import (
     array,

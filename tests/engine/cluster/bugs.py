@@ -33,7 +33,7 @@ def replaced_broker(patch):
     def on_response(self, now, response, handle=Registration._on_response):
         handle(self, now, response)
         if getattr(response, "error_code", 0) == ErrorCode.STALE_BROKER_EPOCH:
-            self.epoch, self._must_register = -1, True
+            self.epoch, self.must_register = -1, True
 
     patch.setattr(Registration, "_on_response", on_response)
     patch.setattr(Registration, "is_replaced", False)

@@ -295,7 +295,7 @@ def test_a_search_by_time_does_not_skip_the_gap():
     first.restart()
     cluster.sim.run(5_000)
     with pytest.raises(mk.KafkaError, match="has lost"):
-        first.node.replicas.partition(*TP).log.offset_for_timestamp(wanted.timestamp_ms)
+        offset_for_timestamp(first.node.replicas.partition(*TP).log, wanted.timestamp_ms)
 
 
 @pytest.mark.parametrize("remedy", ["reassign", "delete records"])

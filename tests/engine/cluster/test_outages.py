@@ -258,7 +258,7 @@ def test_a_kill_during_a_start_commits_nothing(operations):
     mk.Admin("broker-3:9092", world=sim).delete_topics(["deleted"])
     leader.files.kill_after(operations)
     leader.restart()
-    sim.run_until(lambda: not leader.alive or leader.node._is_open)
+    sim.run_until(lambda: not leader.alive or leader.node.is_open)
     assert b"t 0 1" not in leader.files.read("replication-offset-checkpoint")
 
 
@@ -268,7 +268,7 @@ def test_a_replaced_broker_neither_acknowledges_nor_leads_nor_returns():
     producer.send("t", b"first").result()
     old.pause()
     sim.run(12_000)
-    new = sim._member("new-2", old.node.static, old.node.membership)
+    new = sim.start_member("new-2", old.node.static, old.node.membership)
     sim.run(2_000)
     old.resume()
     sim.run(2_000)

@@ -137,7 +137,7 @@ def test_a_restart_opens_the_logs_in_slices_while_the_metadata_changes(small_sli
     host.restart()
     assert sim.run_until(lambda: any(path == "t-0" for _, path in opened), 5_000)
     finish(admin._call(2, deletion("t.gone"), lambda response: response))
-    assert not host.node._is_open
+    assert not host.node.is_open
     sim.run(500)
     assert most_per_turn(opened) == SLICE
     assert len(directories(host.files)) == len(host.statistics().partitions) == 100

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.engine.group.classic import State
+from minikafka.engine.group.classic_states import State
 from minikafka.engine.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
 from minikafka.node import MS
 from minikafka.record.batch import batches

@@ -22,7 +22,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.engine.group.classic import TRANSITIONS, State
+from minikafka.engine.group.classic_states import TRANSITIONS, State
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.join_group import JoinGroupResponse
 from tests.engine.group.world import GROUP, SEEDS, World

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.metadata_follower import MetadataFollower
 from minikafka.engine.controller.controller import NewTopic
 from minikafka.engine.group.coordinator import java_hash
 from minikafka.wire.errors import ErrorCode
@@ -69,7 +69,7 @@ def test_an_ordinary_topic_of_an_earlier_release_goes_on(
     tmp_path: Path, partitions: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as earlier:
-        earlier.setattr(Broker, "_follow_coordinator", lambda self, name, now: None)
+        earlier.setattr(MetadataFollower, "_follow_coordinator", lambda self, name, now: None)
         broker = Conversation(tmp_path)
         records = broker.broker.plan_topic(NewTopic(TOPIC, partitions))
         broker.broker.decisions.propose(records, broker.now, lambda now, error: None)

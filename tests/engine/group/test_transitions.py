@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from figures import consumer_group_figures, group_states
-from minikafka.engine.group.classic import ERROR_CODES, TRANSITIONS, State
+from minikafka.engine.group.classic_states import ERROR_CODES, TRANSITIONS, State
 from minikafka.viz.static import svg
 
 FIGURE = Path(__file__).parents[3] / "figures/group-states.svg"

@@ -13,6 +13,7 @@ from minikafka.engine.log.checkpoint import CLEANER_OFFSETS
 from minikafka.engine.log.config import DAY_MS, UNLIMITED
 from minikafka.engine.log.offset_map import OffsetMap
 from minikafka.engine.log.rewrite import delete_horizon
+from minikafka.engine.log.timestamps import max_timestamp_offset, offset_for_timestamp
 from minikafka.node import NEVER
 from minikafka.record.builder import BatchBuilder, encode
 from minikafka.record.compression import Compression
@@ -43,7 +44,7 @@ def test_the_last_record_of_each_key_stays_unchanged(codec: Compression, times: 
     first = table.headers()[0]
     assert (first.base_offset, first.last_offset, first.compression) == (0, 3, codec)
     assert first.max_timestamp == before[2].timestamp
-    assert table.log.offset_for_timestamp(before[3].timestamp + 1).offset == 4
+    assert offset_for_timestamp(table.log, before[3].timestamp + 1).offset == 4
     assert (table.log.log_start_offset, table.log.base_offsets) == (0, [0, 5])
     assert table.files.read(CLEANER_OFFSETS) == b"0\n1\nt 0 5\n"
 
@@ -154,14 +155,14 @@ def test_an_emptied_batch_does_not_hide_the_largest_timestamp(
     table.roll()
     table.run()
     assert [header.record_count for header in table.headers()] == [1, 0, 1]
-    assert table.log.max_timestamp_offset() == (NOW_MS + times[offset], offset, 0)
+    assert max_timestamp_offset(table.log) == (NOW_MS + times[offset], offset, 0)
 
 
 def test_a_log_with_only_empty_batches_has_no_largest_timestamp() -> None:
     table = Table()
     table.segments("=1")
     table.run()
-    assert table.headers() and table.log.max_timestamp_offset() is None
+    assert table.headers() and max_timestamp_offset(table.log) is None
 
 
 # --- when a log is cleaned ---

@@ -17,6 +17,7 @@ from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.log import Log
 from minikafka.engine.log.names import DELETED_SUFFIX
 from minikafka.engine.log.retention import apply_retention
+from minikafka.engine.log.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
 from minikafka.engine.log.validate import RecordsRefused, code_of
 from minikafka.record import compression as codecs
 from minikafka.record.batch import HEADER_BYTES, batches, check_crc, read_header
@@ -261,7 +262,7 @@ def test_a_header_that_is_ahead_of_its_records_is_set_right(codec: Compression) 
     stored = data_of(place.log.read(0, 10_000).records)
     check_crc(stored, 0, read_header(stored))
     assert read_header(stored).max_timestamp == NOW_MS
-    assert place.log.max_timestamp_offset() == (NOW_MS, 0, 0)
+    assert max_timestamp_offset(place.log) == (NOW_MS, 0, 0)
 
 
 def test_log_append_time_replaces_the_producers() -> None:
@@ -269,7 +270,7 @@ def test_log_append_time_replaces_the_producers() -> None:
     done = place.append(2, 5)
     assert done.log_append_time_ms == NOW_MS
     assert [record.timestamp for record in everything(place.log)] == [NOW_MS, NOW_MS]
-    assert place.log.offset_for_timestamp(NOW_MS) == (NOW_MS, 0, 0)
+    assert offset_for_timestamp(place.log, NOW_MS) == (NOW_MS, 0, 0)
 
 
 @pytest.mark.parametrize("codec", list(Compression))
@@ -492,7 +493,7 @@ def test_a_timestamp_is_found_wherever_it_lies() -> None:
     for log in (place.log, place.reopen()):
         for timestamp in range(990, 1_500):
             expected = max(0, -(-(timestamp - 1_000) // 10))
-            found = log.offset_for_timestamp(timestamp)
+            found = offset_for_timestamp(log, timestamp)
             if expected < 50:
                 assert found == (1_000 + expected * 10, expected * 2, 0)
             else:
@@ -507,17 +508,17 @@ def test_timestamps_that_go_back_are_found_at_the_first_record_that_reaches_them
     for log in (place.log, place.reopen()):
         for target in range(102):
             first = next((i for i, stamp in enumerate(stamps) if stamp >= target), None)
-            found = log.offset_for_timestamp(target)
+            found = offset_for_timestamp(log, target)
             assert (found and found.offset) == first
-        assert log.max_timestamp_offset() == (100, stamps.index(100), 0)
+        assert max_timestamp_offset(log) == (100, stamps.index(100), 0)
 
 
 def test_a_timestamp_below_the_log_start_is_found_above_it() -> None:
     place = Place()
     place.fill(50, first_ms=1_000)
     place.log.advance_log_start_offset(33)
-    assert place.log.offset_for_timestamp(1_001) == (1_033, 33, 0)
-    assert place.log.earliest() == (-1, 33, 0)
+    assert offset_for_timestamp(place.log, 1_001) == (1_033, 33, 0)
+    assert earliest(place.log) == (-1, 33, 0)
 
 
 def test_the_largest_timestamp_is_looked_for_in_all_that_the_files_hold() -> None:
@@ -528,21 +529,21 @@ def test_the_largest_timestamp_is_looked_for_in_all_that_the_files_hold() -> Non
     log = place.log
     for start in (59, 60, 61, 100):
         log.advance_log_start_offset(start)
-        assert log.max_timestamp_offset() == (5_000, 59, 0)
+        assert max_timestamp_offset(log) == (5_000, 59, 0)
     apply_retention(log, NOW, 100)
     assert log.log_end_offset == 100 > log.base_offsets[0] > 60
-    assert log.max_timestamp_offset() == (1_038, 99, 0)
+    assert max_timestamp_offset(log) == (1_038, 99, 0)
     log.truncate_to(99, NOW)
-    assert log.max_timestamp_offset() == (1_037, 98, 0)
+    assert max_timestamp_offset(log) == (1_037, 98, 0)
 
 
 def test_records_without_timestamps() -> None:
     place = Place()
-    assert place.log.max_timestamp_offset() is None
+    assert max_timestamp_offset(place.log) is None
     place.append(1, -1)
     place.append(1, -1)
-    assert place.log.max_timestamp_offset() == (-1, 0, 0)
-    assert place.log.offset_for_timestamp(0) is None
+    assert max_timestamp_offset(place.log) == (-1, 0, 0)
+    assert offset_for_timestamp(place.log, 0) is None
 
 
 # --- cut -----------------------------------------------------------------------------------

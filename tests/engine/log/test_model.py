@@ -16,6 +16,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.retention import apply_retention
+from minikafka.engine.log.timestamps import offset_for_timestamp
 from minikafka.record.batch import read_header
 from minikafka.simulator.disk import MemoryFiles
 
@@ -128,7 +129,7 @@ class LogMachine(RuleBasedStateMachine):
     def times_are_found(self) -> None:
         for timestamp in (NOW_MS, NOW_MS + 20, NOW_MS + 50):
             later = (i for i, r in enumerate(self.records) if i >= self.start and r[1] >= timestamp)
-            found = self.log.offset_for_timestamp(timestamp)
+            found = offset_for_timestamp(self.log, timestamp)
             assert (found and found.offset) == next(later, None)
 
     @invariant()

@@ -12,6 +12,7 @@ import pytest
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.directory import LogDirectory
+from minikafka.engine.log.timestamps import max_timestamp_offset, offset_for_timestamp
 from minikafka.record.batch import batches, read_header
 from minikafka.simulator.disk import MemoryFile, MemoryFiles
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -275,7 +276,7 @@ def test_a_damaged_index_is_never_believed(
     for offset in range(60):
         assert log.read(offset, 1).first_offset == offset
     for i in range(60):
-        found = log.offset_for_timestamp(1_000 + i)
+        found = offset_for_timestamp(log, 1_000 + i)
         assert found and found.offset == i
 
 
@@ -324,12 +325,12 @@ def test_the_largest_timestamp_is_not_what_somebody_wrote_behind_an_index(
     path = segment.path + suffix
     place.files.replace(path, place.files.read(path) + garbage)
     log = place.open(clean, recovery_point=60)
-    found = log.max_timestamp_offset()
+    found = max_timestamp_offset(log)
     assert found and (found.timestamp, found.offset) == (2_000, late)
     assert log.log_end_offset == 60
     assert values(log) == [b"%d" % i for i in range(60)]
     place.append([b"60"], 3_000)
-    found = log.max_timestamp_offset()
+    found = max_timestamp_offset(log)
     assert found and (found.timestamp, found.offset) == (3_000, 60)
 
 
@@ -395,9 +396,9 @@ def test_a_search_by_time_does_not_trust_a_rotten_batch() -> None:
     place.files.replace(FIRST + ".log", bytes(content))
     log = place.open(clean=True)
     with pytest.raises(KafkaError) as error:
-        log.offset_for_timestamp(1_000)
+        offset_for_timestamp(log, 1_000)
     assert error.value.code == ErrorCode.CORRUPT_MESSAGE
-    found = log.offset_for_timestamp(1_001)
+    found = offset_for_timestamp(log, 1_001)
     assert found and found.offset == 1
 
 

@@ -232,3 +232,10 @@ def test_a_snapshot_gives_the_same_image() -> None:
     for _, removed in SECURITY:
         image.apply(removed, 99)
     assert image.security == {}
+
+
+def test_restoring_a_snapshot_replaces_every_table() -> None:
+    image, snapshot = MetadataImage(), MetadataImage()
+    vars(snapshot).update({name: object() for name in vars(snapshot)}, offset=6)
+    image.restore(snapshot, 7)
+    assert image == snapshot

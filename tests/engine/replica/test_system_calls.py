@@ -39,23 +39,25 @@ def system_calls_of_a_round(driver):
     before = sys.getprofile()
     sys.setprofile(note)
     try:
-        driver._round()
+        driver.run_round()
     finally:
         sys.setprofile(before)
     return " ".join(calls)
 
 
 def run_until_idle(drivers):
-    while busy := [each for each in drivers if each._poller.poll(0) or each._poll_timeout() == 0]:
+    while busy := [
+        each for each in drivers if each.network.poller.poll(0) or each._poll_timeout() == 0
+    ]:
         for driver in busy:
-            driver._round()
+            driver.run_round()
 
 
 def run_until(drivers, is_done):
     deadline = time.monotonic() + 60
     while not is_done():
         assert time.monotonic() < deadline
-        select.select([each._poller for each in drivers], [], [], 0.001)
+        select.select([each.network.poller for each in drivers], [], [], 0.001)
         run_until_idle(drivers)
 
 

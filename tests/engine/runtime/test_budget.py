@@ -12,7 +12,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine.launch.serve import local_broker
-from minikafka.engine.runtime import stream, tcp
+from minikafka.engine.runtime import network, request_memory, stream
 from minikafka.engine.runtime.stream import FIRST_FRAME_BYTES, STALL_US, Budget, FrameReader
 from minikafka.engine.runtime.tcp import Driver
 from minikafka.node import MS
@@ -124,7 +124,7 @@ def test_a_stalled_request_is_closed_when_another_needs_its_memory(
     broker: Driver, how: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(stream, "STALL_US", 600_000 * MS)
-    monkeypatch.setattr(tcp, "STALL_CHECK_US", 10 * MS)
+    monkeypatch.setattr(network, "STALL_CHECK_US", 10 * MS)
     stalled = Raw(broker)
     if how == "half sent":
         stalled.sock.sendall(large(stalled, 3 * MB)[:-1])
@@ -169,7 +169,7 @@ def test_freed_memory_goes_to_the_smallest_request(
 def test_the_number_of_half_sent_requests_is_limited(
     broker: Driver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(tcp, "MAX_HALF_SENT", 2)
+    monkeypatch.setattr(request_memory, "MAX_HALF_SENT", 2)
     raws = [Raw(broker) for _ in range(4)]
     for raw in raws:
         raw.sock.sendall(large(raw, 100)[:-1])

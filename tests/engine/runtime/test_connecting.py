@@ -108,7 +108,7 @@ def test_an_address_that_is_silent_does_not_keep_from_the_next(
     with local_broker(listeners=f"PLAINTEXT://127.0.0.1:{silent_port}"):
         server = f"kafka.test:{silent_port}"
         assert isinstance(ask(host, server)[server], Response)
-    assert not host._connector._by_number, "the silent one was given up"
+    assert not host.network._connector._by_number, "the silent one was given up"
 
 
 def test_all_failures_are_told(host: Driver, port: int, names: Names) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine.launch.serve import local_broker
-from minikafka.engine.runtime import stream, system, tcp
+from minikafka.engine.runtime import stream, system, tcp, waiters
 from minikafka.engine.runtime.accepting import Acceptor
 from minikafka.engine.runtime.system import HANG_UP, READ, WRITE, PortablePoller
 
@@ -82,7 +82,7 @@ def test_select_gets_neither_too_many_sockets_nor_none(monkeypatch: pytest.Monke
 
 
 def test_a_long_wait_is_divided_so_that_ctrl_c_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tcp, "LONGEST_WAIT_S", 0.001)
+    monkeypatch.setattr(waiters, "LONGEST_WAIT_S", 0.001)
     for timeout_ms in (None, 1e9):
         driver = tcp.Sockets().host(mk.node.Node("idle"))
         assert driver.wait(iter([False, False, False, True]).__next__, timeout_ms)

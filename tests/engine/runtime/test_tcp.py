@@ -203,7 +203,9 @@ def test_a_client_that_does_not_read_stops_being_read(
     threading.Thread(target=write, daemon=True).start()
     other.sock.sendall(other.frame("other"))
     assert other.answer().correlation_id == 1
-    (connection,) = (c for c in driver._connections.values() if c.channel.client == lazy.name)
+    (connection,) = (
+        c for c in driver.network.connections.values() if c.channel.client == lazy.name
+    )
     assert driver.wait(lambda: connection.unsent_bytes > MAX_UNSENT_BYTES, 60_000)
     assert not connection.wants() & READ
     for number in range(1, 401):
@@ -592,7 +594,7 @@ def test_a_client_that_only_reads_any_more_gets_all_its_answers(
     assert raw.sock.recv(100) == b"", "and then the server hangs up too"
     assert driver.wait(lambda: bool(node.closed), 60_000)
     assert node.closed == ["closed by the peer"]
-    assert not driver._connections
+    assert not driver.network.connections
 
 
 def test_what_has_to_wait_is_not_waited_for_when_the_client_has_ended(
@@ -651,8 +653,8 @@ def test_what_happens_a_thousand_times_is_told_once_a_minute(
         assert bad.sock.recv(100) == b""
     assert [record.event for record in caplog.records] == ["malformed_frame"]  # type: ignore[attr-defined]
     key = ("malformed_frame", "")
-    driver._last_logged[key] = -(10**9), driver._last_logged[key][1]
-    driver._log_rate_limited("malformed_frame", reason="again")
+    driver._log._last_logged[key] = -(10**9), driver._log._last_logged[key][1]
+    driver._log.emit_rarely("malformed_frame", reason="again")
     assert caplog.records[1].fields["more_like_this"] == 49  # type: ignore[attr-defined]
 
 

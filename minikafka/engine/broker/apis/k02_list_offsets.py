@@ -29,6 +29,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.delayed_fetch import READ_COMMITTED
+from minikafka.engine.log.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
 from minikafka.engine.replica.cluster import NO_EPOCH
 from minikafka.engine.replica.partition import Partition
 from minikafka.node import Request
@@ -141,11 +142,11 @@ def find(
             raise KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, why)
         return -1, end, partition.leader_epoch
     if timestamp in (EARLIEST, EARLIEST_LOCAL):
-        return log.earliest()
+        return earliest(log)
     if timestamp == MAX_TIMESTAMP:
-        found = log.max_timestamp_offset()
+        found = max_timestamp_offset(log)
     elif timestamp >= 0:
-        found = log.offset_for_timestamp(timestamp)
+        found = offset_for_timestamp(log, timestamp)
     else:
         found = None
     if found is not None and found[1] < end:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import GROUP
-from minikafka.engine.group.classic import State
+from minikafka.engine.group.classic_states import State
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.describe_groups import (

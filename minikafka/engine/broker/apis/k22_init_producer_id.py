@@ -44,7 +44,7 @@ def handle(broker: Broker, now: int, request: Request) -> InitProducerIdResponse
         error := broker.access.denial(request, Operation.IDEMPOTENT_WRITE, CLUSTER, CLUSTER_NAME)
     ):
         return refusal(error.code)
-    producer_id = broker.next_producer_id(now)
+    producer_id = broker.producer_ids.take(now)
     if producer_id is None:  # a new block of ids is being committed; the client retries
         return refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     return InitProducerIdResponse(producer_id=producer_id, producer_epoch=0)
