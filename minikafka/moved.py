@@ -36,6 +36,8 @@ MODULES = {
     for name in names.split()
 }
 MODULES["minikafka.viz.trade"] = "minikafka.bench.trade_chart"
+MODULES["minikafka.viz.story"] = "minikafka.viz.log_events"
+MODULES["minikafka.lab.story"] = "minikafka.lab.schedules"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
 
 # The folders and modules that have then moved down, with their new parents.
@@ -45,6 +47,16 @@ _ENGINE = (
     "transaction watch"
 )
 PARENTS = {**dict.fromkeys(_ENGINE.split(), "engine"), "web": "cli"}
+
+# The names that have changed together with their modules.
+NAMES = {
+    "minikafka.viz.story": {"Story": "LogColumns"},
+    "minikafka.lab.story": {
+        "Story": "Schedule",
+        "read_story": "read_schedule",
+        "story_text": "schedule_text",
+    },
+}
 
 REMOVED_PACKAGE = "minikafka.quorum"
 
@@ -74,7 +86,9 @@ class Finder:
     def exec_module(self, module: ModuleType) -> None:
         """Replace the placeholder. An import returns whatever it finds in `sys.modules`."""
         if module.__name__ != REMOVED_PACKAGE:
-            sys.modules[module.__name__] = import_module(new_name(module.__name__))
+            sys.modules[module.__name__] = moved = import_module(new_name(module.__name__))
+            for old, new in NAMES.get(module.__name__, {}).items():
+                setattr(moved, old, getattr(moved, new))
 
     def get_code(self, name: str) -> CodeType:
         """The program that `python -m` runs for an old path."""

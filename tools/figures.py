@@ -26,11 +26,12 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.engine import run, still
 from minikafka.viz.journeys import Journeys, journeys
+from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.viz.replay import Act, kafka_failover, play, scene_of
 from minikafka.viz.scene import Row, Scene
 from minikafka.viz.shapes import Picture, Shape
 from minikafka.viz.static import MARGIN, log_strip_svg, space_time_svg, svg
-from minikafka.viz.story import Story, tell
 from minikafka.viz.theme import DARK, LIGHT
 
 MINUTE_MS = 60_000
@@ -40,7 +41,7 @@ SCENE_FRAMES = 24
 """The number of frames per caption in the failover animation."""
 
 
-def a_day_of_orders() -> Story:
+def a_day_of_orders() -> LogColumns:
     """A topic with two partitions, two readers, and an hour of retention."""
     sim = Simulator(seed=7)
     sim.broker()

@@ -30,6 +30,7 @@ from typing import Any, TypeVar
 
 from minikafka.bench.apart import apart
 from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server, Tiny
+from minikafka.bench.turns import in_turn
 from minikafka.testing.security import Security
 
 OURS, APACHE, DISK = "minikafka", "apache", "disk"
@@ -122,11 +123,11 @@ def take_turns(
     `one_round` is called with a server, a name for the topics it creates, and `plan.size_bytes`.
     """
     rounds: dict[str, list[Figures]] = {OURS: [], APACHE: [], DISK: []}
-    for number in range(plan.rounds + 1):
-        for name in sorted(servers, reverse=number % 2 == 0):
-            rounds[name].append(one_round(servers[name], f"round-{number}", plan.size_bytes))
-            advance()
-        rounds[DISK].append({"write": disk_write(directory, plan.size_bytes)})
+    for number, name in in_turn(plan.rounds + 1, servers):
+        rounds[name].append(one_round(servers[name], f"round-{number}", plan.size_bytes))
+        advance()
+        if all(len(rounds[each]) > number for each in servers):  # the round is over
+            rounds[DISK].append({"write": disk_write(directory, plan.size_bytes)})
     return {name: figures[1:] for name, figures in rounds.items()}
 
 

@@ -43,6 +43,7 @@ from minikafka.bench.load import (
     copies,
     latencies,
 )
+from minikafka.bench.turns import in_turn
 from minikafka.bench.watch import Watch
 from minikafka.engine.admin import Admin, NewTopic
 
@@ -114,11 +115,10 @@ def latency_rounds(
             admin.create_topics([NewTopic(LATENCY_TOPIC, 1, 3)])
         apart(warm_up, cluster.address, plan.warm_up_s)
         advance()
-    for number in range(plan.rounds):
-        for name in sorted(clusters, reverse=number % 2 == 0):
-            address = clusters[name].address
-            rounds[name].append(apart(acknowledgements, address, plan.rate_per_s, plan.round_s))
-            advance()
+    for _, name in in_turn(plan.rounds, clusters):
+        address = clusters[name].address
+        rounds[name].append(apart(acknowledgements, address, plan.rate_per_s, plan.round_s))
+        advance()
     return rounds
 
 

@@ -24,6 +24,7 @@ from typing import Any
 from minikafka.bench import broker, servers
 from minikafka.bench.broker import APACHE, OURS, Figures
 from minikafka.bench.servers import Minikafka, Server
+from minikafka.bench.turns import in_turn
 from minikafka.bench.watch import Watch, cpu_s
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
@@ -59,7 +60,7 @@ class Plan:
     @property
     def step_count(self) -> int:
         """How many times `advance` is called."""
-        return self.warm_rounds + self.rounds + 2
+        return (self.warm_rounds + self.rounds) * (1 + self.beside_apache) + 2
 
 
 class Worker(Server):
@@ -147,11 +148,10 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
             stack.callback(worker.kill)
             once[name], rounds[name] = first_record(worker, target), []
         advance()
-        for number in range(plan.warm_rounds + plan.rounds):
-            for name in sorted(workers, reverse=number % 2 == 0):
-                figures = mirror(workers[name], f"{name}-{number}", source, target, plan.records)
-                if number >= plan.warm_rounds:
-                    rounds[name].append(figures)
+        for number, name in in_turn(plan.warm_rounds + plan.rounds, workers):
+            figures = mirror(workers[name], f"{name}-{number}", source, target, plan.records)
+            if number >= plan.warm_rounds:
+                rounds[name].append(figures)
             advance()
         for name, worker in workers.items():
             once[name]["mirror_mb"] = worker.rss_bytes(peak=True) / 1e6

@@ -33,6 +33,7 @@ from minikafka.bench.apart import apart
 from minikafka.bench.broker import Figures, cell, disk_write, of_rounds, ratios_of, short
 from minikafka.bench.line import Line
 from minikafka.bench.servers import Minikafka, topic
+from minikafka.bench.turns import in_turn
 
 MB = 1_000_000
 READS = 500
@@ -229,13 +230,6 @@ def by_connections(plan: Plan, directory: Path) -> Iterator[Point]:
 
 
 SERIES = {"log": by_log_size, "partitions": by_partitions, "connections": by_connections}
-
-
-def in_turn(rounds: int, sizes: tuple[int, ...]) -> Iterator[tuple[int, int]]:
-    """Yield every size in every round. The order alternates, so that no size is always first."""
-    for number in range(rounds):
-        for size in sizes if number % 2 == 0 else reversed(sizes):
-            yield number, size
 
 
 def settle(directory: Path) -> None:

@@ -28,6 +28,7 @@ from minikafka.bench.apart import apart
 from minikafka.bench.crowd import RECEIVE_BYTES, exchange
 from minikafka.bench.line import TIMEOUT_S, Line
 from minikafka.bench.servers import Server, side_by_side, topic
+from minikafka.bench.turns import in_turn
 from minikafka.engine.group.coordinator import TOPIC as OFFSETS_TOPIC
 from minikafka.engine.group.coordinator import java_hash
 from minikafka.wire.errors import ErrorCode
@@ -95,10 +96,9 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
             stack.enter_context(topic(server, TOPIC))
             first_ms = apart(first_record, server.address, "first")
             once[name] = {"first_ms": first_ms, "rss_idle_mb": server.rss_bytes() / 1e6}
-        for number in range(plan.rounds + 1):
-            for name in sorted(servers, reverse=number % 2 == 0):
-                rounds.setdefault(name, []).append(one_round(servers[name], f"round-{number}"))
-                advance()
+        for number, name in in_turn(plan.rounds + 1, servers):
+            rounds.setdefault(name, []).append(one_round(servers[name], f"round-{number}"))
+            advance()
     kept = {name: figures[1:] for name, figures in rounds.items()}
     return broker.summary(plan, kept, once, MEASURES)
 

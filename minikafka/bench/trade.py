@@ -29,6 +29,7 @@ from minikafka.bench.apart import apart
 from minikafka.bench.broker import machine, machine_text, short
 from minikafka.bench.servers import side_by_side, topic
 from minikafka.bench.stage import TOPIC, Load, Simulated, Sockets, Stage, perform
+from minikafka.bench.turns import in_turn
 
 BATCH_SIZES = 256, 1_024, 4_096, 16_384, 65_536
 LINGER_MS = 0, 1, 5, 20
@@ -93,10 +94,9 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
             apart(calibrate.warm, server.address)
             rounds[name] = []
             advance()
-        for number in range(plan.rounds):
-            for name in sorted(servers, reverse=number % 2 == 0):
-                rounds[name].append(apart(one_round, servers[name].address, number))
-                advance()
+        for number, name in in_turn(plan.rounds, servers):
+            rounds[name].append(apart(one_round, servers[name].address, number))
+            advance()
     return {
         "plan": {"rounds": plan.rounds, "record_bytes": RECORD_BYTES, "per_s": PER_S},
         "machine": machine(),

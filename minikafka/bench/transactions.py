@@ -21,6 +21,7 @@ from minikafka.bench import broker
 from minikafka.bench.apart import apart
 from minikafka.bench.broker import Figures
 from minikafka.bench.servers import side_by_side, topic
+from minikafka.bench.turns import in_turn
 from minikafka.bench.watch import Watch
 
 SIZES = (1, 10, 100)
@@ -44,20 +45,19 @@ class Plan:
     @property
     def step_count(self) -> int:
         """How many times `advance` is called."""
-        return self.warm_rounds + self.rounds
+        return (self.warm_rounds + self.rounds) * (1 + self.beside_apache)
 
 
 def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
     """Run the benchmark. Raises Unavailable if it needs Java or Maven and they are missing."""
     with side_by_side(plan.beside_apache) as servers:
         rounds: dict[str, list[Figures]] = {name: [] for name in servers}
-        for number in range(plan.step_count):
-            for name in sorted(servers, reverse=number % 2 == 0):
-                server = servers[name]
-                with topic(server, f"round-{number}") as created:
-                    figures = apart(measure, server.address, created, server.pid, plan.seconds)
-                if number >= plan.warm_rounds:
-                    rounds[name].append(figures)
+        for number, name in in_turn(plan.warm_rounds + plan.rounds, servers):
+            server = servers[name]
+            with topic(server, f"round-{number}") as created:
+                figures = apart(measure, server.address, created, server.pid, plan.seconds)
+            if number >= plan.warm_rounds:
+                rounds[name].append(figures)
             advance()
     return broker.summary(plan, rounds, {}, MEASURES)
 

@@ -20,7 +20,7 @@ import click
 from minikafka.cli.common import as_json, in_words, progress
 
 if TYPE_CHECKING:
-    from minikafka.lab.story import Fault, Setup
+    from minikafka.lab.schedules import Fault, Setup
 
 
 class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
@@ -40,8 +40,8 @@ class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 
         return seeds
 
 
-def story_of(seed: int, is_swarm: bool) -> tuple[Setup, list[Fault]]:
-    from minikafka.lab.story import invent, invent_swarm
+def schedule_of(seed: int, is_swarm: bool) -> tuple[Setup, list[Fault]]:
+    from minikafka.lab.schedules import invent, invent_swarm
 
     return invent_swarm(seed) if is_swarm else ({}, invent(seed).faults)
 
@@ -50,7 +50,7 @@ def play(seed: int, is_swarm: bool = False) -> tuple[int, str | None]:
     """Run one seed. Returns the seed, and the failure if there is one."""
     from minikafka.lab.chaos import Chaos
 
-    setup, faults = story_of(seed, is_swarm)
+    setup, faults = schedule_of(seed, is_swarm)
     return seed, Chaos(seed, faults, setup=setup).outcome()
 
 
@@ -117,18 +117,18 @@ def chaos(
 def play_and_print(
     seed: int | None, is_swarm: bool, file: IO[bytes] | None, should_shrink: bool
 ) -> None:
-    """Run one seed, and print its story as a fault file."""
+    """Run one seed, and print its schedule as a fault file."""
     from minikafka.lab.chaos import Chaos
-    from minikafka.lab.story import read_story, shrink, story_text
+    from minikafka.lab.schedules import read_schedule, schedule_text, shrink
 
     try:
         if file is not None:
             data = file.read()  # PowerShell redirects output as UTF-16
-            setup, faults = read_story(data.decode(json.detect_encoding(data)))
+            setup, faults = read_schedule(data.decode(json.detect_encoding(data)))
             if seed is None and not setup.get("seed", "").isdecimal():
                 raise ValueError("the file names no seed, so pass one, such as --seeds 17")
         else:
-            setup, faults = story_of(seed or 0, is_swarm)
+            setup, faults = schedule_of(seed or 0, is_swarm)
         number = int(setup["seed"]) if seed is None else seed
         if "seed" in setup:
             setup["seed"] = str(number)
@@ -149,6 +149,6 @@ def play_and_print(
         setup = {"seed": str(number), **dict(needed)} if setup else {}
         faults = shrink(faults, lambda fewer: fails(fewer, setup.items()))
         failure = Chaos(number, faults, setup=setup).outcome()
-    click.echo(story_text(setup, faults), nl=False)
+    click.echo(schedule_text(setup, faults), nl=False)
     if failure is not None:
         raise click.ClickException(failure)

@@ -42,9 +42,10 @@ from typing import NamedTuple
 import click
 
 from minikafka.cli.common import settings, warn
+from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
 from minikafka.engine.launch.node_config import DEFAULT_REPLICAS, HOST, properties
-from minikafka.engine.runtime.system import OWN_GROUP, command_line, error_text, on_stop_signals
+from minikafka.engine.runtime.system import command_line, error_text, on_stop_signals
 
 PAUSE_S = 0.05
 READY_WITHIN_S = 60.0
@@ -286,12 +287,8 @@ def start(
     if metrics_port is not None:
         words += ["--metrics", f"{HOST}:{metrics_port}"]
         also = f"  metrics http://{HOST}:{metrics_port}/metrics"
-    process = subprocess.Popen(
-        [sys.executable, "-m", *words, "--log-level", log_level, "--attached"],
-        stdin=subprocess.PIPE,  # nothing is ever written to it
-        stdout=subprocess.DEVNULL,
-        **OWN_GROUP,  # only `minikafka cluster` gets Ctrl-C; it stops nodes in order
-    )
+    options = "--log-level", log_level, "--attached"
+    process = start_child("-m", *words, *options, stdout=subprocess.DEVNULL)
     if node not in ports:
         return Node(f"controller {node}", f"{HOST}:{quorum[node]}", also, words, process)
     if node in quorum:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -24,14 +23,12 @@ from minikafka.cli.common import (
 from minikafka.cli.position import BEGINNING, Position, PositionType
 from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders
 from minikafka.engine.runtime.system import has_lost_reader
+from minikafka.escaping import escaped
 
 if TYPE_CHECKING:
     from minikafka.engine.client.arguments import TopicPartition
     from minikafka.engine.consumer.consumer import Consumer
     from minikafka.engine.consumer.records import ConsumerRecord
-
-CONTROL = r"[\x00-\x08\x0b-\x1f\x7f-\x9f]"
-"""All control characters except the tab and the line feed."""
 
 
 @click.command()
@@ -234,7 +231,7 @@ def for_terminal(to_line: Callable[[Any], bytes]) -> Callable[[Any], bytes]:
 
     def line(record: Any) -> bytes:
         text = to_line(record).decode(errors="backslashreplace")
-        return re.sub(CONTROL, lambda found: f"\\u{ord(found[0]):04x}", text).encode()
+        return escaped(text, keep="\t\n").encode()
 
     return line
 
@@ -285,7 +282,7 @@ def dump_log(files: tuple[str, ...], records: bool, json_: bool) -> None:
     FILE is a .log or .snapshot file, an index or a checkpoint. A line that begins with
     "!" reports a problem in the file; the exit code is then 1.
     """
-    from minikafka.engine.log.dump import ProblemRow, escaped, to_json
+    from minikafka.engine.log.dump import ProblemRow, to_json
 
     problem_count = 0
     for file in files:

@@ -1,9 +1,9 @@
-"""Plays a story of faults against a simulated cluster under load, and checks that nothing is lost.
+"""Plays a schedule of faults against a simulated cluster under load, and looks for harm.
 
       minikafka chaos --swarm --seeds 0:4000        on all cores; prints the seeds that fail
       minikafka chaos --swarm --seeds 17 --shrink   what is needed to make seed 17 fail
 
-      the story            faults (faults.py) and operators (operations.py) act, as story.py says,
+      the schedule         faults (faults.py) and operators (operations.py) act (schedules.py),
         │                  while clients write and read (workload.py)
         ▼
       all but one heal     the healthy nodes must take over, and accept writes
@@ -29,8 +29,7 @@ from minikafka.lab.clerks import Clerks
 from minikafka.lab.faults import CHECK_MS, MIN_ISR, Machines
 from minikafka.lab.invariants import Invariants, Violation, read_batches
 from minikafka.lab.operations import Operator
-from minikafka.lab.secured import SecuredSimulator
-from minikafka.lab.story import (
+from minikafka.lab.schedules import (
     CLERK_STEPS,
     CONSUMER_STEPS,
     FAULT_PERIOD_MS,
@@ -43,12 +42,13 @@ from minikafka.lab.story import (
     SCRATCH,
     STEPS,
     Fault,
+    Schedule,
     Setup,
-    Story,
     invent,
     invent_swarm,
     shrink,
 )
+from minikafka.lab.secured import SecuredSimulator
 from minikafka.lab.workload import GROUP, WRITES_PER_MS, Workload
 from minikafka.record.records import decode
 from minikafka.ruleset import RuleError, Rules
@@ -57,14 +57,16 @@ from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 
-__all__ = ["FAULTS", "Chaos", "Fault", "Story", "invent", "invent_swarm", "shrink"]
+__all__ = ["FAULTS", "Chaos", "Fault", "Schedule", "Story", "invent", "invent_swarm", "shrink"]
+
+Story = Schedule  # its name in earlier releases
 
 LAST_MS = 11_000
-"""How long a story runs after its last fault starts. By then a silent broker is fenced (9 s)."""
+"""How long a schedule runs after its last fault starts. By then a silent broker is fenced (9 s)."""
 RECOVERY_MS = 120_000
 """How long the cluster may take for each stage of its recovery."""
 LONGEST_MS = 900_000
-"""A story that has not finished by then is stuck."""
+"""A schedule that has not finished by then is stuck."""
 SETTINGS = (
     "seed", "brokers", "controllers", "kraft.version", "topics", "protocols", "subscription",
     "static", "careless", "burst", "tail.ms", "idle.ms", "clerks", "transaction.version",
@@ -78,7 +80,7 @@ SECTIONS = (
 
 
 class Chaos(Workload):
-    """Runs one story in a simulated cluster."""
+    """Runs one schedule in a simulated cluster."""
 
     def __init__(
         self,
@@ -133,7 +135,7 @@ class Chaos(Workload):
                     raise ValueError(f"{str(fault).strip()}: the nodes are {', '.join(self.hosts)}")
 
     def outcome(self) -> str | None:
-        """Run the story. Returns the violated invariant or the unexpected exception, if any.
+        """Run the schedule. Returns the violated invariant or the unexpected exception, if any.
 
         Raises RuleError, which is a mistake in a replaced rule and says nothing about the cluster.
         """

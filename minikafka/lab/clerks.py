@@ -1,4 +1,4 @@
-"""The transactional programs of a chaos story, and the checks of their promises.
+"""The transactional programs of a chaos schedule, and the checks of their promises.
 
       requests ─► clerk-1, clerk-2 ─► ledger ─► auditor      each request becomes two entries, in
                   (one group)         (read_committed)       two partitions, exactly once
@@ -29,7 +29,7 @@ from minikafka.engine.producer.errors import TransactionError
 from minikafka.engine.program import App
 from minikafka.lab.faults import Machines
 from minikafka.lab.invariants import read_batches
-from minikafka.lab.story import LEDGER, PARTITIONS, REQUESTS, Fault
+from minikafka.lab.schedules import LEDGER, PARTITIONS, REQUESTS, Fault
 from minikafka.lab.workload import Workload
 from minikafka.record.control import ControlType, decode_control_key
 from minikafka.record.records import decode
@@ -180,7 +180,7 @@ class Clerks:
             self.machines.begin(self._kills.pop(0))
 
     def _repair(self, name: str) -> None:
-        if name not in self.processes:  # the story is over
+        if name not in self.processes:  # the schedule is over
             return
         if (clone := self.processes.get(f"{name}-clone")) is not None:
             clone.kill()

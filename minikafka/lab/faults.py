@@ -1,4 +1,4 @@
-"""The faults in a chaos story: those of simulator/faults.py, and those that take several steps.
+"""The faults in a chaos schedule: those of simulator/faults.py, and those that take several steps.
 
 Any number of processes may die at any time. But the number of nodes that have lost data and not yet
 caught up stays below min.insync.replicas, because Kafka promises nothing beyond that. A fault that
@@ -17,7 +17,7 @@ from minikafka.engine.group.coordinator import java_hash
 from minikafka.engine.log.names import parse_partition
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.lab.invariants import Invariants, is_in_service
-from minikafka.lab.story import ALL_ROLES, LINK_FAULTS, TOPIC, Fault
+from minikafka.lab.schedules import ALL_ROLES, LINK_FAULTS, TOPIC, Fault
 from minikafka.lab.workload import GROUP
 from minikafka.simulator.faults import End, disturb, harm, repair, restart
 from minikafka.simulator.hardware import Link
@@ -36,7 +36,7 @@ DERIVED = ("index", ".snapshot", "-checkpoint")
 
 
 class Machines:
-    """Begins and ends faults. `hosts` has the machines by the names that the story uses."""
+    """Begins and ends faults. `hosts` has the machines by the names that the schedule uses."""
 
     def __init__(
         self, sim: Simulator, hosts: Sequence[SimulatedBroker], invariants: Invariants

@@ -1,4 +1,4 @@
-"""The operator's steps in a chaos story. They use the public `Admin`, also during an outage.
+"""The operator's steps in a chaos schedule. They use the public `Admin`, also during an outage.
 
 A step may fail, for example because no controller is reachable. Some steps give up a guarantee, and
 the checks are told so: with min.insync.replicas = 1, one power failure may lose records.
@@ -11,7 +11,7 @@ from contextlib import suppress
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.log.directory import LOGS_PER_TURN
 from minikafka.lab.faults import Machines
-from minikafka.lab.story import PARTITIONS, SCRATCH, TOPIC, Fault
+from minikafka.lab.schedules import PARTITIONS, SCRATCH, TOPIC, Fault
 from minikafka.lab.workload import GROUP, Workload
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.types import uuid_text

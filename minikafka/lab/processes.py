@@ -16,8 +16,8 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from minikafka.engine.admin import Admin
+from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.node_config import HOST, properties
-from minikafka.engine.runtime.system import OWN_GROUP
 
 
 class RealCluster:
@@ -46,14 +46,8 @@ class RealCluster:
         with TemporaryFile() as log:
             for node in nodes:
                 config = Path(self._folder.name, f"{node}.properties")
-                command = [sys.executable, "-m", "minikafka", "broker", "--attached"]
-                self._processes[node] = subprocess.Popen(
-                    [*command, "--config", str(config)],
-                    stdin=subprocess.PIPE,
-                    stdout=subprocess.PIPE,
-                    stderr=log,
-                    **OWN_GROUP,  # interrupting a cell does not stop it
-                )
+                command = "minikafka", "broker", "--attached", "--config", str(config)
+                self._processes[node] = start_child("-m", *command, stderr=log)
             if not all(self._processes[node].stdout.readline() for node in nodes):  # type: ignore[union-attr]
                 self.kill(*nodes)
                 log.seek(0)

@@ -7,7 +7,7 @@
     print(found.pytest())                        a test that fails in the same way
 
       a run without faults ─► for each seed, invent faults ─► judge the run ─► shrink the faults
-      (its nodes, its length)       (story.py)                                    (story.py)
+      (its nodes, its length)       (schedules.py)                                (schedules.py)
 
 The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.engine.broker.member import Member
 from minikafka.lab.invariants import Invariants, Violation
 from minikafka.lab.pasting import Source
-from minikafka.lab.story import Fault, invent_for, shrink
+from minikafka.lab.schedules import Fault, invent_for, shrink
 from minikafka.lab.workers import bar, fan_out, progress, seeds_of
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet

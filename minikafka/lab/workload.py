@@ -1,4 +1,4 @@
-"""The clients of a chaos story: producers, and a group whose members come and go.
+"""The clients of a chaos schedule: producers, and a group whose members come and go.
 
 Everything that they see goes into a `History`.
 """
@@ -15,7 +15,7 @@ from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.membership import SubscriptionPattern
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.lab.history import History
-from minikafka.lab.story import COMPACTED, SCRATCH, TOPIC, Fault, Setup
+from minikafka.lab.schedules import COMPACTED, SCRATCH, TOPIC, Fault, Setup
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
 

@@ -31,7 +31,7 @@ import gc
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from heapq import heapify, heappop, heappush
-from math import ceil, log
+from math import log
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -41,23 +41,19 @@ from minikafka.node import (
     BLOCKING_CALL,
     MS,
     NEVER,
-    Channel,
-    Closed,
-    Message,
     Node,
     Request,
     Response,
-    Unmuted,
 )
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
-from minikafka.simulator.network import ENDED, BytesOnWire, Network, Path, message_bytes
+from minikafka.simulator.network import Network, Path
 from minikafka.simulator.recording import Recording, recorded
+from minikafka.simulator.transport import Transport
 from minikafka.trace import NO_CAUSE, Trace, warn_unknown
-from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
     from pathlib import Path as FilePath
@@ -113,7 +109,7 @@ class Copy(NamedTuple):
     not_copied: Sequence[str]
 
 
-class Simulator:
+class Simulator(Transport):
     """A world of nodes in virtual time.
 
     `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
@@ -141,20 +137,15 @@ class Simulator:
             )
         if not isinstance(hardware, Hardware | None):
             raise TypeError(f"hardware must be a Hardware object, not {hardware!r}")
+        links = Network(seed, network or Link())
+        super().__init__(links, Trace() if trace else None, bytes_on_wire)
         self.rules = RuleSet.of(rules)
         self.seed = seed
-        self.now = 0
         self.delivered = 0
         """Messages that have arrived so far."""
         self.fired = 0
         """Timers that have fired, including the program's own (`call_later`)."""
-        self.trace: Trace | None = Trace() if trace else None
-        self.network = Network(seed, network or Link())
         self.hardware = hardware or Hardware()
-        self._bytes_on_wire = bytes_on_wire
-        self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
-        self.pushed = 0
-        self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
         self._names: dict[str, int] = {}
         self.processes: dict[str, Process] = {}
         self.running: object = None
@@ -499,21 +490,6 @@ class Simulator:
         self._send_copy(message, path, at, sent)
         return True
 
-    def _send_copy(self, message: Request, path: Path, at: int, cause: int) -> None:
-        channel = Channel(message.channel.client, message.channel.server)
-        channel.link = ENDED
-        channel.principal = message.channel.principal  # the proxy has logged in, too
-        channel.is_authenticated = message.channel.is_authenticated
-        path.server.channels[channel] = None
-        copy = Request(
-            channel, message.body, message.version, message.correlation_id, message.client_id
-        )
-        if self.trace is not None:
-            self.trace.cause = cause
-            cause = self.trace.add(channel.client, "sent", copy)
-        self.push(at, path.server.deliver, copy, cause)
-        self.push(at, path.server.deliver, Closed(channel, "the copy has arrived"), cause)
-
     def _find_in_flight(self, sent: int) -> tuple[Request | Response, Path, Any] | None:
         """The message for a "sent" event, the path that it takes, and its entry in the heap."""
         if self.trace is None or not 0 <= sent < len(self.trace):
@@ -632,128 +608,3 @@ class Simulator:
         finally:
             if collecting:
                 gc.enable()
-
-    def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
-        self.pushed += 1
-        heappush(self._heap, (time, self.pushed, action, message, cause))
-
-    def withdraw(self, after: int, last: int) -> None:
-        """Remove messages from the heap, by number, because their sender died before they left.
-
-        `Closed` notifications are still delivered.
-        """
-        self._heap[:] = [
-            entry
-            for entry in self._heap
-            if not after < entry[1] <= last or type(entry[3]) is Closed
-        ]
-        heapify(self._heap)
-
-    def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
-        """Trace an external action on a machine. It has no cause, and causes the next events."""
-        if self.trace is not None:
-            self.trace.cause = NO_CAUSE
-            self.trace.cause = self.trace.add(node, kind, fields)
-
-    # --- the network -------------------------------------------------------------------
-    def send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
-        """Send one message from `source` when its current turn ends."""
-        if type(message) is Unmuted:
-            return
-        channel = message.channel
-        if type(message) is Closed:
-            self.close(channel, by=source, reason=message.reason)
-            return
-        if channel.link is None and not self._connect(source, channel, sent):
-            return
-        path: Path = channel.link
-        if path is ENDED or message.body is None:
-            return
-        if type(message) is Request:
-            to_server, direction, target = True, path.to_server, path.server
-        else:
-            to_server, direction, target = False, path.to_client, path.client
-        parcel: Any = message
-        if path.codec is not None:
-            parcel = (path.codec.encode(message), path, to_server)
-        is_lost = direction.link.loss > 0.0 and direction.loses()
-        at = direction.arrival(source.busy_until, message_bytes(message))
-        if type(message) is Request and not has_response(message):
-            left = Response(channel, None, message.version, message.correlation_id)
-            self.push(ceil(direction.free_at), source.deliver, left, sent)
-        if is_lost:
-            self._lose(source, channel, message, sent)
-            return
-        if self.network.held and self._hold(source.place, target, parcel, sent):
-            return
-        self.pushed += 1
-        heappush(self._heap, (at, self.pushed, target.deliver, parcel, sent))
-        if direction.link.duplicates and type(message) is Request:
-            self._send_copy(message, path, at, sent)
-
-    def _hold(self, source: str, target: SimulatedHost, parcel: Any, cause: int) -> bool:
-        """Hold a message if its direction is cut. TCP would retransmit it until it arrives."""
-        held = self.network.held.get((source, target.place))
-        if held is None:
-            return False
-        held.append((target.deliver, parcel, cause))
-        return True
-
-    def _connect(self, source: SimulatedHost, channel: Channel, sent: int) -> bool:
-        """Open a channel for its first message. Returns whether a server is listening."""
-        server = self._hosts.get(channel.server)
-        if server is None or not server.alive:
-            latency = self.network.direction(source.place, channel.server).link.latency_us
-            closed = Closed(channel, "connection refused")
-            channel.link = ENDED
-            if not self._hold(channel.server.partition(":")[0], source, closed, sent):
-                self.push(source.busy_until + 2 * latency, source.deliver, closed, sent)
-            return False
-        channel.link = path = Path(
-            source,
-            server,
-            self.network.direction(source.place, server.place),
-            self.network.direction(server.place, source.place),
-        )
-        if self._bytes_on_wire:
-            path.codec = BytesOnWire(channel, server.node)
-        source.channels[channel] = server.channels[channel] = None
-        return True
-
-    def _lose(self, source: SimulatedHost, channel: Channel, message: Message, sent: int) -> None:
-        if self.trace is not None:
-            self.trace.cause = sent
-            self.trace.add(channel.client, "dropped", message)
-        path: Path = channel.link
-        self._end(channel, path)
-        at = max(self.now, source.busy_until) + path.to_server.link.latency_us
-        for host in (path.client, path.server):
-            self.push(
-                at,
-                host.deliver,
-                Closed(channel, "connection reset"),
-                sent,
-            )
-
-    def close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
-        """Close one end of a channel. The other end notices after the link's latency."""
-        by.channels.pop(channel, None)
-        path = channel.link
-        if not isinstance(path, Path):
-            return
-        self._end(channel, path)
-        if by is path.client:
-            other, direction = path.server, path.to_server
-        else:
-            other, direction = path.client, path.to_client
-        cause = self.trace.cause if self.trace is not None else NO_CAUSE
-        closed = Closed(channel, reason)
-        if by.node.resets_connections and (held := self.network.held.get((by.place, other.place))):
-            held[:] = [each for each in held if not path.carries(each[1], channel)]
-        if not self._hold(by.place, other, closed, cause):
-            self.push(direction.arrival(self.now, 0), other.deliver, closed, cause)
-
-    def _end(self, channel: Channel, path: Path) -> None:
-        channel.link = ENDED
-        self.network.forget(path.client.place, path.server.place, path.to_server)
-        self.network.forget(path.server.place, path.client.place, path.to_client)

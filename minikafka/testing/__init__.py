@@ -29,7 +29,6 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import count
@@ -39,7 +38,7 @@ from threading import RLock
 from typing import TYPE_CHECKING, Any
 
 import minikafka
-from minikafka.engine.runtime.system import OWN_GROUP
+from minikafka.engine.launch.child import start_child
 from minikafka.testing.security import Security
 
 STOP = "stop"
@@ -312,10 +311,7 @@ def run_cluster(
 def _start_process(state: list[object]) -> subprocess.Popen[str]:
     """Start a broker process with this `State`. It waits for commands."""
     # -P: a file in the project under test must not shadow a module of the same name.
-    command = [sys.executable, "-P", "-m", "minikafka.testing"]
-    pipe = subprocess.PIPE
-    # Its own group shields the broker from a Ctrl-C that is meant for the tests.
-    process = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, **OWN_GROUP)
+    process = start_child("-P", "-m", "minikafka.testing", text=True)
     # The state may have passwords, and other users of the machine can see a command line.
     _write(process, json.dumps(state, default=str))
     return process

@@ -6,7 +6,6 @@ This is the only file of the folder that uses the engine, for its sockets and fi
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -16,6 +15,7 @@ from threading import Thread
 import click
 
 from minikafka.engine.disk.files import RealFiles
+from minikafka.engine.launch.child import start_child
 from minikafka.engine.runtime.journal import as_text, show_on_stderr
 from minikafka.engine.runtime.system import on_stop_signals, raise_descriptor_limit
 from minikafka.engine.runtime.tcp import Driver
@@ -67,12 +67,11 @@ def run_cluster(addresses: list[str], port: int, data: Path | None) -> None:
     with ExitStack() as stack:
         data = data or Path(stack.enter_context(TemporaryDirectory(prefix="minikafka-tiny-")))
         options = [f"--brokers={len(addresses)}", f"--port={port}", f"--data={data}"]
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         children = []
         for node, address in enumerate(addresses, 1):
-            command = [sys.executable, "-m", "minikafka.tiny", *options, f"--node={node}"]
-            command.append("--attached")
-            child = stack.enter_context(subprocess.Popen(command, **pipes))  # type: ignore[call-overload]
+            command = "minikafka.tiny", *options, f"--node={node}", "--attached"
+            child = stack.enter_context(start_child("-m", *command))
+            assert child.stdout is not None
             if not child.stdout.readline():
                 sys.exit(1)  # the broker has said why
             click.echo(f"broker {node} is process {child.pid}, at {address}")

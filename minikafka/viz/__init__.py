@@ -2,7 +2,7 @@
 
     theme.py    the colours and what they mean
     index.py    what several pictures look up in a trace: names, arrivals and node states
-    story.py    converts a trace to columns of drawing data: the state after each event
+    log_events.py, log_columns.py   a trace as columns of drawing data: the state after each event
     journeys.py a trace as messages, waits and marks, for the space-time diagram
     microscope.py the timeline of every record in a run, for the timing microscope
     replay.py   a run that accepts faults and can be restored from a short string

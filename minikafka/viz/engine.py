@@ -16,7 +16,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.viz import theme
 from minikafka.viz.shapes import Picture, Shape
 

@@ -6,24 +6,24 @@
 
 A fork has the same trace as a run from time 0 with the same acts (`replay.play`).
 
-Python cannot copy a function in the middle of a call, so a story has checkpoints only during a
-`sim.run(…)` that is its last statement: that call returns at once, and the time passes here. A
-recorded program is a list of calls, so it has checkpoints during every `sim.run(…)` and between all
-other calls. A coroutine cannot be copied either, so there are none after `sim.process(…)`.
+Python cannot copy a function in the middle of a call, so a story starts again from time 0. The
+built-in stories say how long they run after their last statement (`then_runs`), and have
+checkpoints in that time. A recorded program is a list of calls, so it has checkpoints during every
+`sim.run(…)` and between all other calls. A coroutine cannot be copied either, so there are none
+after `sim.process(…)`.
 """
 
 from __future__ import annotations
 
-import dis
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 from itertools import zip_longest
-from types import CodeType, FrameType
+from types import FunctionType
 from typing import Any
 
-from minikafka.node import MS, NEVER, Request
+from minikafka.node import MS, Request
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.checkpoint import CannotCopy, Checkpoint
 from minikafka.simulator.playback import Playback, ms_of
@@ -31,7 +31,7 @@ from minikafka.simulator.recording import Call
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 from minikafka.viz.decisions import Decision, Witness
-from minikafka.viz.replay import LINK, Act, Reached, Story, begin, stop
+from minikafka.viz.replay import ENDINGS, LINK, Act, Reached, Story, begin, stop
 
 CHECKPOINT_EVENTS = 1_000
 """The interval between checkpoints. In a long run, it grows to a tenth of the events so far."""
@@ -57,12 +57,6 @@ class _World(Simulator):
     next_call = 0
     is_finished = False
     runs_until: int | None = None
-
-    def run(self, ms: float) -> None:
-        if type(ms) in (int, float) and 0 <= ms * MS < NEVER and _ends_story(sys._getframe(1)):
-            self.runs_until = self.now + int(ms * MS)
-        else:
-            super().run(ms)
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
         """Schedule a call before all other events at that time, as `replay.play` does at time 0."""
@@ -106,7 +100,7 @@ class Forks:
         checkpoints: list[Checkpoint[_World]] = []
         with suppress(Reached):
             if done is None and callable(self._source):
-                _call_story(self._source, world)
+                _open(self._source, world)
             while self._advance(world):
                 is_after_acts = not acts or world.now > acts[-1].at_ms * MS
                 if at_ms is None and is_after_acts and not world.processes:
@@ -157,6 +151,16 @@ class Forks:
         return True
 
 
+def _open(story: Story, world: _World) -> None:
+    """Play a story as far as it cannot be copied."""
+    if isinstance(story, FunctionType) and story in ENDINGS:
+        opening, ms = ENDINGS[story]
+        opening(world)
+        world.runs_until = world.now + ms * MS
+    else:
+        story(world)
+
+
 def _stop_if_unfinished(world: _World) -> None:
     if not world.is_finished:
         stop()
@@ -179,27 +183,3 @@ def _is_same(one: Event, two: Event) -> bool:
     if type(one.what) is type(two.what) is Request and one.what.body != two.what.body:
         return False
     return one[:4] == two[:4]
-
-
-def _call_story(story: Story, world: _World) -> None:
-    story(world)
-
-
-def _ends_story(frame: FrameType | None) -> bool:
-    """Whether this function and its callers, up to the story, return as soon as their calls do."""
-    while frame is not None and frame.f_code is not _call_story.__code__:
-        if not _only_returns(frame.f_code, frame.f_lasti):
-            return False
-        frame = frame.f_back
-    return frame is not None
-
-
-@cache
-def _only_returns(code: CodeType, offset: int) -> bool:
-    """Unknown instructions count as work, so at worst a newer Python disables checkpoints."""
-    bytecode: Any = dis.Bytecode(code)
-    if any(handler.start <= offset < handler.end for handler in bytecode.exception_entries):
-        return False
-    rest = (step.opname for step in bytecode if step.offset > offset)
-    work = next((name for name in rest if name not in ("POP_TOP", "LOAD_CONST", "NOP")), "")
-    return work in ("RETURN_VALUE", "RETURN_CONST")

@@ -26,9 +26,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.viz.index import DOWN, PAUSED, UP
-from minikafka.viz.story import Lane, Story, tell
+from minikafka.viz.log_columns import Lane, LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.viz.transactions import states_at
 
 if TYPE_CHECKING:
@@ -57,7 +58,7 @@ class Text(str):
         return str(self)
 
 
-def picture(thing: Trace | Story | Any) -> Text:
+def picture(thing: Trace | LogColumns | Any) -> Text:
     """Draw a simulator, a trace, a story, or anything with `statistics()` (or its result) as text.
 
     Statistics can come from a log, a partition, or a broker with its `partitions`.
@@ -66,7 +67,7 @@ def picture(thing: Trace | Story | Any) -> Text:
 
     if isinstance(thing, Trace):
         return story_picture(tell(thing))
-    if isinstance(thing, Story):
+    if isinstance(thing, LogColumns):
         return story_picture(thing)
     if hasattr(thing, "statistics"):
         return picture(thing.statistics())
@@ -78,7 +79,7 @@ def picture(thing: Trace | Story | Any) -> Text:
     return _drawing([_of_statistics(partition) for partition in partitions])
 
 
-def story_picture(story: Story, moment: int | None = None) -> Text:
+def story_picture(story: LogColumns, moment: int | None = None) -> Text:
     """The logs of a story at a moment (the last one by default)."""
     moment = story.last if moment is None else moment
     lanes = [lane for lane in story.lanes if lane.log_end.at(moment) is not None]

@@ -32,13 +32,14 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from difflib import get_close_matches
-from functools import partial
+from functools import partial, wraps
 from inspect import isfunction, signature
 from itertools import product
 from math import ceil
 from numbers import Real
 from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
+from weakref import WeakKeyDictionary
 
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.producer.producer import Producer
@@ -57,6 +58,33 @@ LINK = Link(latency_us=15_000, jitter_us=8_000)
 SLOW = Link(latency_us=400_000, jitter_us=100_000)
 
 
+class Ending(NamedTuple):
+    """A story that only lets `ms` pass after its `opening`."""
+
+    opening: Story
+    ms: int
+
+
+ENDINGS: WeakKeyDictionary[Story, Ending] = WeakKeyDictionary()
+"""The stories that can fork from a checkpoint (forks.py)."""
+
+
+def then_runs(ms: int) -> Callable[[Story], Story]:
+    """A decorator that ends a story with `sim.run(ms)`, and enters it in `ENDINGS`."""
+
+    def decorate(opening: Story) -> Story:
+        @wraps(opening)
+        def story(sim: Simulator) -> None:
+            opening(sim)
+            sim.run(ms)
+
+        ENDINGS[story] = Ending(opening, ms)
+        return story
+
+    return decorate
+
+
+@then_runs(12_000)
 def failover(sim: Simulator) -> None:
     """A shop writes orders to three brokers, and billing reads them. Break something."""
     sim.cluster(brokers=3, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
@@ -72,9 +100,9 @@ def failover(sim: Simulator) -> None:
         sim.call_later(50, read)
 
     read()
-    sim.run(12_000)
 
 
+@then_runs(20_000)
 def kafka_failover(sim: Simulator) -> None:
     """The shop with one partition, for longer, and with Apache Kafka's rule for a dead broker."""
     sim.cluster(brokers=3, fast_failover_enable=False)
@@ -84,7 +112,6 @@ def kafka_failover(sim: Simulator) -> None:
     billing.assign([("orders", 0)])
     sim.arrivals(0.004, lambda: shop.send("orders", b"tea"))
     sim.arrivals(0.02, billing.poll)
-    sim.run(20_000)
 
 
 STORIES: dict[str, Story] = {"failover": failover, "kafka_failover": kafka_failover}

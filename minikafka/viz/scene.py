@@ -34,8 +34,10 @@ from minikafka.viz.index import (
     Index,
 )
 from minikafka.viz.journeys import SETUP_APIS, idea_of, words_of
+from minikafka.viz.labels import records_text
+from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.log_events import find_logs, tell
 from minikafka.viz.programs import Programs
-from minikafka.viz.story import Story, find_logs, records_text, tell
 from minikafka.viz.transactions import not_committed
 from minikafka.wire.messages.produce import ProduceRequest
 
@@ -229,7 +231,7 @@ class _SceneBuilder:
         return scene
 
     # --- logs ---
-    def _read_logs(self, story: Story) -> None:
+    def _read_logs(self, story: LogColumns) -> None:
         """Take the log strip's columns, indexed by time instead of by moment."""
         times = story.moments.time_us
 

@@ -12,11 +12,11 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.viz.engine import still
 from minikafka.viz.journeys import Journeys
+from minikafka.viz.log_columns import LogColumns
 from minikafka.viz.shapes import Picture, Shape, number
-from minikafka.viz.story import Story
 from minikafka.viz.theme import DARK_OF, LIGHT, SANS, when_dark
 
 MARGIN = 14
@@ -35,7 +35,7 @@ def still_svg(
 
 
 def log_strip_svg(
-    story: Story,
+    story: LogColumns,
     moment: int | None = None,
     *,
     width: int = 720,

@@ -9,10 +9,10 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab.chaos import Chaos
-from minikafka.lab.story import invent_swarm
+from minikafka.lab.schedules import invent_swarm
 from minikafka.ruleset import NAMES, RuleError, RuleSet
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import Act, play, replay, scene_of
+from minikafka.viz.replay import Act, play, replay, scene_of, then_runs
 from minikafka.viz.twins import twins
 
 ACTS = (Act(3_000, "isolate", 1),)
@@ -26,12 +26,12 @@ def eager(high_watermark, log_end_offset, *others):
 EAGER = {"high_watermark": eager}
 
 
+@then_runs(6_000)
 def shop(sim):
     sim.cluster(brokers=3, broker_session_timeout_ms=1_000, broker_heartbeat_interval_ms=300)
     sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
     producer = sim.producer()
     sim.arrivals(0.03, lambda: producer.send("orders", b"tea", partition=sim.now % 3))
-    sim.run(6_000)
 
 
 def events(sim):

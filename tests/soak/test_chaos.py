@@ -8,7 +8,7 @@ from multiprocessing import get_context
 import pytest
 
 from minikafka.cli.chaos import play
-from minikafka.lab.story import TRANSACTION_SEED, invent_swarm, story_text
+from minikafka.lab.schedules import TRANSACTION_SEED, invent_swarm, schedule_text
 from tests.engine.cluster import bugs
 
 pytestmark = pytest.mark.simulated
@@ -78,7 +78,7 @@ def test_the_search_finds(name, step):
     seeds = [
         seed
         for seed in range(first, first + 2_000)
-        if step in story_text({}, invent_swarm(seed)[1])
+        if step in schedule_text({}, invent_swarm(seed)[1])
     ]
     with get_context("fork").Pool() as pool:
         runs = [pool.apply_async(play_with, (name, seed)) for seed in seeds]

@@ -14,7 +14,8 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Trace
-from minikafka.viz.story import Story, tell
+from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from tests.conftest import a_browser
 
@@ -197,7 +198,7 @@ def trace() -> Trace:
 
 
 @pytest.fixture(scope="session")
-def story(trace: Trace) -> Story:
+def story(trace: Trace) -> LogColumns:
     return tell(trace)
 
 

@@ -17,7 +17,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka import viz
 from minikafka.cli.records import dump_log
 from minikafka.engine.admin import NewTopic
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
 
 ODD = "\x1b\nZ\x00\x9b\uffff"

@@ -15,17 +15,21 @@ from minikafka.lab.scenarios import read_all
 from minikafka.viz import Theatre, forks
 from minikafka.viz.engine import run
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import Act, play
+from minikafka.viz.replay import Act, play, then_runs
 from minikafka.viz.theme import LIGHT
 
 from .opened import Opened
 
 
-def shop(sim: mk.Simulator, acks: Any = "all") -> None:
+def open_shop(sim: mk.Simulator, acks: Any = "all") -> None:
     sim.cluster(brokers=3, racks=["east", "west", "east"], broker_session_timeout_ms=3_000)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
     till = sim.producer(client_id="till", acks=acks, request_timeout_ms=3_000)
     sim.arrivals(0.004, lambda: till.send("orders", b"tea"), "customers")
+
+
+def shop(sim: mk.Simulator, acks: Any = "all") -> None:
+    open_shop(sim, acks)
     sim.run(8_000)
 
 
@@ -175,7 +179,8 @@ def test_an_isr_change_is_explained_by_the_call_for_its_own_partition() -> None:
 def test_a_fork_has_the_decisions_of_a_run_from_the_start(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 300)
     acts = tuple(map(Act.parse, ["5 s: send a record", "7 s: send a record", "8 s: kill node-3"]))
-    forked, fresh = Forks(shop, 7), Forks(shop, 7)
+    story = then_runs(8_000)(open_shop)
+    forked, fresh = Forks(story, 7), Forks(story, 7)
     for count in range(len(acts) + 1):
         sim = forked.play(acts[:count])
     fresh.play(acts)

@@ -23,6 +23,7 @@ from minikafka.viz import Theatre, forks
 from minikafka.viz.forks import Forks
 from minikafka.viz.replay import (
     ACTS,
+    ENDINGS,
     FOR_LINKS,
     FOR_MESSAGES,
     LINK,
@@ -32,6 +33,7 @@ from minikafka.viz.replay import (
     play,
     replay,
     scene_of,
+    then_runs,
 )
 
 SEEDS = range(int(os.environ.get("MINIKAFKA_FORK_SEEDS", "1")))
@@ -43,6 +45,7 @@ def assert_same(one: Any, two: Any) -> None:
     assert scene_of(one) == scene_of(two)
 
 
+@then_runs(8_000)
 def compacted(sim: mk.Simulator) -> None:
     """Compression, the cleaner, KIP-848, and retries without idempotence."""
     sim.cluster(brokers=3, offsets_topic_num_partitions=1, log_cleaner_backoff_ms=500)
@@ -54,7 +57,6 @@ def compacted(sim: mk.Simulator) -> None:
     dice = sim.random_for("keys")
     sim.arrivals(0.004, lambda: shop.send("t", b"tea", b"%d" % dice.randrange(3)))
     sim.arrivals(0.02, reader.poll)
-    sim.run(8_000)
 
 
 @pytest.mark.sample(where=lambda story: story is failover)
@@ -64,9 +66,10 @@ def test_random_forks_from_checkpoints(story: Any, seed: int, monkeypatch: Any) 
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 400)
     starts = []
 
+    @then_runs(ENDINGS[story].ms)
     def counted(sim: mk.Simulator) -> None:
         starts.append(sim)
-        story(sim)
+        ENDINGS[story].opening(sim)
 
     runs, dice, acts = Forks(counted, seed), random.Random(seed), ()
     sim = runs.play(())
@@ -94,22 +97,22 @@ def shop(sim: mk.Simulator, value: Any = lambda: b"tea") -> mk.Producer:
 SOLD: list[int] = []
 
 
+@then_runs(800)
 def plain(sim: mk.Simulator) -> None:
     shop(sim)
     sim.run(200)
-    sim.run(800)
 
 
+@then_runs(1_000)
 def with_a_global(sim: mk.Simulator) -> None:
     SOLD.clear()
     shop(sim, lambda: SOLD.append(1) or bytes(SOLD))
-    sim.run(1_000)
 
 
+@then_runs(1_000)
 def with_a_generator(sim: mk.Simulator) -> None:
     values = (bytes(size) for size in range(1_000))
     shop(sim, lambda: next(values))
-    sim.run(1_000)
 
 
 def with_a_reaction(sim: mk.Simulator) -> None:

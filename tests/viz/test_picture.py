@@ -9,8 +9,9 @@ import pytest
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import picture
+from minikafka.viz.log_columns import ABSENT, Lane, LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.viz.picture import story_picture
-from minikafka.viz.story import ABSENT, Lane, Story, tell
 
 from .conftest import cluster, host, write_alone
 
@@ -76,7 +77,7 @@ orders-1   [0|          LEO 1     HW 1     log start 0  epoch 4
     )
 
 
-def test_a_moment_of_a_story(story: Story) -> None:
+def test_a_moment_of_a_story(story: LogColumns) -> None:
     crashed = story.moments.kind.index("crashed")
     assert "9|" not in story_picture(story, crashed)
     assert "|9 10" in story_picture(story, crashed)

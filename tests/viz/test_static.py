@@ -11,9 +11,11 @@ import pytest
 
 from minikafka.trace import Trace
 from minikafka.viz.engine import still
+from minikafka.viz.labels import size_text, span
+from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.viz.shapes import Picture
 from minikafka.viz.static import log_strip_svg
-from minikafka.viz.story import Story, size_text, span, tell
 from minikafka.viz.theme import DARK, LIGHT
 
 from .conftest import cluster, long, write_alone
@@ -25,11 +27,11 @@ ALLOWED = {"svg", "title", "rect", "line", "circle", "path", "text"}
 REFUSED = {"style", "class", "id", "clip-path", "mask", "filter", "href", "marker-end"}
 
 
-def moment(story: Story, kind: str, which: int = -1) -> int:
+def moment(story: LogColumns, kind: str, which: int = -1) -> int:
     return [i for i, k in enumerate(story.moments.kind) if k == kind][which]
 
 
-def drawn(story: Story, moment: int, width: int, **more: object) -> Picture:
+def drawn(story: LogColumns, moment: int, width: int, **more: object) -> Picture:
     return still("log_strip", story=story.to_json(), moment=moment, width=width, **more)
 
 
@@ -49,7 +51,7 @@ def assert_inside(picture: Picture, what: object) -> None:
 
 
 @pytest.mark.parametrize("kind", ["append", "crashed", "recovered", "segment_deleted"])
-def test_golden(story: Story, kind: str) -> None:
+def test_golden(story: LogColumns, kind: str) -> None:
     """MINIKAFKA_REWRITE=1 redraws the pictures. Review them before you commit."""
     path = GOLDEN / f"{kind}.svg"
     svg = log_strip_svg(story, moment(story, kind), numbered=["open", "written", "lag", "start"])
@@ -58,7 +60,7 @@ def test_golden(story: Story, kind: str) -> None:
     assert svg == path.read_text(encoding="utf-8")
 
 
-def test_only_what_sanitizers_let_through(story: Story) -> None:
+def test_only_what_sanitizers_let_through(story: LogColumns) -> None:
     for number in range(story.last + 1):
         for element in ElementTree.fromstring(log_strip_svg(story, number)).iter():
             assert element.tag.removeprefix(SVG) in ALLOWED
@@ -68,7 +70,7 @@ def test_only_what_sanitizers_let_through(story: Story) -> None:
                 assert "var(" not in value
 
 
-def test_an_opaque_ground_sizes_and_the_picture_in_words(story: Story) -> None:
+def test_an_opaque_ground_sizes_and_the_picture_in_words(story: LogColumns) -> None:
     root = ElementTree.fromstring(log_strip_svg(story, width=720))
     assert (root.get("width"), root.get("role")) == ("720", "img")
     assert root.get("viewBox", "").endswith(f"720 {root.get('height')}")
@@ -77,19 +79,21 @@ def test_an_opaque_ground_sizes_and_the_picture_in_words(story: Story) -> None:
     assert (ground.get("fill"), ground.get("width")) == (LIGHT["surface"], "720")
 
 
-def test_dark(story: Story) -> None:
+def test_dark(story: LogColumns) -> None:
     svg = log_strip_svg(story, tokens=DARK)
     assert DARK["surface"] in svg
     assert LIGHT["commit"] not in svg
 
 
 @pytest.mark.parametrize("width", [520, 690, 866, 1400])
-def test_nothing_leaves_the_picture(story: Story, width: int) -> None:
+def test_nothing_leaves_the_picture(story: LogColumns, width: int) -> None:
     for number in range(story.last + 1):
         assert_inside(drawn(story, number, width), number)
 
 
-def a_log(base: int = 0, topic: str = "orders", reader: str = "billing", count: int = 6) -> Story:
+def a_log(
+    base: int = 0, topic: str = "orders", reader: str = "billing", count: int = 6
+) -> LogColumns:
     """Batches of three records, the last one not committed, from a given offset on."""
     trace, place = Trace(), {"topic": topic, "partition": 0}
     for end in range(base + 3, base + 3 * count + 3, 3):
@@ -141,7 +145,7 @@ def test_a_topic_that_is_deleted_is_not_there_any_more() -> None:
     assert "LEO 0" in words(drawn(story, 0, 600)) and "LEO 0" not in words(drawn(story, 1, 600))
 
 
-def test_nothing_moves_sideways_while_a_story_plays(story: Story) -> None:
+def test_nothing_moves_sideways_while_a_story_plays(story: LogColumns) -> None:
     """The axis is fixed for the whole story, so an offset always has the same position."""
     heights = {drawn(story, number, 700).height for number in range(story.last + 1)}
     assert len(heights) == 1
@@ -151,11 +155,11 @@ def test_nothing_moves_sideways_while_a_story_plays(story: Story) -> None:
 
 
 @pytest.fixture(scope="module")
-def long_story() -> Story:
+def long_story() -> LogColumns:
     return tell(long(5_000))
 
 
-def test_far_away_a_file_is_one_box_with_its_count(long_story: Story) -> None:
+def test_far_away_a_file_is_one_box_with_its_count(long_story: LogColumns) -> None:
     picture = drawn(long_story, long_story.last, 866)
     lane = long_story.lanes[0]
     assert len(picture.shapes) < 900
@@ -171,14 +175,14 @@ def test_far_away_a_file_is_one_box_with_its_count(long_story: Story) -> None:
     assert {span(base, base + count), f"{count} records · {size_text(size_bytes)}"} <= set(one_file)
 
 
-def test_near_each_record_has_its_offset_and_its_key(story: Story) -> None:
+def test_near_each_record_has_its_offset_and_its_key(story: LogColumns) -> None:
     landing = moment(story, "append")
     far, near = (words(drawn(story, landing, 866, span=offsets)) for offsets in (16, 6))
     assert near.count("bob") > far.count("bob"), "in the strip, not in the lens alone"
     assert {"9", "10"} <= set(near)
 
 
-def test_what_is_out_of_sight_is_said_at_the_edge(long_story: Story) -> None:
+def test_what_is_out_of_sight_is_said_at_the_edge(long_story: LogColumns) -> None:
     shown = words(drawn(long_story, long_story.last, 866, span=20))
     lane = long_story.lanes[0]
     assert f"‹ log start {lane.log_start.last}" in shown
@@ -187,13 +191,13 @@ def test_what_is_out_of_sight_is_said_at_the_edge(long_story: Story) -> None:
 
 @pytest.mark.sample(where=lambda offsets: offsets == 40)
 @pytest.mark.parametrize("offsets", [5, 12, 40, 130, 600, 3_000])
-def test_nothing_leaves_the_picture_at_any_zoom(long_story: Story, offsets: int) -> None:
+def test_nothing_leaves_the_picture_at_any_zoom(long_story: LogColumns, offsets: int) -> None:
     for number in range(0, long_story.last, 701):
         for width in (520, 866):
             assert_inside(drawn(long_story, number, width, span=offsets), (number, width))
 
 
-def test_a_pin_for_each_index_entry_that_is_still_there(story: Story) -> None:
+def test_a_pin_for_each_index_entry_that_is_still_there(story: LogColumns) -> None:
     def pins(moment: int) -> int:
         shapes = drawn(story, moment, 866).shapes
         return sum(s.tag == "circle" and float(s.attributes["r"]) == 2.2 for s in shapes)
@@ -202,7 +206,7 @@ def test_a_pin_for_each_index_entry_that_is_still_there(story: Story) -> None:
     assert pins(story.last) == 1, "the second one was cut away with its batch"
 
 
-def test_a_crown_only_where_the_trace_names_a_leader(story: Story) -> None:
+def test_a_crown_only_where_the_trace_names_a_leader(story: LogColumns) -> None:
     assert "e4" in words(drawn(story, story.last, 866))
     for lane in story.lanes:
         assert lane.epoch.value == [4]

@@ -12,8 +12,8 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka.viz import LogStrip, SegmentBrowser, Theatre, picture
+from minikafka.viz.log_events import tell
 from minikafka.viz.replay import play
-from minikafka.viz.story import tell
 
 from .opened import Opened
 from .test_theatre import KERNEL, RESPOND

@@ -15,8 +15,8 @@ them. Here one thread delivers all of a turn's requests and then polls once. The
 
 Durable state changes only through records. A handler plans the records, and the response is sent
 when they are committed (`decide`; see replica/decisions.py). The image, the logs and the configs
-reflect only committed records (metadata_follower.py). A quorum commits the records, as in a cluster. A
-stand-alone broker is the only voter, so its records are committed immediately.
+reflect only committed records (metadata_follower.py). A quorum commits the records, as in a
+cluster. A stand-alone broker is the only voter, so its records are committed immediately.
 
 At startup, the broker checks which node owns the data directory, reads the metadata log, and opens
 the partitions assigned to it. At shutdown, it flushes the logs and writes a clean-shutdown marker.

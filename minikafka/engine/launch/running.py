@@ -32,9 +32,17 @@ def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = N
     is the function's name with a random suffix. For a secured cluster, pass a dict with
     `bootstrap.servers` and the configs that all the program's clients share.
     """
-    if asyncio._get_running_loop() is not None:
+    if _has_running_loop():
         raise RuntimeError("an event loop is running here: write `await mk.run_async(…)` instead")
     return asyncio.run(run_async(program, bootstrap_servers, name=name))
+
+
+def _has_running_loop() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 async def run_async(

@@ -31,8 +31,6 @@ See `DumpLogSegments`.
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from itertools import chain
@@ -42,6 +40,7 @@ from minikafka.engine.log import transactions
 from minikafka.engine.log.index import OffsetIndex, TimeIndex
 from minikafka.engine.log.producers import DamagedSnapshot, ProducerState, decode_snapshot
 from minikafka.engine.log.rewrite import delete_horizon
+from minikafka.escaping import escaped
 from minikafka.record.batch import BatchHeader, Buffer, batches, check_crc, read_header
 from minikafka.record.control import ControlType, decode_control_key, decode_end_txn_marker
 from minikafka.record.errors import BadLength, RecordError
@@ -49,8 +48,6 @@ from minikafka.record.records import Record, decode
 
 TIMESTAMP_TYPES = ("CreateTime", "LogAppendTime")
 LAST_SEQUENCE = 0x7FFFFFFF
-CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
-"""Characters that control a terminal, break a line, reorder text, or are invalid in XML."""
 
 
 class UnknownFile(ValueError):
@@ -536,11 +533,6 @@ def _checkpoint_row(position: int, line: str) -> Row:
 
 
 # -- text -------------------------------------------------------------------------
-
-
-def escaped(text: str) -> str:
-    """Text that is safe to show. Control characters are written as in JSON."""
-    return CONTROL.sub(lambda found: json.dumps(found[0])[1:-1], text)
 
 
 def _java(value: bool) -> str:

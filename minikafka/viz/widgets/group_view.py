@@ -18,7 +18,7 @@ from typing import Any
 
 import traitlets
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import engine

@@ -14,9 +14,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from minikafka.trace import Trace
+from minikafka.viz.labels import span
+from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.log_events import tell
 from minikafka.viz.picture import story_picture
 from minikafka.viz.static import still_svg
-from minikafka.viz.story import Story, span, tell
 from minikafka.viz.widgets.base import LookFor, Played
 
 MAX_LOOK_FOR = 5
@@ -74,13 +76,13 @@ class LogStrip(Played, files="log_strip"):
         return story_picture(self._story, self.moment)
 
 
-def what_to_look_for(story: Story) -> list[LookFor]:
+def what_to_look_for(story: LogColumns) -> list[LookFor]:
     """Sentences about this run, describing the first example of each feature."""
     kinds = (_files, _followers, _truncations, _appends, _lags, _log_starts, _index_entries)
     return [look for kind in kinds if (look := next(kind(story), None))][:MAX_LOOK_FOR]
 
 
-def _files(story: Story) -> Iterator[LookFor]:
+def _files(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         if bases := lane.segments.base:
             yield (
@@ -90,7 +92,7 @@ def _files(story: Story) -> Iterator[LookFor]:
             )
 
 
-def _followers(story: Story) -> Iterator[LookFor]:
+def _followers(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         if lane.follows.value:
             yield (
@@ -100,7 +102,7 @@ def _followers(story: Story) -> Iterator[LookFor]:
             )
 
 
-def _truncations(story: Story) -> Iterator[LookFor]:
+def _truncations(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         for moment, old_end in lane.cut.items():
             if lane.is_replica and story.moments.kind[moment] == "truncate":
@@ -111,7 +113,7 @@ def _truncations(story: Story) -> Iterator[LookFor]:
                 )
 
 
-def _appends(story: Story) -> Iterator[LookFor]:
+def _appends(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         batches = lane.batches
         for base, end, moment in zip(batches.base, batches.end, batches.born, strict=True):
@@ -123,7 +125,7 @@ def _appends(story: Story) -> Iterator[LookFor]:
                 )
 
 
-def _lags(story: Story) -> Iterator[LookFor]:
+def _lags(story: LogColumns) -> Iterator[LookFor]:
     """Readers at the end of the run, largest lag first."""
     readers = [
         (max(0, lane.high_watermark.last - position.last), name, position.last, lane)
@@ -140,7 +142,7 @@ def _lags(story: Story) -> Iterator[LookFor]:
         )
 
 
-def _log_starts(story: Story) -> Iterator[LookFor]:
+def _log_starts(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         if len(lane.log_start.value) > 1 and lane.log_start.last:
             yield (
@@ -150,7 +152,7 @@ def _log_starts(story: Story) -> Iterator[LookFor]:
             )
 
 
-def _index_entries(story: Story) -> Iterator[LookFor]:
+def _index_entries(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
         if count := sum(lane.batches.indexed):
             yield (

@@ -19,7 +19,7 @@ from typing import Any
 
 import traitlets
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.viz.directory import Directory, ReadableFiles, read
 from minikafka.viz.engine import NoQuickJS, run
 from minikafka.viz.static import still_svg

@@ -15,7 +15,7 @@ from collections.abc import Collection, Sequence
 
 import traitlets
 
-from minikafka.engine.log.dump import escaped
+from minikafka.escaping import escaped
 from minikafka.trace import Trace
 from minikafka.viz.index import LOST
 from minikafka.viz.journeys import Message, journeys

@@ -18,8 +18,8 @@ from typing import Any
 
 import traitlets
 
-from minikafka.engine.log.dump import escaped
 from minikafka.engine.runtime.capture import Captured
+from minikafka.escaping import escaped
 from minikafka.node import Request, Response
 from minikafka.simulator.network import message_bytes
 from minikafka.viz.corruption import MASKS, Ask, as_text, corrupt_each_byte, kinds_of

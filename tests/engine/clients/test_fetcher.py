@@ -98,7 +98,7 @@ STORY = (
 ABORTED = [AbortedTransaction(producer_id=7, first_offset=11)]
 
 
-def read_story(position: int = 10, chunk: int = 100, **configs: object) -> list[int]:
+def read_schedule(position: int = 10, chunk: int = 100, **configs: object) -> list[int]:
     b = ready(T0, **configs)
     b.seek(T0, position)
     request = b.take_one(FetchRequest)
@@ -121,17 +121,17 @@ def read_story(position: int = 10, chunk: int = 100, **configs: object) -> list[
 
 @pytest.mark.parametrize("chunk", [1, 2, 3, 100])
 def test_read_committed_leaves_out_what_was_aborted(chunk: int) -> None:
-    assert read_story(chunk=chunk, isolation_level="read_committed") == [10, 13, 16, 19]
+    assert read_schedule(chunk=chunk, isolation_level="read_committed") == [10, 13, 16, 19]
 
 
 def test_read_uncommitted_hands_over_everything_but_the_marks() -> None:
-    assert read_story() == [10, 11, 12, 13, 14, 16, 19]
+    assert read_schedule() == [10, 11, 12, 13, 14, 16, 19]
 
 
 @pytest.mark.parametrize("position", range(10, 20))
 def test_reading_may_begin_anywhere_in_a_transaction(position: int) -> None:
     expected = [offset for offset in (10, 13, 16, 19) if offset >= position]
-    assert read_story(position, isolation_level="read_committed") == expected
+    assert read_schedule(position, isolation_level="read_committed") == expected
 
 
 def test_the_isolation_level_is_said_in_both_questions() -> None:

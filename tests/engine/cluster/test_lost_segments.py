@@ -3,6 +3,7 @@
 import pytest
 
 import minikafka as mk
+from minikafka.engine.log.timestamps import offset_for_timestamp
 
 TP = ("t", 0)
 COUNT = 40

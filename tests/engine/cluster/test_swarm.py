@@ -10,7 +10,14 @@ import pytest
 from minikafka.engine.producer.producer import Producer
 from minikafka.lab import chaos
 from minikafka.lab.chaos import Chaos
-from minikafka.lab.story import STEPS, TRANSACTION_SEED, Fault, invent_swarm, read_story, story_text
+from minikafka.lab.schedules import (
+    STEPS,
+    TRANSACTION_SEED,
+    Fault,
+    invent_swarm,
+    read_schedule,
+    schedule_text,
+)
 from minikafka.wire.errors import ErrorCode, KafkaError
 from tests.engine.cluster import bugs
 
@@ -18,7 +25,7 @@ STORIES = Path(__file__).parents[2] / "scenarios/chaos"
 
 
 def of_file(name):
-    setup, faults = read_story((STORIES / f"{name}.txt").read_text(encoding="utf-8"))
+    setup, faults = read_schedule((STORIES / f"{name}.txt").read_text(encoding="utf-8"))
     return Chaos(int(setup["seed"]), faults, setup=setup)
 
 
@@ -50,7 +57,7 @@ def test_stories_can_be_printed_and_read_and_use_every_step():
     used = set()
     for seed in (*range(200), *range(TRANSACTION_SEED, TRANSACTION_SEED + 20)):
         setup, faults = invent_swarm(seed)
-        assert read_story(story_text(setup, faults)) == (setup, faults)
+        assert read_schedule(schedule_text(setup, faults)) == (setup, faults)
         used |= {each.what for each in faults}
     assert used == STEPS.keys()
 

@@ -5,7 +5,7 @@ import pytest
 from minikafka.cli.chaos import play
 from minikafka.engine.broker import forwarding
 from minikafka.lab.chaos import Chaos
-from minikafka.lab.story import SECURITY_SEED
+from minikafka.lab.schedules import SECURITY_SEED
 
 QUIET = {"security": "true", "tail.ms": "1000"}
 

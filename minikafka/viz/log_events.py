@@ -1,23 +1,7 @@
-"""Turns a trace into the story of its logs: columns of numbers for the log strip.
+"""Turns the events of a trace into the columns of log_columns.py.
 
-A *moment* is an event that the log strip shows. The picture depends only on the moment's number, so
-scrubbing back shows exactly the earlier state:
-
-      moment   0 started   1 produce   2 append   3 high_watermark   4 position
-      batches                          0..2 born
-      log end  0                       3
-      HW       0                                  3
-      billing                                                        3
-
-Each row above is stored once, as the moments at which it changed (`Steps`) or as the moments of
-creation and removal (`Batches`, `Segments`). The browser gets these columns once and needs no
-kernel afterwards; the static picture and the text picture read the same ones.
-
-In a cluster, each replica has a lane. Roles and the ISR are `Steps` too. They show each broker's
-own view: a deposed leader leads until it learns of its successor.
-
-Built from trace events only. Record keys and values come from the produce requests in the trace,
-found through the cause of the append.
+Record keys and values come from the produce requests in the trace, found through
+the cause of the append.
 
 Not done: time index entries. Most are written along with offset index entries, the others when a
 file is closed, and no event reports them.
@@ -26,9 +10,7 @@ Not done: records appended without a produce request in the trace show their off
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Callable, Collection, Iterator
-from dataclasses import asdict, dataclass, field
+from collections.abc import Callable, Collection
 from typing import Any, NamedTuple
 
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
@@ -37,15 +19,29 @@ from minikafka.record.batch import batches
 from minikafka.record.records import Record, decode
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import CREATED, LIFE, Index
+from minikafka.viz.labels import (
+    broker_name,
+    file_name,
+    records_text,
+    request_labels,
+    size_text,
+    span,
+)
+from minikafka.viz.log_columns import (
+    ABSENT,
+    NEVER_ENDED,
+    Flights,
+    HashedKey,
+    Lane,
+    LogColumns,
+    Moments,
+    Steps,
+    lifetimes,
+    mark_gone,
+)
 from minikafka.viz.transactions import deliveries
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
-
-NEVER_ENDED = -1
-"""In an `end` column: the item still exists when the trace ends."""
-
-ABSENT = -1
-"""As an offset, this means that the log no longer exists; as an epoch, that the role has ended."""
 
 LIFE_WORDS = {
     "started": "starts",
@@ -66,159 +62,11 @@ PREVIEW_CHARACTERS = 24
 """Keys and values are shortened to this length."""
 
 
-@dataclass(slots=True)
-class Steps:
-    """A number that changes at some moments: `value[i]` holds from `moment[i]` on."""
-
-    moment: list[int] = field(default_factory=list)
-    value: list[int] = field(default_factory=list)
-
-    def set(self, moment: int, value: int) -> None:
-        if not self.value or self.value[-1] != value:
-            self.moment.append(moment)
-            self.value.append(value)
-
-    def at(self, moment: int) -> int | None:
-        """The value at a moment; None before the first one, and where it is ABSENT."""
-        place = bisect_right(self.moment, moment)
-        return self.value[place - 1] if place and self.value[place - 1] != ABSENT else None
-
-    @property
-    def last(self) -> int:
-        return max(0, self.value[-1]) if self.value else 0
-
-
-@dataclass(slots=True)
-class Batches:
-    """Appended batches: offsets `base` to `end` (exclusive), alive from `born` until `gone`."""
-
-    base: list[int] = field(default_factory=list)
-    end: list[int] = field(default_factory=list)
-    size_bytes: list[int] = field(default_factory=list)
-    born: list[int] = field(default_factory=list)
-    gone: list[int] = field(default_factory=list)
-    # One [key, value] per record, as text or None. Empty if the trace lacks the records.
-    records: list[list[list[str | None]]] = field(default_factory=list)
-    indexed: list[bool] = field(default_factory=list)  # whether the offset index points to it
-
-
-@dataclass(slots=True)
-class Segments:
-    """Files by base offset; each ends where the next existing one begins."""
-
-    base: list[int] = field(default_factory=list)
-    born: list[int] = field(default_factory=list)
-    gone: list[int] = field(default_factory=list)
-
-
-@dataclass(slots=True)
-class Lane:
-    """One partition's log on one broker."""
-
-    broker: str
-    topic: str
-    partition: int
-    log_start: Steps = field(default_factory=Steps)
-    high_watermark: Steps = field(default_factory=Steps)
-    log_end: Steps = field(default_factory=Steps)
-    # The epochs in which this broker leads; empty until the trace reports one.
-    epoch: Steps = field(default_factory=Steps)
-    # The epochs in which it follows, and whether it is in sync (1 or 0); empty outside clusters.
-    follows: Steps = field(default_factory=Steps)
-    in_sync: Steps = field(default_factory=Steps)
-    batches: Batches = field(default_factory=Batches)
-    segments: Segments = field(default_factory=Segments)
-    readers: dict[str, Steps] = field(default_factory=dict)
-    # moment of a truncation -> the log end offset before it
-    cut: dict[int, int] = field(default_factory=dict)
-    # moments at which the broker went down (DOWN), was paused (PAUSED) and came back (UP)
-    down: Steps = field(default_factory=Steps)
-    # The transactional batches: [born, gone, base, end, producer id, "commit", "abort" or ""]
-    transactions: list[list[Any]] = field(default_factory=list)
-
-    @property
-    def name(self) -> str:
-        return f"{self.topic}-{self.partition}"
-
-    @property
-    def first(self) -> int:
-        """The lowest offset that this log ever held: where its axis begins."""
-        return min([*self.segments.base, *self.batches.base], default=0)
-
-    @property
-    def is_replica(self) -> bool:
-        """Whether this log belongs to a cluster rather than a stand-alone broker."""
-        return bool(self.in_sync.value)
-
-
-@dataclass(slots=True)
-class Flights:
-    """Produce requests, with the moments when they were sent, ended and were acknowledged."""
-
-    lane: list[int] = field(default_factory=list)
-    label: list[list[str]] = field(default_factory=list)  # alternative labels, longest first
-    sent: list[int] = field(default_factory=list)
-    end: list[int] = field(default_factory=list)
-    lost: list[bool] = field(default_factory=list)
-    base: list[int] = field(default_factory=list)  # offset of the first record; -1: not written
-    acknowledged: list[int] = field(default_factory=list)  # when the producer got the ack
-
-
-@dataclass(slots=True)
-class Moments:
-    """The time, event kind, lane (or -1) and description of each moment."""
-
-    time_us: list[int] = field(default_factory=list)
-    kind: list[str] = field(default_factory=list)
-    lane: list[int] = field(default_factory=list)
-    text: list[str] = field(default_factory=list)
-
-    def __len__(self) -> int:
-        return len(self.time_us)
-
-
-@dataclass(slots=True)
-class HashedKey:
-    """A key and the partition that it hashes to."""
-
-    text: str
-    hash: str
-    partition: int
-
-
-@dataclass(slots=True)
-class Story:
-    """Everything a log strip shows for one run."""
-
-    lanes: list[Lane]
-    moments: Moments
-    flights: Flights
-    # The keys of the only topic shown, if there are few and they were partitioned by hash.
-    keys: list[HashedKey]
-
-    @property
-    def last(self) -> int:
-        """Number of the last moment (-1 when nothing happened)."""
-        return len(self.moments) - 1
-
-    @property
-    def record_count(self) -> int:
-        """The total number of appended records."""
-        return sum(lane.batches.end[i] - base for lane in self.lanes
-                   for i, base in enumerate(lane.batches.base))  # fmt: skip
-
-    def to_json(self) -> dict[str, Any]:
-        """The columns as plain values, for the browser."""
-        plain = asdict(self)
-        for lane, row in zip(self.lanes, plain["lanes"], strict=True):
-            row["name"] = lane.name
-            row["first"] = lane.first
-        return plain
-
-
-def tell(trace: Trace, *, topics: list[str] | None = None, index: Index | None = None) -> Story:
-    """The story of these topics' logs. The default is all topics except internal ones (`__…`)."""
-    return _StoryBuilder(trace, topics, index or Index(trace)).build()
+def tell(
+    trace: Trace, *, topics: list[str] | None = None, index: Index | None = None
+) -> LogColumns:
+    """The columns of these topics' logs. The default is all topics except internal ones (`__…`)."""
+    return _Builder(trace, topics, index or Index(trace)).build()
 
 
 def find_logs(trace: Trace, topics: list[str] | None = None) -> list[tuple[str, int, str]]:
@@ -257,13 +105,13 @@ class _Produced(NamedTuple):
     flight: int
 
 
-class _StoryBuilder:
+class _Builder:
     """Reads a trace once. The method `on_<kind>` handles each kind of event."""
 
     def __init__(self, trace: Trace, topics: list[str] | None, index: Index) -> None:
         self.trace, self.index = trace, index
         self.topics = topics
-        self.story = Story([], Moments(), Flights(), [])
+        self.logs = LogColumns([], Moments(), Flights(), [])
         self.lanes: dict[tuple[str, str, int], int] = {}
         self.partition_counts: dict[str, int] = {}
         self.key_partitions: dict[bytes, set[int]] = {}
@@ -283,25 +131,25 @@ class _StoryBuilder:
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
 
-    def build(self) -> Story:
+    def build(self) -> LogColumns:
         self._make_lanes()
         self._note_first_asked()
         for ident, event in enumerate(self.trace):
             handler: Callable[[int, Event], None] | None = getattr(self, f"on_{event.kind}", None)
             if handler is not None:
                 handler(ident, event)
-        self.story.keys = self._hashed_keys()
-        for lane in self.story.lanes:
+        self.logs.keys = self._hashed_keys()
+        for lane in self.logs.lanes:
             gone = dict(zip(lane.batches.born, lane.batches.gone, strict=True))
             for row in lane.transactions:
                 row[1] = gone[row[0]]
-        return self.story
+        return self.logs
 
     def _hashed_keys(self) -> list[HashedKey]:
         """Empty if a key was not placed by hash, as with explicit or added partitions."""
-        if len({lane.topic for lane in self.story.lanes}) != 1:
+        if len({lane.topic for lane in self.logs.lanes}) != 1:
             return []
-        count = self.partition_counts.get(self.story.lanes[0].topic, 0)
+        count = self.partition_counts.get(self.logs.lanes[0].topic, 0)
         if count < 2 or len(self.key_partitions) > MAX_HASHED_KEYS:
             return []
         found = []
@@ -315,13 +163,13 @@ class _StoryBuilder:
     def _make_lanes(self) -> None:
         """Create all lanes first, sorted by name, so that none appears during playback."""
         for topic, partition, broker in find_logs(self.trace, self.topics):
-            self.lanes[broker, topic, partition] = len(self.story.lanes)
-            self.story.lanes.append(Lane(broker, topic, partition))
+            self.lanes[broker, topic, partition] = len(self.logs.lanes)
+            self.logs.lanes.append(Lane(broker, topic, partition))
 
     def lane_of(self, event: Event) -> tuple[int, Lane] | tuple[int, None]:
         what = event.what
         index = self.lanes.get((event.node, what["topic"], what["partition"]), -1)
-        return (index, self.story.lanes[index]) if index >= 0 else (-1, None)
+        return (index, self.logs.lanes[index]) if index >= 0 else (-1, None)
 
     def lane_for(self, client: str, topic: str, partition: int) -> tuple[int, Lane] | None:
         """The lane on the broker that the client last used for a partition, or else the first.
@@ -330,7 +178,7 @@ class _StoryBuilder:
         """
         found = [
             (index, lane)
-            for index, lane in enumerate(self.story.lanes)
+            for index, lane in enumerate(self.logs.lanes)
             if (lane.topic, lane.partition) == (topic, partition)
         ]
         broker = self.asked.get((client, topic, partition))
@@ -348,7 +196,7 @@ class _StoryBuilder:
                 self.asked[client, *place] = broker or ""
 
     def moment(self, event: Event, lane: int, text: str) -> int:
-        moments = self.story.moments
+        moments = self.logs.moments
         moments.time_us.append(event.time)
         moments.kind.append(event.kind)
         moments.lane.append(lane)
@@ -359,14 +207,14 @@ class _StoryBuilder:
 
     def on_started(self, ident: int, event: Event) -> None:
         self._set_state(ident, event)
-        for lane in self.story.lanes:
+        for lane in self.logs.lanes:
             if lane.broker == event.node and lane.is_replica and self._label(lane) != lane.name:
                 # After a restart, show it as a follower in the latest epoch until it gets a role.
-                epochs = [each.epoch.last for each in self.story.lanes if each.name == lane.name]
-                self._follow(lane, self.story.last, max(epochs))
+                epochs = [each.epoch.last for each in self.logs.lanes if each.name == lane.name]
+                self._follow(lane, self.logs.last, max(epochs))
 
     def _set_state(self, _: int, event: Event) -> None:
-        lanes = [lane for lane in self.story.lanes if lane.broker == event.node]
+        lanes = [lane for lane in self.logs.lanes if lane.broker == event.node]
         if lanes:
             moment = self.moment(event, -1, f"{event.node} {LIFE_WORDS[event.kind]}")
             for lane in lanes:
@@ -382,8 +230,8 @@ class _StoryBuilder:
 
     def _linked(self, event: Event, one_way: str, both_ways: str) -> None:
         """If both directions of a link change at once, they share one moment."""
-        moments, ends = self.story.moments, (event.node, event.what["to"])
-        if not self.story.lanes:
+        moments, ends = self.logs.moments, (event.node, event.what["to"])
+        if not self.logs.lanes:
             return
         before = one_way.format(*ends[::-1])
         if moments.text and (moments.time_us[-1], moments.text[-1]) == (event.time, before):
@@ -430,7 +278,7 @@ class _StoryBuilder:
 
     def _set_isr(self, leader: Lane, moment: int, isr: Collection[int]) -> None:
         brokers = set(map(broker_name, isr))
-        for lane in self.story.lanes:
+        for lane in self.logs.lanes:
             if lane.name == leader.name:
                 lane.in_sync.set(moment, int(lane.broker in brokers))
 
@@ -455,12 +303,12 @@ class _StoryBuilder:
         self.partition_counts[topic] = count
         noun = "partition" if count == 1 else "partitions"
         if is_known:  # every broker of a cluster reports the creation
-            moment = self.story.last
+            moment = self.logs.last
         else:
             moment = self.moment(event, -1, f"topic {topic} {verb} {count} {noun}")
         for partition in range(count):
             index = self.lanes.get((event.node, topic, partition))
-            lane = None if index is None else self.story.lanes[index]
+            lane = None if index is None else self.logs.lanes[index]
             if lane is None or lane.log_end.at(moment) is not None:
                 continue
             if (topic, partition) in self.replicas:
@@ -472,7 +320,7 @@ class _StoryBuilder:
     def on_topic_deleted(self, _: int, event: Event) -> None:
         topic = event.what["topic"]
         lanes = [
-            each for each in self.story.lanes if (each.broker, each.topic) == (event.node, topic)
+            each for each in self.logs.lanes if (each.broker, each.topic) == (event.node, topic)
         ]
         if not lanes:
             return
@@ -485,8 +333,8 @@ class _StoryBuilder:
 
     def _remove(self, lanes: list[Lane], moment: int) -> None:
         for lane in lanes:
-            _remove(lane.batches, moment, lambda _: True)
-            _remove(lane.segments, moment, lambda _: True)
+            mark_gone(lane.batches, moment, lambda _: True)
+            mark_gone(lane.segments, moment, lambda _: True)
             for steps in (lane.log_start, lane.high_watermark, lane.log_end):
                 steps.set(moment, ABSENT)
 
@@ -495,7 +343,7 @@ class _StoryBuilder:
         if lane is None:
             return
         base, last, size = (event.what[k] for k in ("base_offset", "last_offset", "size_bytes"))
-        is_copy = lane.follows.at(self.story.last) is not None
+        is_copy = lane.follows.at(self.logs.last) is not None
         produced = None if is_copy else self._request_of(ident, lane)
         count, where = records_text(last + 1 - base), span(base, last + 1)
         text = f"{self._label(lane)}: {count} at {where}, {size_text(size)}"
@@ -522,19 +370,19 @@ class _StoryBuilder:
             _lead(lane, moment, event)
         lane.log_end.set(moment, last + 1)
         if produced is not None:
-            self.story.flights.end[produced.flight] = moment
-            self.story.flights.base[produced.flight] = base
+            self.logs.flights.end[produced.flight] = moment
+            self.logs.flights.base[produced.flight] = base
 
     def on_marker(self, _: int, event: Event) -> None:
         """The event follows the marker's own append."""
         if (lane := self.lane_of(event)[1]) is not None and lane.transactions:
             row, result = lane.transactions[-1], event.what["result"]
             row[-1] = result
-            self.story.moments.text[row[0]] = f"{self._label(lane)}: {result} marker at {row[2]}"
+            self.logs.moments.text[row[0]] = f"{self._label(lane)}: {result} marker at {row[2]}"
 
     def _copied(self, copy: Lane, base: int, end: int) -> list[list[str | None]]:
         """The records of a follower's batch, taken from its leader's copy."""
-        others = [each for each in self.story.lanes if each.name == copy.name and each is not copy]
+        others = [each for each in self.logs.lanes if each.name == copy.name and each is not copy]
         for lane in sorted(others, key=lambda each: each.epoch.last, reverse=True):
             place, column = self.places.get((lane.broker, lane.name, base)), lane.batches
             if place is not None and (column.end[place], column.gone[place]) == (end, NEVER_ENDED):
@@ -546,7 +394,7 @@ class _StoryBuilder:
         if lane is None:
             return
         base = event.what["base_offset"]
-        alive = [b for b, gone in _pairs(lane.segments) if gone == NEVER_ENDED]
+        alive = [b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED]
         if base not in alive:
             text = f"{self._label(lane)}: the open file is closed and {file_name(base)} begins"
             moment = self.moment(event, index, text if alive else f"{file_name(base)} begins")
@@ -561,10 +409,12 @@ class _StoryBuilder:
         moment = self.moment(
             event, index, f"{self._label(lane)}: {file_name(base)} is deleted{why}"
         )
-        alive = sorted(b for b, gone in _pairs(lane.segments) if gone == NEVER_ENDED and b > base)
+        alive = sorted(
+            b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED and b > base
+        )
         end = alive[0] if alive else lane.log_end.last
-        _remove(lane.segments, moment, lambda i: lane.segments.base[i] == base)
-        _remove(lane.batches, moment, lambda i: base <= lane.batches.base[i] < end)
+        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] == base)
+        mark_gone(lane.batches, moment, lambda i: base <= lane.batches.base[i] < end)
 
     def on_log_start_offset(self, _: int, event: Event) -> None:
         index, lane = self.lane_of(event)
@@ -583,7 +433,7 @@ class _StoryBuilder:
         before = lane.high_watermark.last
         text = f"{lane.name}: high watermark {offset}"
         text += f", {span(before, offset)} committed" if offset > before else ""
-        if lane.follows.at(self.story.last) is not None:
+        if lane.follows.at(self.logs.last) is not None:
             text = f"{event.node} learns the high watermark of {lane.name}: {offset}"
         lane.high_watermark.set(self.moment(event, index, text), offset)
 
@@ -594,7 +444,7 @@ class _StoryBuilder:
             return
         offset = event.what["offset"]  # its leader's log begins there
         moment = self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
-        _remove(lane.segments, moment, lambda _: True)
+        mark_gone(lane.segments, moment, lambda _: True)
         _open(lane, moment, offset)
         for steps in (lane.log_start, lane.high_watermark, lane.log_end):
             steps.set(moment, offset)
@@ -621,8 +471,8 @@ class _StoryBuilder:
         lane.log_end.set(moment, offset)
         if lane.high_watermark.last > offset:
             lane.high_watermark.set(moment, offset)
-        _remove(lane.batches, moment, lambda i: lane.batches.base[i] >= offset)
-        _remove(lane.segments, moment, lambda i: lane.segments.base[i] > offset)
+        mark_gone(lane.batches, moment, lambda i: lane.batches.base[i] >= offset)
+        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] > offset)
 
     # -- clients ------------------------------------------------------------------
 
@@ -645,9 +495,9 @@ class _StoryBuilder:
         self._note_keys(decoded, partition)
         records = [[_text(record.key), _text(record.value)] for record in decoded]
         text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
-        flights = self.story.flights
+        flights = self.logs.flights
         flights.lane.append(index)
-        flights.label.append(_wordings(event.node, records))
+        flights.label.append(request_labels(event.node, records))
         flights.sent.append(self.moment(event._replace(kind="produce"), index, text))
         flights.end.append(NEVER_ENDED)
         flights.lost.append(False)
@@ -683,11 +533,11 @@ class _StoryBuilder:
         if self.in_transit.pop(ident, None):
             for each in self.produced[ident].values():
                 self._end_flight(event, each, "the records for {name} are lost in transit")
-                self.story.flights.lost[each.flight] = True
+                self.logs.flights.lost[each.flight] = True
 
     def _end_flight(self, event: Event, produced: _Produced, text: str) -> None:
-        flights, index = self.story.flights, self.story.flights.lane[produced.flight]
-        words = text.format(name=self.story.lanes[index].name)
+        flights, index = self.logs.flights, self.logs.flights.lane[produced.flight]
+        words = text.format(name=self.logs.lanes[index].name)
         flights.end[produced.flight] = self.moment(event, index, words)
 
     def _request_of(self, append: int, lane: Lane) -> _Produced | None:
@@ -706,7 +556,7 @@ class _StoryBuilder:
         index, lane = found
         text = f"{event.node} learns that {lane.name} holds {span(what['base_offset'], end)}"
         moment = self.moment(event, index, text)
-        flights = self.story.flights
+        flights = self.logs.flights
         for i in range(len(flights.lane) - 1, -1, -1):
             if (flights.lane[i], flights.base[i]) == (index, what["base_offset"]):
                 flights.acknowledged[i] = moment
@@ -729,47 +579,9 @@ class _StoryBuilder:
         moment = self.moment(event, index, text)
         steps.set(moment, offset)
         if lane.is_replica:  # previously it may have read from another broker
-            for other in self.story.lanes:
+            for other in self.logs.lanes:
                 if other is not lane and other.name == lane.name and event.node in other.readers:
                     other.readers[event.node].set(moment, ABSENT)
-
-
-# -- labels -------------------------------------------------------------------------
-
-
-def broker_name(node_id: int) -> str:
-    return f"broker-{node_id}"
-
-
-def span(base: int, end: int) -> str:
-    """Format the offsets from `base` to `end` (exclusive): `4`, `4..6`."""
-    return str(base) if end == base + 1 else f"{base}..{end - 1}"
-
-
-def file_name(base: int) -> str:
-    """A segment's file name, without the common leading zeros: `…0042.log`."""
-    return f"…{base:04d}.log"
-
-
-def size_text(size_bytes: int) -> str:
-    """`214 B`, `3.4 kB`, `1.2 MB`, in powers of 1000."""
-    for limit, unit in ((1_000_000, "MB"), (1_000, "kB")):
-        if size_bytes >= limit:
-            return f"{size_bytes / limit:.1f} {unit}"
-    return f"{size_bytes} B"
-
-
-def records_text(count: int, kind: str = "") -> str:
-    """`1 record`, `2 records`. `kind` is an adjective with a space after it."""
-    return f"{count} {kind}record{'s' * (count != 1)}"
-
-
-def _wordings(sender: str, records: list[list[str | None]]) -> list[str]:
-    """The possible labels for a produce request, longest first."""
-    short = f"{sender} · {records_text(len(records))}"
-    keys = list(dict.fromkeys(key for key, _ in records if key is not None))
-    named = [f"{short} · {', '.join(keys)}"] if 0 < len(keys) <= 4 else []
-    return [*named, short, sender]
 
 
 # -- columns ------------------------------------------------------------------------
@@ -777,7 +589,7 @@ def _wordings(sender: str, records: list[list[str | None]]) -> list[str]:
 
 def _open(lane: Lane, moment: int, base: int, *, roll: bool = False) -> None:
     """Give a lane its first segment and offsets if it has none, or roll a new segment."""
-    alive = any(gone == NEVER_ENDED for _, gone in _pairs(lane.segments))
+    alive = any(gone == NEVER_ENDED for _, gone in lifetimes(lane.segments))
     if alive and not roll:
         return
     lane.segments.base.append(base)
@@ -793,16 +605,6 @@ def _lead(lane: Lane, moment: int, event: Event) -> None:
     epoch = event.what.get("leader_epoch")
     if epoch is not None:
         lane.epoch.set(moment, epoch)
-
-
-def _remove(columns: Batches | Segments, moment: int, is_gone: Callable[[int], bool]) -> None:
-    for i, gone in enumerate(columns.gone):
-        if gone == NEVER_ENDED and is_gone(i):
-            columns.gone[i] = moment
-
-
-def _pairs(segments: Segments) -> Iterator[tuple[int, int]]:
-    return zip(segments.base, segments.gone, strict=True)
 
 
 def _decoded(buffer: Any) -> list[Record]:

@@ -12,7 +12,9 @@ from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
-from minikafka.viz.story import NEVER_ENDED, Steps, Story, size_text, span, tell
+from minikafka.viz.labels import size_text, span
+from minikafka.viz.log_columns import NEVER_ENDED, LogColumns, Steps
+from minikafka.viz.log_events import tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 
 from .conftest import BROKER, CHANNEL, Teller, cluster, write_alone
@@ -56,13 +58,13 @@ truncate            orders-0 is truncated to 8; 8 lost
 """
 
 
-def test_every_moment_in_words(story: Story) -> None:
+def test_every_moment_in_words(story: LogColumns) -> None:
     moments = story.moments
     lines = [f"{k:<20}{t}\n" for k, t in zip(moments.kind, moments.text, strict=True)]
     assert "".join(lines) == TOLD
 
 
-def test_offsets_are_steps_over_moments(story: Story) -> None:
+def test_offsets_are_steps_over_moments(story: LogColumns) -> None:
     lane = story.lanes[0]
     assert (lane.log_end.value, lane.log_end.moment) == ([0, 3, 5, 9, 11, 9, 8],
                                                          [1, 6, 18, 24, 30, 33, 34])  # fmt: skip
@@ -74,7 +76,7 @@ def test_offsets_are_steps_over_moments(story: Story) -> None:
     assert lane.log_end.at(17) == 3
 
 
-def test_batches_live_from_their_append_until_they_are_deleted_or_cut(story: Story) -> None:
+def test_batches_live_from_their_append_until_they_are_deleted_or_cut(story: LogColumns) -> None:
     batches = story.lanes[0].batches
     assert list(zip(batches.base, batches.end, batches.born, batches.gone, strict=True)) == [
         (0, 3, 6, 28),
@@ -84,7 +86,7 @@ def test_batches_live_from_their_append_until_they_are_deleted_or_cut(story: Sto
     ]
 
 
-def test_index_entries_and_the_leaders_epoch_come_from_the_appends(story: Story) -> None:
+def test_index_entries_and_the_leaders_epoch_come_from_the_appends(story: LogColumns) -> None:
     lane = story.lanes[0]
     assert lane.batches.indexed == [False, True, False, True]
     assert (lane.epoch.moment, lane.epoch.value) == ([1], [4])
@@ -108,7 +110,7 @@ def test_partitions_that_come_later_have_lanes_and_a_moment() -> None:
     assert [lane.epoch.at(1) for lane in story.lanes] == [0, 0]
 
 
-def produced(*keys: bytes, partition: int | None = None) -> Story:
+def produced(*keys: bytes, partition: int | None = None) -> LogColumns:
     """Records with these keys on their way to a topic of two partitions, one after the other."""
     run = Teller()
     run.event("topic_created", topic="orders", partitions=2)
@@ -132,7 +134,7 @@ def test_there_is_no_table_of_keys_where_it_would_be_long_or_not_true() -> None:
     assert produced().keys == []
 
 
-def test_keys_and_values_come_from_the_request_behind_an_append(story: Story) -> None:
+def test_keys_and_values_come_from_the_request_behind_an_append(story: LogColumns) -> None:
     batches = story.lanes[0].batches
     assert batches.records[0] == [["bob", "tea"], ["carol", "water"], ["bob", "scone"]]
     assert batches.records[1][1] == ["bob", "a cake with a very long…"]
@@ -143,7 +145,7 @@ def test_a_long_key_in_many_bytes_is_cut_between_its_letters() -> None:
     assert keys == ["ключ-для-заказа-42", "ж" * 23 + "…"]
 
 
-def test_a_request_is_followed_until_its_sender_knows(story: Story) -> None:
+def test_a_request_is_followed_until_its_sender_knows(story: LogColumns) -> None:
     flights = story.flights
     assert flights.label[0] == ["till · 3 records · bob, carol", "till · 3 records", "till"]
     assert flights.sent[:2] == [5, 9]
@@ -249,7 +251,7 @@ def test_a_part_of_a_request_that_is_refused_ends_there() -> None:
     assert NEVER_ENDED not in story.flights.end
 
 
-def test_a_story_is_plain_values_for_the_browser(story: Story) -> None:
+def test_a_story_is_plain_values_for_the_browser(story: LogColumns) -> None:
     plain = json.loads(json.dumps(story.to_json()))
     assert plain["lanes"][0]["name"] == "orders-0"
     assert plain["moments"]["text"] == story.moments.text
@@ -302,7 +304,7 @@ def test_steps_keep_only_changes() -> None:
 
 
 def test_viz_reads_no_files_of_its_own_for_a_story() -> None:
-    """A story is a pure function of the trace: nothing in viz/story.py does I/O."""
+    """The columns are a pure function of the trace: nothing in viz/log_events.py does I/O."""
     source = Path(tell.__code__.co_filename).read_text(encoding="utf-8")
     assert "open(" not in source.replace("_open(", "")
 

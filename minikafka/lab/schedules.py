@@ -1,7 +1,7 @@
-"""The stories that `minikafka chaos` plays: how they are invented, written down and shrunk.
+"""The schedules that `minikafka chaos` plays: how they are invented, written down and shrunk.
 
-A story is a list of steps. Each has a start time, a kind, a target and a duration, so any subset of
-a story is also a story. Settings may come first:
+A schedule is a list of steps. Each has a start time, a kind, a target and a duration, so any subset
+of a schedule is also a schedule. Settings may come first:
 
       brokers = 4
       orders.internal.segment.bytes = 600
@@ -15,7 +15,7 @@ no other step gets in their way (Groce et al., *Swarm Testing*). docs/chaos.md l
 `invent_for` draws in the same way for a reader's own cluster (searching.py).
 
 A new feature adds its steps and limits to the tables here. A bug that the search finds becomes a
-shrunk story in tests/scenarios/chaos/, and tests/engine/cluster/bugs.py can put the bug back.
+shrunk schedule in tests/scenarios/chaos/, and tests/engine/cluster/bugs.py can put the bug back.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ REQUESTS, LEDGER = "requests", "ledger"
 """The topics of the transactional programs (clerks.py)."""
 PARTITIONS = 3
 FAULT_PERIOD_MS = 30_000
-"""The maximum length of a story, after which all faults end."""
+"""The maximum length of a schedule, after which all faults end."""
 ROLES = ("@controller", "@coordinator", "@leader", "@follower")
 """Names for the node that has a role when the step begins. The last two refer to orders-0."""
 ALL_ROLES = (*ROLES, "@transactions")
@@ -162,9 +162,9 @@ SWARM_CHOICES = """
 """A seed uses about half of these lines, and picks one value for each setting in them."""
 KAFKA_TIMING_SEED = 2_000
 """From this seed on, half of the seeds fail over with Kafka's timing. Earlier seeds are known by
-number, so their stories do not change."""
+number, so their schedules do not change."""
 TRANSACTION_SEED = 3_000
-"""From this seed on, a story also has transactional programs."""
+"""From this seed on, a schedule also has transactional programs."""
 SECURITY_SEED = 5_000
 """From this seed on, the cluster has logins and ACLs (secured.py)."""
 CLERK_SETUP = """
@@ -196,7 +196,7 @@ LEVELS = "kraft.version=1 eligible.leader.replicas.version=0|1"
 
 
 class Fault(NamedTuple):
-    """One step of a story."""
+    """One step of a schedule."""
 
     at_ms: int
     what: str
@@ -227,14 +227,14 @@ class Fault(NamedTuple):
         return cls(int(at_ms), what, words[0], "".join(words[1:]), int(lasts or 0))
 
 
-class Story(NamedTuple):
+class Schedule(NamedTuple):
     """A cluster size and a list of faults."""
 
     brokers: int
     faults: list[Fault]
 
 
-def read_story(text: str) -> tuple[Setup, list[Fault]]:
+def read_schedule(text: str) -> tuple[Setup, list[Fault]]:
     """Read a fault file. `#` begins a comment. Raises ValueError with the line's number."""
     setup, faults = {}, []
     for number, whole in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
@@ -249,15 +249,15 @@ def read_story(text: str) -> tuple[Setup, list[Fault]]:
     return setup, faults
 
 
-def story_text(setup: Setup, faults: Iterable[Fault]) -> str:
-    """The inverse of `read_story`."""
+def schedule_text(setup: Setup, faults: Iterable[Fault]) -> str:
+    """The inverse of `read_schedule`."""
     lines = [f"{name} = {value}" for name, value in setup.items()]
     return "".join(f"{line}\n" for line in (*lines, *faults))
 
 
-def invent(seed: int) -> Story:
-    """Generate a story from a seed."""
-    random = Random(f"{seed}/story")
+def invent(seed: int) -> Schedule:
+    """Generate a schedule from a seed."""
+    random = Random(f"{seed}/schedule")
     count = random.choice((3, 3, 4, 5))
     brokers = [f"broker-{number}" for number in range(1, count + 1)]
     pauses_ms = random.choice(((0, 1, 20, 300, 3_000, 9_000), (0, 0, 1, 5, 30, 200, 1_000)))
@@ -275,11 +275,11 @@ def invent(seed: int) -> Story:
         elif what not in LINK_FAULTS:
             other = ""
         faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, other, for_ms))
-    return Story(count, sorted(faults))
+    return Schedule(count, sorted(faults))
 
 
 def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
-    """Generate settings, and a story that uses only a few kinds of step."""
+    """Generate settings, and a schedule that uses only a few kinds of step."""
     random = Random(f"{seed}/swarm")
     setup = {"seed": str(seed), **_draw(random, SWARM_SETUP)}
     for line in SWARM_CHOICES.splitlines():
@@ -432,7 +432,7 @@ def _argument(random: Random, kind: str, setup: Setup) -> str:
 
 
 def shrink(faults: Sequence[T], still_fails: Callable[[Sequence[T]], bool]) -> list[T]:
-    """Remove the faults, or the settings, that are not needed to make a story fail."""
+    """Remove the faults, or the settings, that are not needed to make a schedule fail."""
     left = list(faults)
     size = len(left)
     while size:

@@ -1,0 +1,176 @@
+"""The simulator's heap of future events, and how a message gets onto it.
+
+network.py knows the links, and when a message arrives. This file opens and closes the channels.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from heapq import heapify, heappush
+from math import ceil
+from typing import TYPE_CHECKING, Any
+
+from minikafka.node import (
+    Channel,
+    Closed,
+    Message,
+    Request,
+    Response,
+    Unmuted,
+)
+from minikafka.simulator.network import ENDED, BytesOnWire, Network, Path, message_bytes
+from minikafka.trace import NO_CAUSE, Trace
+from minikafka.wire.connection import has_response
+
+if TYPE_CHECKING:
+    from minikafka.simulator.machine import SimulatedHost
+
+
+class Transport:
+    """The part of `Simulator` that its machines use to send."""
+
+    def __init__(self, network: Network, trace: Trace | None, bytes_on_wire: bool) -> None:
+        self.now = 0
+        self.network, self.trace, self._bytes_on_wire = network, trace, bytes_on_wire
+        self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
+        self.pushed = 0
+        self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
+
+    def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
+        self.pushed += 1
+        heappush(self._heap, (time, self.pushed, action, message, cause))
+
+    def withdraw(self, after: int, last: int) -> None:
+        """Remove messages from the heap, by number, because their sender died before they left.
+
+        `Closed` notifications are still delivered.
+        """
+        self._heap[:] = [
+            entry
+            for entry in self._heap
+            if not after < entry[1] <= last or type(entry[3]) is Closed
+        ]
+        heapify(self._heap)
+
+    def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
+        """Trace an external action on a machine. It has no cause, and causes the next events."""
+        if self.trace is not None:
+            self.trace.cause = NO_CAUSE
+            self.trace.cause = self.trace.add(node, kind, fields)
+
+    def send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
+        """Send one message from `source` when its current turn ends."""
+        if type(message) is Unmuted:
+            return
+        channel = message.channel
+        if type(message) is Closed:
+            self.close(channel, by=source, reason=message.reason)
+            return
+        if channel.link is None and not self._connect(source, channel, sent):
+            return
+        path: Path = channel.link
+        if path is ENDED or message.body is None:
+            return
+        if type(message) is Request:
+            to_server, direction, target = True, path.to_server, path.server
+        else:
+            to_server, direction, target = False, path.to_client, path.client
+        parcel: Any = message
+        if path.codec is not None:
+            parcel = (path.codec.encode(message), path, to_server)
+        is_lost = direction.link.loss > 0.0 and direction.loses()
+        at = direction.arrival(source.busy_until, message_bytes(message))
+        if type(message) is Request and not has_response(message):
+            left = Response(channel, None, message.version, message.correlation_id)
+            self.push(ceil(direction.free_at), source.deliver, left, sent)
+        if is_lost:
+            self._lose(source, channel, message, sent)
+            return
+        if self.network.held and self._hold(source.place, target, parcel, sent):
+            return
+        self.pushed += 1
+        heappush(self._heap, (at, self.pushed, target.deliver, parcel, sent))
+        if direction.link.duplicates and type(message) is Request:
+            self._send_copy(message, path, at, sent)
+
+    def _send_copy(self, message: Request, path: Path, at: int, cause: int) -> None:
+        channel = Channel(message.channel.client, message.channel.server)
+        channel.link = ENDED
+        channel.principal = message.channel.principal  # the proxy has logged in, too
+        channel.is_authenticated = message.channel.is_authenticated
+        path.server.channels[channel] = None
+        copy = Request(
+            channel, message.body, message.version, message.correlation_id, message.client_id
+        )
+        if self.trace is not None:
+            self.trace.cause = cause
+            cause = self.trace.add(channel.client, "sent", copy)
+        self.push(at, path.server.deliver, copy, cause)
+        self.push(at, path.server.deliver, Closed(channel, "the copy has arrived"), cause)
+
+    def _hold(self, source: str, target: SimulatedHost, parcel: Any, cause: int) -> bool:
+        """Hold a message if its direction is cut. TCP would retransmit it until it arrives."""
+        held = self.network.held.get((source, target.place))
+        if held is None:
+            return False
+        held.append((target.deliver, parcel, cause))
+        return True
+
+    def _connect(self, source: SimulatedHost, channel: Channel, sent: int) -> bool:
+        """Open a channel for its first message. Returns whether a server is listening."""
+        server = self._hosts.get(channel.server)
+        if server is None or not server.alive:
+            latency = self.network.direction(source.place, channel.server).link.latency_us
+            closed = Closed(channel, "connection refused")
+            channel.link = ENDED
+            if not self._hold(channel.server.partition(":")[0], source, closed, sent):
+                self.push(source.busy_until + 2 * latency, source.deliver, closed, sent)
+            return False
+        channel.link = path = Path(
+            source,
+            server,
+            self.network.direction(source.place, server.place),
+            self.network.direction(server.place, source.place),
+        )
+        if self._bytes_on_wire:
+            path.codec = BytesOnWire(channel, server.node)
+        source.channels[channel] = server.channels[channel] = None
+        return True
+
+    def _lose(self, source: SimulatedHost, channel: Channel, message: Message, sent: int) -> None:
+        if self.trace is not None:
+            self.trace.cause = sent
+            self.trace.add(channel.client, "dropped", message)
+        path: Path = channel.link
+        self._end(channel, path)
+        at = max(self.now, source.busy_until) + path.to_server.link.latency_us
+        for host in (path.client, path.server):
+            self.push(
+                at,
+                host.deliver,
+                Closed(channel, "connection reset"),
+                sent,
+            )
+
+    def close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
+        """Close one end of a channel. The other end notices after the link's latency."""
+        by.channels.pop(channel, None)
+        path = channel.link
+        if not isinstance(path, Path):
+            return
+        self._end(channel, path)
+        if by is path.client:
+            other, direction = path.server, path.to_server
+        else:
+            other, direction = path.client, path.to_client
+        cause = self.trace.cause if self.trace is not None else NO_CAUSE
+        closed = Closed(channel, reason)
+        if by.node.resets_connections and (held := self.network.held.get((by.place, other.place))):
+            held[:] = [each for each in held if not path.carries(each[1], channel)]
+        if not self._hold(by.place, other, closed, cause):
+            self.push(direction.arrival(self.now, 0), other.deliver, closed, cause)
+
+    def _end(self, channel: Channel, path: Path) -> None:
+        channel.link = ENDED
+        self.network.forget(path.client.place, path.server.place, path.to_server)
+        self.network.forget(path.server.place, path.client.place, path.to_client)
