@@ -29,6 +29,7 @@ LIMIT_MS = 300
 CELL = """\
 from minikafka import NewTopic, Simulator
 from minikafka.viz import Theatre
+from minikafka.viz.replay import then_runs
 {story}
 Theatre(failover, title="Measured")"""
 

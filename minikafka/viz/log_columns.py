@@ -191,3 +191,16 @@ def mark_gone(columns: Batches | Segments, moment: int, is_gone: Callable[[int],
 
 def lifetimes(segments: Segments) -> Iterator[tuple[int, int]]:
     return zip(segments.base, segments.gone, strict=True)
+
+
+def open_lane(lane: Lane, moment: int, base: int, *, roll: bool = False) -> None:
+    """Give a lane its first segment and offsets if it has none, or roll a new segment."""
+    alive = any(gone == NEVER_ENDED for _, gone in lifetimes(lane.segments))
+    if alive and not roll:
+        return
+    lane.segments.base.append(base)
+    lane.segments.born.append(moment)
+    lane.segments.gone.append(NEVER_ENDED)
+    for steps in (lane.log_start, lane.high_watermark, lane.log_end):
+        if steps.at(moment) is None:
+            steps.set(moment, base)

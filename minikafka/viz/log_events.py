@@ -38,6 +38,7 @@ from minikafka.viz.log_columns import (
     Steps,
     lifetimes,
     mark_gone,
+    open_lane,
 )
 from minikafka.viz.transactions import deliveries
 from minikafka.wire.messages.fetch import FetchRequest
@@ -247,7 +248,7 @@ class _Builder:
             return
         epoch = event.what["leader_epoch"]
         moment = self.moment(event, index, f"{event.node} leads {lane.name} in epoch {epoch}")
-        _open(lane, moment, 0)
+        open_lane(lane, moment, 0)
         lane.epoch.set(moment, epoch)
         lane.follows.set(moment, ABSENT)
         self._set_isr(lane, moment, event.what["isr"])
@@ -262,7 +263,7 @@ class _Builder:
         self._follow(lane, self.moment(event, index, text), epoch)
 
     def _follow(self, lane: Lane, moment: int, epoch: int) -> None:
-        _open(lane, moment, 0)
+        open_lane(lane, moment, 0)
         lane.follows.set(moment, epoch)
         lane.epoch.set(moment, ABSENT)
 
@@ -314,7 +315,7 @@ class _Builder:
             if (topic, partition) in self.replicas:
                 self._follow(lane, moment, event.what["leader_epoch"])
             else:
-                _open(lane, moment, 0)
+                open_lane(lane, moment, 0)
                 _lead(lane, moment, event)
 
     def on_topic_deleted(self, _: int, event: Event) -> None:
@@ -350,7 +351,7 @@ class _Builder:
         if is_copy:
             text = f"{event.node} has copied {where} of {lane.name}"
         moment = self.moment(event, index, text)
-        _open(lane, moment, base)
+        open_lane(lane, moment, base)
         column = lane.batches
         self.places[lane.broker, lane.name, base] = len(column.base)
         column.base.append(base)
@@ -398,7 +399,7 @@ class _Builder:
         if base not in alive:
             text = f"{self._label(lane)}: the open file is closed and {file_name(base)} begins"
             moment = self.moment(event, index, text if alive else f"{file_name(base)} begins")
-            _open(lane, moment, base, roll=True)
+            open_lane(lane, moment, base, roll=True)
 
     def on_segment_deleted(self, _: int, event: Event) -> None:
         index, lane = self.lane_of(event)
@@ -445,7 +446,7 @@ class _Builder:
         offset = event.what["offset"]  # its leader's log begins there
         moment = self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
         mark_gone(lane.segments, moment, lambda _: True)
-        _open(lane, moment, offset)
+        open_lane(lane, moment, offset)
         for steps in (lane.log_start, lane.high_watermark, lane.log_end):
             steps.set(moment, offset)
 
@@ -466,7 +467,7 @@ class _Builder:
         moment = self.moment(event, index, f"{self._label(lane)} {verb} {offset}{lost}{back}")
         if offset < before:
             lane.cut[moment] = before
-        _open(lane, moment, 0)
+        open_lane(lane, moment, 0)
         lane.log_start.set(moment, min(start, offset))
         lane.log_end.set(moment, offset)
         if lane.high_watermark.last > offset:
@@ -585,19 +586,6 @@ class _Builder:
 
 
 # -- columns ------------------------------------------------------------------------
-
-
-def _open(lane: Lane, moment: int, base: int, *, roll: bool = False) -> None:
-    """Give a lane its first segment and offsets if it has none, or roll a new segment."""
-    alive = any(gone == NEVER_ENDED for _, gone in lifetimes(lane.segments))
-    if alive and not roll:
-        return
-    lane.segments.base.append(base)
-    lane.segments.born.append(moment)
-    lane.segments.gone.append(NEVER_ENDED)
-    for steps in (lane.log_start, lane.high_watermark, lane.log_end):
-        if steps.at(moment) is None:
-            steps.set(moment, base)
 
 
 def _lead(lane: Lane, moment: int, event: Event) -> None:
