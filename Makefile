@@ -1,7 +1,9 @@
 # make lab         set up, then open the course's contents page in JupyterLab
 # make check       for while you work: linters, types, the machines, one notebook (a minute)
-# make test        everything: real clients, browsers and Apache Kafka too, where they are present
-# make soak        the long runs: 2,000 fault seeds, kill rounds, many partitions (half an hour)
+# make test        real clients, browsers and Apache Kafka too, where they are present; of a large
+#                  matrix, only a sample
+# make soak        the rest, and the long runs: fault seeds, kill rounds, many partitions. It
+#                  continues where it has stopped (tools/soak.py)
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make notebooks   execute the notebooks again and keep their outputs
@@ -62,7 +64,8 @@ lab: ready
 
 # Linter and type checker are tests too (tests/test_project.py), so one summary says it all.
 # Cells of one notebook share a kernel, so a file must stay with one worker. The files run in
-# their order, so that the servers of a folder end with it.
+# their order, so that the servers of a folder end with it. The third worker uses the time in which
+# the others wait for their servers.
 PYTEST := $(BIN)/pytest --nbval -n 3 --dist loadfile --no-loadscope-reorder -m 'not soak'
 MACHINES := record wire log quorum replica group broker clients
 SLOW := test_worlds.py test_crash_states.py test_codec_kio.py test_*against_apache_kafka.py \
