@@ -349,7 +349,7 @@ reveal("04.e", round(100 * errors["p50_ms"]), within=5)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# By 11 %. The throughput is off by 21 %, and p99 by 25 %. The chart shows the details.
+# By 12 %. The throughput is off by 11 %, and p99 by 52 %. The chart shows the details.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
@@ -374,10 +374,10 @@ display_svg(themed(svg(trade_chart.chart(apache, 832))), raw=True)
 # runs late. All in-flight slots stay occupied, and records pile up. Without this effect, the
 # simulator would predict less than half of the real throughput at `batch.size` 16,384.
 #
-# The predictions for our own broker are closer. You can also *tune* in the simulator. For 10,000
-# records per second and a p99 under 20 ms, it chose `linger.ms` = 16, with a safety margin of 15 %.
-# On both real brokers, this setting met the limit with a third as many requests as the defaults. No
-# nearby setting did better (`minikafka bench tuning`).
+# The predictions for our own broker are similar. You can also *tune* in the simulator. For 10,000
+# records per second and a p99 under 20 ms, it chose `linger.ms` = 16, and predicted 17 ms. Both
+# real brokers took about 27 ms. With `linger.ms` = 13, they met the limit with less than half as
+# many requests as the defaults (`minikafka bench tuning`). So always measure its choice.
 #
 # ## Four limits
 #
