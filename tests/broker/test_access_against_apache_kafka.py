@@ -299,7 +299,9 @@ def test_the_documented_differences(servers):
     produce = build(REQUESTS[0], {"acks": 1, "transactional_id": "x", "topic_data": data}, 9, {})
     found = []
     for server in servers:
-        session = server.ask(1, 12, session_epoch=0, topics=topics(["t"], partitions=[{}]))
+        latest = server.ask(2, 7, topics=topics(["t"], partitions=[{"timestamp": -1}]))
+        end = {"fetch_offset": latest.topics[0].partitions[0].offset}  # offset 0 may be deleted
+        session = server.ask(1, 12, session_epoch=0, topics=topics(["t"], partitions=[end]))
         fetch = REQUESTS[1](session_id=session.session_id, session_epoch=1)
         responses = (
             server.peer(reader, BROKER).ask(fetch, 12),
