@@ -206,6 +206,7 @@ class Node:
     # A server's limits, which the socket driver enforces:
     max_request_bytes = (1 << 31) - 1
     max_queued_bytes = -1  # for all requests that are being received; negative: no limit
+    max_connections = NEVER
     max_idle_ms = 0  # then a silent connection is closed; 0 or less: never
 
     resets_connections = False
@@ -240,8 +241,8 @@ class Node:
         self.served = {**self.served, request.API_KEY: (first, last)}
         self.request_types = {**self.request_types, request.API_KEY: request}
 
-    def max_connections_from(self, address: str | None) -> int:
-        """A server's limit on the connections from one IP address, or from all for None."""
+    def max_connections_from(self, address: str) -> int:
+        """A server's limit on the connections from one IP address."""
         return NEVER
 
     def start(self, now: int) -> None:

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link
@@ -31,9 +31,6 @@ from minikafka.wire.connection import (
 )
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.produce import ProduceRequest
-
-if TYPE_CHECKING:
-    from minikafka.simulator.machine import SimulatedHost
 
 MESSAGE_OVERHEAD_BYTES = 80
 """The size of a message without its records. It is constant even when messages are encoded, so that
@@ -135,31 +132,6 @@ class Network:
     def forget(self, source: str, target: str, direction: Direction) -> None:
         """Remove the direction of a closed channel."""
         self._open[source, target].remove(direction)
-
-
-class Path:
-    """The simulator's state for a channel: both ends, both directions, and an optional codec."""
-
-    __slots__ = ("client", "codec", "server", "to_client", "to_server")
-
-    def __init__(
-        self,
-        client: SimulatedHost,
-        server: SimulatedHost,
-        to_server: Direction,
-        to_client: Direction,
-    ) -> None:
-        self.client = client
-        self.server = server
-        self.to_server = to_server
-        self.to_client = to_client
-        self.codec: BytesOnWire | None = None
-
-    def carries(self, parcel: Any, channel: Channel) -> bool:
-        """Whether a parcel in the simulator's heap travels on this path's channel."""
-        if type(parcel) is tuple:
-            return parcel[1] is self
-        return getattr(parcel, "channel", None) is channel
 
 
 ENDED: Any = object()

@@ -50,9 +50,9 @@ from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
-from minikafka.simulator.network import Network, Path
+from minikafka.simulator.network import Network
 from minikafka.simulator.recording import Recording, recorded
-from minikafka.simulator.transport import Transport
+from minikafka.simulator.transport import Path, Transport
 from minikafka.trace import NO_CAUSE, Trace, warn_unknown
 
 if TYPE_CHECKING:

@@ -18,12 +18,37 @@ from minikafka.node import (
     Response,
     Unmuted,
 )
-from minikafka.simulator.network import ENDED, BytesOnWire, Network, Path, message_bytes
+from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network, message_bytes
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_response
 
 if TYPE_CHECKING:
     from minikafka.simulator.machine import SimulatedHost
+
+
+class Path:
+    """The simulator's state for a channel: both ends, both directions, and an optional codec."""
+
+    __slots__ = ("client", "codec", "server", "to_client", "to_server")
+
+    def __init__(
+        self,
+        client: SimulatedHost,
+        server: SimulatedHost,
+        to_server: Direction,
+        to_client: Direction,
+    ) -> None:
+        self.client = client
+        self.server = server
+        self.to_server = to_server
+        self.to_client = to_client
+        self.codec: BytesOnWire | None = None
+
+    def carries(self, parcel: Any, channel: Channel) -> bool:
+        """Whether a parcel in the simulator's heap travels on this path's channel."""
+        if type(parcel) is tuple:
+            return parcel[1] is self
+        return getattr(parcel, "channel", None) is channel
 
 
 class Transport:

@@ -44,6 +44,7 @@ from struct import Struct as Layout
 from typing import TYPE_CHECKING, Any
 
 from minikafka.wire.primitives import (
+    LARGE_BYTES,
     MAX_LENGTH,
     MAX_STRING_BYTES,
     NOT_UTF_8,
@@ -51,7 +52,6 @@ from minikafka.wire.primitives import (
     STRING_LENGTH,
     UVARINT,
     Layouts,
-    append_records,
     refuse_count,
     refuse_length,
     refuse_tag,
@@ -66,12 +66,27 @@ from minikafka.wire.types import (
     FixedKind,
     Kind,
     Part,
+    Records,
     StructKind,
     VariableKind,
 )
 
 if TYPE_CHECKING:
     from minikafka.wire.schema import Struct
+
+
+def append_records(parts: list[Part], out: list[bytes], records: Records) -> None:
+    """Add records after `out`. Small ones are copied, and large ones become a separate part."""
+    assert records is not None
+    if len(records) > LARGE_BYTES:
+        parts.append(b"".join(out))
+        parts.append(records)
+        out.clear()
+    elif isinstance(records, (bytes, bytearray, memoryview)):
+        out.append(records)  # type: ignore[arg-type]  # join takes any buffer
+    else:
+        out.append(records.read())
+
 
 # ----------------------------------------------------------------- writing source
 

@@ -7,10 +7,6 @@ from struct import Struct as Layout
 from typing import TYPE_CHECKING, NoReturn
 
 from minikafka.wire.errors import MalformedFrame, UnsupportedVersion
-from minikafka.wire.types import (
-    Part,
-    Records,
-)
 
 if TYPE_CHECKING:
     pass
@@ -104,19 +100,6 @@ def refuse_tag(label: str, size: int) -> NoReturn:
 
 def refuse_value(label: str, value: object, version: int) -> NoReturn:
     raise UnsupportedVersion(f"{label} = {value!r} cannot be encoded in version {version}")
-
-
-def append_records(parts: list[Part], out: list[bytes], records: Records) -> None:
-    """Add records after `out`. Small ones are copied, and large ones become a separate part."""
-    assert records is not None
-    if len(records) > LARGE_BYTES:
-        parts.append(b"".join(out))
-        parts.append(records)
-        out.clear()
-    elif isinstance(records, (bytes, bytearray, memoryview)):
-        out.append(records)  # type: ignore[arg-type]  # join takes any buffer
-    else:
-        out.append(records.read())
 
 
 class _Uvarints(dict[int, bytes]):

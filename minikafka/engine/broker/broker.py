@@ -239,9 +239,12 @@ class Broker(Node):
         epoch = image.leader_epoch if local is None else local.leader_epoch
         return LeaderIdAndEpoch(image.leader, epoch)
 
-    def max_connections_from(self, address: str | None) -> int:
-        config = self.config
-        return config.max_connections if address is None else config.connections_from(address)
+    @property
+    def max_connections(self) -> int:  # type: ignore[override]
+        return self.config.max_connections
+
+    def max_connections_from(self, address: str) -> int:
+        return self.config.connections_from(address)
 
     # --- lifecycle ---
     def start(self, now: int) -> None:

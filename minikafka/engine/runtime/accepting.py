@@ -100,7 +100,7 @@ class Acceptor:
 
     def admit(self, number: int, open_count: int, node: Node, log: DriverLog) -> Iterator[Accepted]:
         """Yield the pending connections that the limits allow. At the total limit, pause."""
-        limit = max(node.max_connections_from(None), OPERATOR_CONNECTIONS)
+        limit = max(node.max_connections, OPERATOR_CONNECTIONS)
         while open_count < min(self.process_limit, limit):
             try:
                 accepted = self.accept(number)

@@ -116,7 +116,7 @@ def test_large_senders_take_turns(broker: Driver, monkeypatch: pytest.MonkeyPatc
     sizes = [3 * MB] * 6 + [MB, 6 * MB]
     with ThreadPoolExecutor(len(sizes)) as pool:
         assert list(pool.map(lambda size: ask(broker, size), sizes)) == [1] * len(sizes)
-    wait(lambda: broker._budget.free_bytes == 4 * MB)
+    wait(lambda: broker.network._memory.budget.free_bytes == 4 * MB)
 
 
 @pytest.mark.parametrize("how", ["half sent", "behind a fetch"])
@@ -134,12 +134,12 @@ def test_a_stalled_request_is_closed_when_another_needs_its_memory(
         topic = FetchTopic(topic="empty", partitions=[FetchPartition(partition_max_bytes=MB)])
         fetch = FetchRequest(max_wait_ms=600_000, min_bytes=1, topics=[topic])
         stalled.sock.sendall(stalled.frame(body=fetch, version=11) + large(stalled, 3 * MB))
-    wait(lambda: broker._budget.free_bytes < MB)
+    wait(lambda: broker.network._memory.budget.free_bytes < MB)
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(ask, broker, 2 * MB)
-        wait(lambda: broker._starved)
+        wait(lambda: broker.network._memory.starved)
         assert ask(broker, 100) == ask(broker, MB // 2) == 1 and not waiting.done()
-        readers = [each.reader for each in broker._connections.copy().values()]
+        readers = [each.reader for each in broker.network.connections.copy().values()]
         first = max(readers, key=lambda reader: reader.held_bytes)
         wait(lambda: first._filled >= 3 * MB)
         first._progress = -600_000 * MS, 3 * MB  # ten minutes pass for it alone
@@ -153,13 +153,13 @@ def test_freed_memory_goes_to_the_smallest_request(
     monkeypatch.setattr(stream, "STALL_US", 600_000 * MS)
     holder, *others = [Raw(broker) for _ in range(5)]
     holder.sock.sendall(struct.pack(">i", 4 * MB) + bytes(4 * MB - 1))
-    wait(lambda: broker._budget.free_bytes == 0)
+    wait(lambda: broker.network._memory.budget.free_bytes == 0)
     for other in others:
         other.sock.sendall(struct.pack(">i", 2 * MB) + bytes(FIRST_FRAME_BYTES + 1))
-    wait(lambda: len(broker._starved) == 4)
+    wait(lambda: len(broker.network._memory.starved) == 4)
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(ask, broker, MB)
-        wait(lambda: len(broker._starved) == 5)
+        wait(lambda: len(broker.network._memory.starved) == 5)
         holder.sock.close()
         assert waiting.result() == 1
     for other in others:
@@ -199,4 +199,4 @@ def test_a_memory_error_closes_only_its_connection(
     with pytest.raises(ConnectionError):
         ask(broker, 3 * MB)
     assert ask(broker, MB) == 1
-    wait(lambda: broker._budget.free_bytes == 4 * MB)
+    wait(lambda: broker.network._memory.budget.free_bytes == 4 * MB)

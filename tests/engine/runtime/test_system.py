@@ -41,7 +41,7 @@ def pair() -> Iterator[tuple[socket.socket, socket.socket]]:
 def test_large_records_make_the_round_trip(elsewhere: None) -> None:
     values = [bytes([number]) * 900_000 for number in range(12)]
     with local_broker() as broker:
-        assert isinstance(broker._poller, PortablePoller)
+        assert isinstance(broker.network.poller, PortablePoller)
         with mk.Producer(broker.address) as producer:
             for value in values:
                 producer.send("t", value)

@@ -627,11 +627,11 @@ def test_who_is_gone_while_its_requests_wait_is_let_go_of(how: str) -> None:
         fetch = FetchRequest(max_wait_ms=60_000, min_bytes=1, topics=wanted)
         raw.sock.sendall(raw.frame(body=fetch, version=12))
         raw.sock.sendall(raw.frame() * 3)
-        until(lambda: any(channel.waiting for channel in broker._connections))
+        until(lambda: any(channel.waiting for channel in broker.network.connections))
         if how == "reset":
             raw.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         raw.sock.close()
-        until(lambda: not broker._connections)
+        until(lambda: not broker.network.connections)
         assert broker.node.statistics().parked_requests == 0  # type: ignore[attr-defined]
 
 

@@ -195,7 +195,7 @@ def test_large_requests_share_a_small_memory_budget(pem):
             while len(found) < 4 * len(values):
                 found += consumer.poll(1000)
         assert [each.value for each in sorted(found, key=lambda it: it.topic)] == values * 4
-        assert broker._budget.free_bytes == 300_000
+        assert broker.network._memory.budget.free_bytes == 300_000
 
 
 def test_records_without_acknowledgement_arrive(secured, pem):
