@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -78,8 +79,8 @@ def run_cluster(addresses: list[str], port: int, data: Path | None) -> None:
             children.append(child)
         click.echo(f"To restart one: python -m minikafka.tiny {' '.join(options)} --node=N")
         click.echo(f"bootstrap.servers={','.join(addresses)}")
-        for child in children:
-            child.wait()
+        while any(child.poll() is None for child in children):
+            time.sleep(0.1)  # on Windows, Ctrl-C does not interrupt `wait`
 
 
 def run_broker(node: int, addresses: list[str], data: Path, is_attached: bool) -> None:

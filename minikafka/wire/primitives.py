@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import codecs
 from struct import Struct as Layout
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from minikafka.wire.errors import MalformedFrame, UnsupportedVersion
-
-if TYPE_CHECKING:
-    pass
 
 MAX_LENGTH = 0x7FFF_FFFF
 MAX_STRING_BYTES = 0x7FFF

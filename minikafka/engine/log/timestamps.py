@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from minikafka.engine.log.index import NO_TIMESTAMP
 from minikafka.engine.log.log import Log
 from minikafka.engine.log.segment import FoundTime
@@ -12,9 +10,6 @@ from minikafka.engine.log.validate import (
 )
 from minikafka.record.errors import RecordError
 from minikafka.wire.errors import ErrorCode, KafkaError
-
-if TYPE_CHECKING:
-    pass
 
 
 def offset_for_timestamp(log: Log, timestamp: int) -> FoundTime | None:

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from random import Random
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.peers import Answered, Peers
@@ -30,9 +30,6 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import fetch
 from minikafka.wire.messages.common import LeaderEndpoint, LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.schema import Message
-
-if TYPE_CHECKING:
-    pass
 
 
 class Role(Enum):

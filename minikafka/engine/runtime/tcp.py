@@ -26,7 +26,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from random import Random, SystemRandom
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.engine.runtime.clock import Clock
 from minikafka.engine.runtime.driver_log import DriverLog, log_event
@@ -49,9 +49,6 @@ from minikafka.node import (
 )
 from minikafka.ruleset import RuleError
 from minikafka.trace import NO_CAUSE, Trace
-
-if TYPE_CHECKING:
-    pass
 
 PROGRAM_THREAD: ContextVar[int | None] = ContextVar("program_thread", default=None)
 """In a program's task, the thread of its event loop, which must not block."""

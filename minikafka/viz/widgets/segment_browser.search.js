@@ -3,7 +3,7 @@
 //     file names ─► .timeindex ─► .index ─► headers in the .log ─► batch
 //     bisect        bisect        bisect    hop by hop             (its records, for a timestamp)
 //
-// It makes the same probes as Log.read, Log.offset_for_timestamp and SparseIndex.slot_of (log/). Each probe
+// It makes the same probes as Log.read, log/timestamps.py and SparseIndex.slot_of (log/). Each probe
 // is a step with a description and a count of bytes read. `recovery` shows crash recovery.
 
 const HEADER_BYTES = 61, FEW_HOPS = 6, FEW_FILES = 6;
