@@ -257,7 +257,7 @@ def schedule_text(setup: Setup, faults: Iterable[Fault]) -> str:
 
 def invent(seed: int) -> Schedule:
     """Generate a schedule from a seed."""
-    random = Random(f"{seed}/schedule")
+    random = Random(f"{seed}/story")  # another text would change what every seed does
     count = random.choice((3, 3, 4, 5))
     brokers = [f"broker-{number}" for number in range(1, count + 1)]
     pauses_ms = random.choice(((0, 1, 20, 300, 3_000, 9_000), (0, 0, 1, 5, 30, 200, 1_000)))
