@@ -72,6 +72,18 @@ def test_a_batch_that_is_too_large_arrives_in_halves(
     assert values_in(server, topic, 59) == values
 
 
+def test_on_sockets_the_first_batch_of_a_partition_travels_alone() -> None:
+    with local_broker(num_partitions=2) as broker, Producer(broker.address) as producer:
+        producer.send("t", b"connects", partition=0).result()
+        with broker.entered():  # the broker answers nothing meanwhile
+            futures = [producer.send("t", bytes(20_000), partition=1) for _ in range(3)]
+            while not producer.statistics().metrics.requests_in_flight:
+                sleep(0.01)
+            sleep(0.1)
+            assert producer.statistics().metrics.requests_in_flight == 1
+        assert [future.result().offset for future in futures] == [0, 1, 2]
+
+
 @pytest.mark.parametrize(
     ("codec", "levels"), [("gzip", (-1, 1, 9)), ("lz4", (1, 9, 17)), ("zstd", (-131_072, 3, 22))]
 )

@@ -22,6 +22,10 @@ flight, records stay in send order. With more, only idempotence preserves the or
 in flight, the broker might reject the first and append the second. With sequence numbers, it
 rejects the second as well.
 
+Differs: on sockets, a partition's first batch travels alone. Apache Kafka 4.3 can refuse it while
+it creates the partition, and then accept the second (KAFKA-15591). A minikafka broker refuses both,
+so in the simulator the producer does not wait, like Java's.
+
 **Sequence numbers** (KIP-98, KIP-360). A batch gets its base sequence number when it is first sent,
 and keeps it for retries, so the broker recognises a batch that it already has, and does not write
 it twice. A failed batch leaves a gap in the numbers unless it was written after all, which only the
@@ -329,13 +333,16 @@ class PartitionQueue:
             return self.waiting[0].ready_at
         return self.open.ready_at if self.open is not None else NEVER
 
-    def awaits_other_leader(self, leader: int) -> bool:
-        """Whether a batch for this leader could overtake the producer's first one.
+    def awaits_first_ack(self) -> bool:
+        """Whether the first numbered batch is in flight.
 
         A broker accepts any sequence number from a producer that it does not know yet.
         """
-        is_unknown = self.producer is not None and self.last_acknowledged < 0
-        return is_unknown and self.in_flight > 0 and self.sent_to != leader
+        return self.last_acknowledged < 0 and self.producer is not None and self.in_flight > 0
+
+    def awaits_other_leader(self, leader: int) -> bool:
+        """Whether a batch for this leader could overtake the producer's first one."""
+        return self.sent_to != leader and self.awaits_first_ack()
 
     # --- sequence numbers --------------------------------------------------------------
     def number(self, batch: ProducerBatch, producer: ProducerId) -> None:
@@ -403,6 +410,7 @@ class Accumulator:
         """`Node.emit`, when there is a trace."""
         self.owner: Callable[[], Any] = lambda: None
         """Returns the `owner` for new batches. The accumulator holds no other reference to it."""
+        self.sends_first_batch_alone = False
         self.failed_count = 0  # records that were not delivered
         self.given_up_count = 0  # the subset that failed because the producer stopped
 
@@ -567,7 +575,7 @@ class Accumulator:
         This is the first batch to retry, or else the first closed batch, or else the open one.
         Returns None while the partition waits for a response or for a retry backoff.
         """
-        if queue.restart_wanted:
+        if queue.restart_wanted or (self.sends_first_batch_alone and queue.awaits_first_ack()):
             return None
         if queue.refused:
             first = queue.pending[0]

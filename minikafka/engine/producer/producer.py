@@ -137,6 +137,7 @@ class Producer(Facade):
         self._node = sender(self.config, given_rules(rules, world))
         self._node.accumulator.owner = ref(self)
         super().__init__(self._node, world)
+        self._node.accumulator.sends_first_batch_alone = self._is_real and sender is SenderNode
         self._is_finished = False  # closed, with all batches and callbacks done
         self._lock, self._unlock = self._host.lock, self._host.unlock
         self._topics = self._node.metadata.topics

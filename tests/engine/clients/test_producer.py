@@ -693,6 +693,22 @@ def test_acks_0_is_over_when_it_has_left() -> None:
     assert b.closed == []
 
 
+def test_a_first_batch_that_travels_alone_is_not_overtaken_when_it_is_refused() -> None:
+    b = ProducerBench(linger_ms=0)
+    b.node.accumulator.sends_first_batch_alone = True
+    first = b.append()
+    (request,) = b.requests()
+    later = [b.append(value=bytes(20_000)) for _ in range(2)]
+    assert b.requests() == []
+    b.answer(request, produced(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    b.wait(1_000)
+    b.connect()
+    (request,) = b.requests()
+    b.answer(request, produced(request))
+    assert first.done and first.error is None
+    assert len(b.requests()) == len(later)
+
+
 def test_what_has_left_may_overtake_the_answer_to_what_was_asked_before() -> None:
     b = ProducerBench(linger_ms=0, acks=0)
     b.node.metadata.want("other")
