@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from minikafka.viz.widgets.cluster_watch import ClusterWatch
     from minikafka.viz.widgets.compaction import Compaction
     from minikafka.viz.widgets.event_time import EventTime
+    from minikafka.viz.widgets.first_views import Batching, Election, Offsets
     from minikafka.viz.widgets.group_view import GroupView
     from minikafka.viz.widgets.log_strip import LogStrip
     from minikafka.viz.widgets.microscope import Microscope
@@ -44,12 +45,15 @@ if TYPE_CHECKING:
     from minikafka.viz.widgets.wire_explorer import WireExplorer
 
 __all__ = [
+    "Batching",
     "ClusterWatch",
     "Compaction",
+    "Election",
     "EventTime",
     "GroupView",
     "LogStrip",
     "Microscope",
+    "Offsets",
     "Pipelines",
     "SegmentBrowser",
     "SpaceTime",
@@ -60,12 +64,15 @@ __all__ = [
 ]
 
 _WIDGETS = {
+    "Batching": "first_views",
     "ClusterWatch": "cluster_watch",
     "Compaction": "compaction",
+    "Election": "first_views",
     "EventTime": "event_time",
     "GroupView": "group_view",
     "LogStrip": "log_strip",
     "Microscope": "microscope",
+    "Offsets": "first_views",
     "Pipelines": "pipelines",
     "SegmentBrowser": "segment_browser",
     "SpaceTime": "space_time",

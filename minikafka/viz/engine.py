@@ -36,6 +36,8 @@ BORROWED = {
     "cluster_watch": ["theatre.layout", "theatre.picture", "theatre.state"],
 }
 """The parts that each widget borrows from other widgets."""
+DETAILED = {"offsets": "log_strip", "batching": "microscope", "election": "theatre"}
+"""The widget behind each first view (widgets/first.js)."""
 
 
 def module(widget: str) -> str:
@@ -43,6 +45,11 @@ def module(widget: str) -> str:
 
     The shared files come first, then the widget's own parts (`widget.*.js`), then `widget.js`.
     """
+    if widget in DETAILED:
+        behind = module(DETAILED[widget]).replace("export default", "const detailed =")
+        own = [WIDGETS / "first.js", WIDGETS / f"{widget}.js"]
+        texts = [path.read_text(encoding="utf-8") for path in own]
+        return "\n".join([behind.replace("export function still(", "function unused("), *texts])
     shared = [WIDGETS / f"{name}.js" for name in (*SHARED, *BORROWED.get(widget, ()))]
     own = [*sorted(WIDGETS.glob(f"{widget}.*.js")), WIDGETS / f"{widget}.js"]
     return "\n".join(path.read_text(encoding="utf-8") for path in [*shared, *own])
@@ -50,7 +57,8 @@ def module(widget: str) -> str:
 
 def style_sheet(widget: str) -> str:
     """The colours, the shared styles, and the widget's own if it has any."""
-    paths = [WIDGETS / f"{name}.css" for name in ("chrome", "bytes", widget)]
+    own = (DETAILED[widget], "first") if widget in DETAILED else (widget,)
+    paths = [WIDGETS / f"{name}.css" for name in ("chrome", "bytes", *own)]
     return theme.css() + "".join(
         each.read_text(encoding="utf-8") for each in paths if each.exists()
     )

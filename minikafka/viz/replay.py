@@ -114,7 +114,13 @@ def kafka_failover(sim: Simulator) -> None:
     sim.arrivals(0.02, billing.poll)
 
 
-STORIES: dict[str, Story] = {"failover": failover, "kafka_failover": kafka_failover}
+@then_runs(25_000)
+def election(sim: Simulator) -> None:
+    """Three nodes without clients, which wait for a dead leader as long as Apache Kafka does."""
+    sim.cluster(brokers=3, fast_failover_enable=False)
+
+
+STORIES: dict[str, Story] = {each.__name__: each for each in (failover, kafka_failover, election)}
 
 ACTS = {
     "kill": "k",

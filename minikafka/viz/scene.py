@@ -596,7 +596,10 @@ class _SceneBuilder:
         return records_text(count) if count else marker, ""
 
     def _record_contact(self, event: Event, is_response: bool) -> None:
-        """Record contact between the quorum leader and a follower."""
+        """Record contact between the quorum leader and a follower. A refusal is none."""
+        topics = event.what.body.responses if is_response else ()
+        if any(each.error_code for topic in topics for each in topic.partitions):
+            return
         name = event.node if is_response else f"{event.node}<{event.what.channel.client}"
         self.scene.heard.setdefault(name, []).append(event.time)
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import html
 from base64 import b64encode
-from typing import Any
+from typing import Any, ClassVar
 
 import anywidget
 import traitlets
@@ -44,11 +44,15 @@ class Widget(anywidget.AnyWidget):
     title = traitlets.Unicode().tag(sync=True)
     settings = traitlets.Unicode().tag(sync=True)
     caption = traitlets.Unicode().tag(sync=True)
+    more = traitlets.Bool(False).tag(sync=True)
+    """Whether the reader has opened the details. A widget starts with its picture alone."""
+    files: ClassVar[str]
     invitation = "Run this cell to play"
     """The text below the still picture, which a reader sees without a kernel."""
 
     def __init_subclass__(cls, *, files: str = "", **more: Any) -> None:
         if files:
+            cls.files = files
             # Pass text, not a path, because anywidget would start a thread to watch the file.
             cls._esm = module(files)
             cls._css = style_sheet(files)

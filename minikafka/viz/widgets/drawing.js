@@ -30,6 +30,16 @@ function shortened(name, width, size = 12, bold = false) {
   }
   return "";
 }
+// Wrap text into lines.
+function wrapped(words, width, size) {
+  const lines = [""];
+  for (const word of words.split(" ")) {
+    const longer = `${lines.at(-1)} ${word}`.trim();
+    if (textWidth(longer, size) <= width) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines;
+}
 const rounded = value => Math.floor(value * 10 + 0.5) / 10;
 const whole = Math.round;
 const span = (base, end) => end === base + 1 ? `${base}` : `${base}..${end - 1}`;
@@ -143,7 +153,22 @@ function chrome(model, kind, keys, ...parts) {
       element("p", {}, ...withCode(model.get("settings")))),
     ...parts, element("footer", {}, ...(caption ? [caption, " · "] : []), ...keys));
   shareKeys(root);
+  addMore(model, root);
   return root;
+}
+
+// The button that opens a widget's details. Until then, the class mk-brief hides them (chrome.css).
+function addMore(model, root) {
+  const toggle = button("", () => { model.set("more", !model.get("more")); model.save_changes(); }, { class: "mk-more" });
+  function show() {
+    const isOpen = Boolean(model.get("more"));
+    root.classList.toggle("mk-brief", !isOpen);
+    toggle.textContent = isOpen ? "less ▾" : "more ▸";
+    toggle.setAttribute("aria-expanded", isOpen);
+  }
+  root.firstChild.append(toggle);
+  model.on("change:more", show);
+  show();
 }
 
 const hasModifier = event => event.ctrlKey || event.metaKey || event.altKey;

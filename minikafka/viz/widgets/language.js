@@ -129,17 +129,6 @@ const SIGNS = [
   ["Call-out", "the text has the same number", (p, x, y) => callOut(p, "1", x, y)],
 ];
 
-// Wrap text into lines.
-function wrapped(words, width, size) {
-  const lines = [""];
-  for (const word of words.split(" ")) {
-    const longer = `${lines.at(-1)} ${word}`.trim();
-    if (textWidth(longer, size) <= width) lines[lines.length - 1] = longer;
-    else lines.push(word);
-  }
-  return lines;
-}
-
 const IDEA_TALL = 128, SIGN_TALL = 128, MIN_WIDTH = 132;
 
 export function still({ width }) {

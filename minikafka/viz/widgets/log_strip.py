@@ -12,6 +12,7 @@ current moment as SVG, and terminals show it as text.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 from minikafka.trace import Trace
 from minikafka.viz.labels import span
@@ -44,16 +45,20 @@ class LogStrip(Played, files="log_strip"):
         look_for: Sequence[LookFor] | None = None,
         caption: str = "",
     ) -> None:
-        self._story = tell(trace, topics=topics)
-        chosen = what_to_look_for(self._story) if look_for is None else look_for
         super().__init__(
-            story=self._story.to_json(),
-            moment=self._story.last,
-            title=title,
-            settings=settings,
-            look_for=[list(item) for item in chosen],
-            caption=caption,
+            title=title, settings=settings, caption=caption, **self._read(trace, topics, look_for)
         )
+
+    def _read(
+        self,
+        trace: Trace,
+        topics: list[str] | None = None,
+        look_for: Sequence[LookFor] | None = None,
+    ) -> dict[str, Any]:
+        """Read a trace. Returns the traits that show its end."""
+        self._story = story = tell(trace, topics=topics)
+        chosen = what_to_look_for(story) if look_for is None else look_for
+        return {"story": story.to_json(), "moment": story.last, "look_for": [*map(list, chosen)]}
 
     def __repr__(self) -> str:
         lanes = ", ".join(f"{lane.name} to {lane.log_end.last}" for lane in self._story.lanes)
