@@ -27,7 +27,7 @@ from typing import Any
 import jupytext
 from nbformat import NotebookNode
 
-from minikafka.lab.course import CHAPTERS, PARTS
+from minikafka.lab.course import IN_READING_ORDER, PARTS
 
 ENGLISH = "en"
 
@@ -78,7 +78,7 @@ class Edition:
 
     def _contents(self, translated: dict[str, list[str]], parts: dict[str, str]) -> str:
         entries = []
-        for chapter in CHAPTERS:
+        for chapter in IN_READING_ORDER:
             if chapter.number in PARTS:
                 entries.append(f"### {(PARTS | parts)[chapter.number]}")
             title, about = translated.get(chapter.number, (chapter.title, chapter.about))

@@ -25,7 +25,7 @@ from pages import reference
 from pages.page import Place, start
 
 from minikafka.lab.copies import CONTENTS
-from minikafka.lab.course import CHAPTERS
+from minikafka.lab.course import IN_READING_ORDER
 from notebooks import NOTEBOOKS, ROOT, run
 
 
@@ -60,7 +60,7 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
 
 def places() -> dict[Edition, Place]:
     """The contents page and the chapters in all languages, each with its neighbours."""
-    order = [Path(file).stem for file in (CONTENTS, *(chapter.file for chapter in CHAPTERS))]
+    order = [Path(file).stem for file in (CONTENTS, *(chapter.file for chapter in IN_READING_ORDER))]
     pages = [each for each in editions(NOTEBOOKS / "src") if each.script.stem in order]
     links = {page: (f"{page.name}.html", _title(page)) for page in pages}
     found = {}

@@ -28,7 +28,12 @@ class Chapter:
 
     @property
     def exercises(self) -> list[str]:
-        return [name for name in EXERCISES if name.partition(".")[0] == self.number]
+        own = [name for name in EXERCISES if name[:2] == self.number and name not in MOVED]
+        return own + [name for name, number in MOVED.items() if number == self.number]
+
+
+MOVED = {"00.2": "05", "00.3": "02"}
+"""Exercises that are in a later chapter. Progress files know them by these names."""
 
 
 CHAPTERS = [
@@ -36,9 +41,8 @@ CHAPTERS = [
         "00",
         "00_the_whole_game.ipynb",
         "The whole game in 15 minutes",
-        "A café writes orders, and two consumers read them: in a simulator, on a socket, "
-        "and with a third-party client.",
-        "write records, read them again, and identify offset, high watermark, position and lag.",
+        "A shop writes orders to a log, and two consumers read them at their own pace.",
+        "write records and read them, and explain offset, position and lag.",
     ),
     Chapter(
         "01",
@@ -60,8 +64,7 @@ CHAPTERS = [
         "03",
         "03_the_wire.ipynb",
         "The wire: bytes become a conversation",
-        "Frames, versions and correlation ids; a produce request down to the last varint; the "
-        "captured traffic of a real client.",
+        "Optional. Frames, versions and correlation ids; a produce request, byte by byte.",
         "read a frame byte by byte, and say why an old client and a new broker understand "
         "each other.",
     ),
@@ -168,8 +171,10 @@ CHAPTERS = [
     ),
 ]
 
-PARTS = {"00": "The course: 00 to 10", "11": "Going further"}
-"""The headings in the table of contents, by the number of their first chapter."""
+PATHS = "00 01 09 04 05", "02 03 06 07 08 10", "11 12 13 14 20 21"
+IN_READING_ORDER = sorted(CHAPTERS, key=lambda chapter: " ".join(PATHS).index(chapter.number))
+PARTS = {"00": "Use Kafka", "02": "Inside Kafka", "11": "Going further"}
+"""The name of each path, by the number of its first chapter."""
 
 
 class _Contents:
@@ -184,7 +189,7 @@ class _Contents:
             f"{headings.get(chapter.number, '')}"
             f"**[{chapter.number} · {chapter.title}]({chapter.file})**  \n{chapter.about}  \n"
             f"*Afterwards you can* {chapter.skills}"
-            for chapter in CHAPTERS
+            for chapter in IN_READING_ORDER
         )
 
 
@@ -207,7 +212,7 @@ def Progress() -> Any:  # capitalised like a widget class
             "file": chapter.file,
             "exercises": chapter.exercises,
         }
-        for chapter in CHAPTERS
+        for chapter in IN_READING_ORDER
     ]
     view = ProgressView(title="Your progress", chapters=chapters)
 

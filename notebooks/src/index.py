@@ -29,18 +29,17 @@ Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=4_000, view="plain"
 # **Break it yourself.** On the website, press **Run this chapter here**. In a notebook, select the
 # cell above and press `Ctrl`+`Enter`. Then click a broker, and choose **kill**.
 #
-# This is minikafka: Apache Kafka in Python. The same code runs on real
-# sockets and in a simulator, where you can stop time. ([한국어](index.ko.ipynb))
+# This is minikafka: Apache Kafka in Python. The same code runs on real sockets and in a simulator,
+# where you can stop time. ([한국어](index.ko.ipynb))
 #
 # ## The chapters
 #
-# **Chapters 00 to 10 are the course.** Begin with 00, and read them in order. Chapters 01 to 05
-# follow a record through one broker. Chapters 06 to 08 explain the cluster above: replication,
-# elections and failover. Chapter 09 covers consumer groups, and chapter 10 log compaction.
+# Begin with **Use Kafka**: it has what you need to write programs. **Inside Kafka** explains how
+# brokers keep your records, and needs only chapters 00 and 01. From **Going further**, choose what
+# you need. Read each path from top to bottom, whatever the numbers say.
 #
-# **The other chapters go further.** Choose those that you need: 11 is for your own experiments, 12
-# to 14 are for building applications, and 20 and 21 are for running a cluster. Each chapter runs on
-# its own.
+# The [glossary](glossary.ipynb) explains each term. To teach a class, use the
+# [workshop](workshop.ipynb).
 
 # %%
 from minikafka.lab import contents
@@ -68,7 +67,7 @@ Progress()
 #   result. You can also skip the prediction and show the answer.
 # - **Run.** `Shift`+`Enter` runs a cell. The same seed always gives the same run, so your numbers
 #   match the text until you change the code.
-# - **Watch.** Press play in a picture, or step through it with the arrow keys.
+# - **Watch.** Press play in a picture, or step through it. **More** shows its details.
 # - **Practise.** Each exercise checks your solution, and gives a hint if it is wrong.
 #
 # Try it now. The code below starts a broker and writes one record. **Predict first:**

@@ -17,7 +17,7 @@ def _three_numbers(answer: tuple[Any, Any, Any]) -> Verdict:
     hints = {
         "log end": (10, "It is the next free offset, and offsets start at 0."),
         "position": (4, "It is the offset that the consumer reads next."),
-        "lag": (6, "It is the high watermark minus the position."),
+        "lag": (6, "It is the number of records that are left to read."),
     }
     return compare(answer, hints, "log end 10, position 4, lag 6.")
 
