@@ -86,6 +86,7 @@ def _open(theatre: object) -> None:
 
     from minikafka.viz.page import page
 
+    theatre.more = True  # type: ignore[attr-defined]
     with NamedTemporaryFile(
         "w", encoding="utf-8", prefix="rehearsal-", suffix=".html", delete=False
     ) as file:

@@ -32,7 +32,8 @@ def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Cred
 
     reach(server)
     state = {"title": "minikafka watch", "settings": f"`{server.address}`", "source": "view"}
-    page = page_of(module("cluster_watch"), style_sheet("cluster_watch"), state, "minikafka watch")
+    code, styles = module("cluster_watch"), style_sheet("cluster_watch")
+    page = page_of(code, styles, {**state, "more": True}, "minikafka watch")
     with Watcher(server.configs()) as watcher:
         watcher.view()  # fails if the login does
         pages = routes(watcher, page)

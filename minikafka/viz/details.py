@@ -14,6 +14,7 @@ from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
+from minikafka.record.records import records_in
 from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
 from minikafka.viz.alarms import AlarmHistory
@@ -22,6 +23,7 @@ from minikafka.viz.index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
 from minikafka.viz.scene import Replica, Scene
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import HIGH_WATERMARK_NOT_SENT
+from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.messages.vote import VoteResponse
 from minikafka.wire.schema import Struct
 from minikafka.wire.types import UuidKind
@@ -33,6 +35,7 @@ MAX_DESCRIBED_MESSAGES = 10_000
 def add_details(scene: Scene, trace: Trace, decisions: Sequence[Decision] = ()) -> Scene:
     """Complete the scene of this trace."""
     _Details(scene, trace, decisions)
+    _add_filling(scene, trace)
     scene.beats.sort(key=lambda beat: beat[0])
     scene.messages.sort(key=lambda row: row[-1])
     forms: dict[tuple[str, ...], int] = {}
@@ -43,6 +46,31 @@ def add_details(scene: Scene, trace: Trace, decisions: Sequence[Decision] = ()) 
         scene.fields.append([forms.setdefault(form, len(forms)), *(value for _, value in fields)])
     scene.forms = [list(form) for form in forms]
     return scene
+
+
+def _add_filling(scene: Scene, trace: Trace) -> None:
+    """No event marks a record's arrival in a batch, but the batch's request has its timestamp."""
+    opened: dict[str, int] = {}
+    unsent: dict[tuple[str, int], list[tuple[int, int]]] = {}  # when batches were open, by size
+    for time, node, kind, _, what in trace.of("batch_opened", "batch_closed", "sent"):
+        if isinstance(what, dict):
+            key = f"{node} {what['topic']}-{what['partition']}"
+            if kind == "batch_opened":
+                opened[key] = time
+            elif key in opened:
+                unsent.setdefault((key, what["records"]), []).append((opened.pop(key), time))
+        elif isinstance(body := getattr(what, "body", None), ProduceRequest):
+            for topic, data in ((t, each) for t in body.topic_data for each in t.partition_data):
+                key, records = f"{node} {topic.name}-{data.index}", data.records or b""
+                size = sum(header.record_count for _, header in batches(records))
+                if waiting := unsent.get((key, size)):
+                    since, until = waiting.pop(0)
+                    times = [record.timestamp for record in records_in(records)]
+                    added = (min(until, since + max(0, ms - times[0]) * 1_000) for ms in times)
+                    counts = {at: count for count, at in enumerate(sorted(added), 1)} | {until: 0}
+                    scene.filling.setdefault(key, []).extend(map(list, counts.items()))
+    for rows in scene.filling.values():
+        rows.sort(key=lambda row: row[0])
 
 
 def _fields(struct: Struct) -> Iterator[tuple[str, Any]]:

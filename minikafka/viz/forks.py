@@ -15,9 +15,10 @@ after `sim.process(…)`.
 
 from __future__ import annotations
 
+import logging
 import sys
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import zip_longest
 from types import FunctionType
@@ -32,6 +33,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 from minikafka.viz.decisions import Decision, Witness
 from minikafka.viz.replay import ENDINGS, LINK, Act, Reached, Story, begin, stop
+from minikafka.wire.errors import KafkaError
 
 CHECKPOINT_EVENTS = 1_000
 """The interval between checkpoints. In a long run, it grows to a tenth of the events so far."""
@@ -98,7 +100,7 @@ class Forks:
         if at_ms is not None:
             world.schedule(at_ms, len(acts), stop)
         checkpoints: list[Checkpoint[_World]] = []
-        with suppress(Reached):
+        with suppress(Reached), _without_tracebacks():
             if done is None and callable(self._source):
                 _open(self._source, world)
             while self._advance(world):
@@ -149,6 +151,20 @@ class Forks:
             else:
                 return False
         return True
+
+
+@contextmanager
+def _without_tracebacks() -> Iterator[None]:
+    """A fault can make any call of a program fail. The picture shows that, so it is not logged."""
+
+    def is_bug(record: logging.LogRecord) -> bool:
+        return not (record.exc_info and isinstance(record.exc_info[1], KafkaError))
+
+    logging.getLogger("minikafka.client").addFilter(is_bug)
+    try:
+        yield
+    finally:
+        logging.getLogger("minikafka.client").removeFilter(is_bug)
 
 
 def _open(story: Story, world: _World) -> None:

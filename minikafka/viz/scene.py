@@ -127,6 +127,8 @@ class Scene:
     racks: dict[str, str] = field(default_factory=dict)  # by broker
     # These come from viz/details.py:
     raft: list[Replica] = field(default_factory=list)  # each voter's metadata log
+    filling: dict[str, list[Row]] = field(default_factory=dict)
+    # by "producer partition": [time, the records in its open batch, or 0 if unknown]
     alarms: list[Row] = field(default_factory=list)  # [time, values by name]
     forms: list[list[str]] = field(default_factory=list)  # a message type and its field names
     fields: list[list[Any]] = field(default_factory=list)  # for each message: its form, its values

@@ -8,6 +8,7 @@ from typing import Any
 from minikafka.viz.page import page
 
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
+MORE = "document.querySelectorAll('.mk-brief:not(.mk-first) .mk-more').forEach(n => n.click())"
 STOP_CLOCK = """() => {
   const request = requestAnimationFrame;
   globalThis.clockMs = Math.ceil(performance.now());
@@ -23,9 +24,13 @@ ADVANCE = """async ms => {
 
 
 class Opened:
-    """The page of a widget; `wrong` collects errors and requests to anywhere but the page."""
+    """The page of a widget; `wrong` collects errors and requests to anywhere but the page.
 
-    def __init__(self, browser: Any, file: str, **options: Any) -> None:
+    With `more`, the widget's details are opened. A first view stays as it is.
+    """
+
+    def __init__(self, browser: Any, file: str, *, more: bool = True, **options: Any) -> None:
+        self._more = more
         options.setdefault("viewport", {"width": 1280, "height": 900})
         self.page = browser.new_page(**options)
         self.wrong: list[str] = []
@@ -34,7 +39,12 @@ class Opened:
         self.page.on("request", self._requested)
         self.page.goto(file)
         self.widget = self.page.locator(".mk-widget")
+        self._wait()
+
+    def _wait(self) -> None:
         self.widget.first.wait_for()
+        if self._more:
+            self.page.evaluate(MORE)
         self.drawn()
 
     def again(self) -> None:
@@ -43,8 +53,7 @@ class Opened:
         self.page.emulate_media(color_scheme="light")
         self.page.set_viewport_size({"width": 1280, "height": 900})
         self.page.reload()
-        self.widget.first.wait_for()
-        self.drawn()
+        self._wait()
 
     @classmethod
     def of(cls, browser: Any, widget: Any, folder: Path, *, scheme: str | None = None,

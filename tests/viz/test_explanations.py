@@ -92,7 +92,7 @@ def test_raft_logs_are_those_of_the_nodes() -> None:
     """The isolated leader writes a config change that it cannot commit, and truncates it."""
     acts = ["4 s: isolate node-1", "4 s: set min.insync.replicas to 2", "8 s: reconnect node-1"]
     theatre = Theatre(idle, acts=acts)
-    assert {"metadata log", "controller 1"} <= set(drawn := texts(theatre, 7_900))
+    assert {"metadata log", "node 1"} <= set(drawn := texts(theatre, 7_900))
     assert "broker 1" not in drawn
     for log, host in zip(theatre.stories[-1]["raft"], theatre.sim.cluster_hosts(), strict=True):
         raft = host.node.quorum

@@ -36,7 +36,7 @@ def test_it_says_what_is_about_to_be_decided(theatre: Theatre) -> None:
     assert "asks for votes" in told(0, 1_402)
     assert "No leader for orders-0." in told(1, 5_060)
     assert "Broker 3 is catching up." in told(2, 7_300)
-    assert "Controller 1 leads without a majority." in told(3, 11_500)
+    assert "Broker 1 leads without a majority." in told(3, 11_500)
 
 
 def test_runs_are_the_same_until_they_fork(theatre: Theatre) -> None:
@@ -174,7 +174,7 @@ def test_controllers_that_are_no_brokers_are_rings_without_boxes() -> None:
 def test_without_a_moment_four_of_them_tell_the_run() -> None:
     theatre = Theatre(failover, acts=["5000k3"])
     drawn = theatre.svg()
-    for words in ("before", "broker-3 is killed", "broker-1 leads orders-0", "records lost"):
+    for words in ("before", "broker 3 is killed", "broker 1 leads orders-0", "records lost"):
         assert words in drawn
     theatre.at_ms = 5_000
     assert "before" not in theatre.svg()

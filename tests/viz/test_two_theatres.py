@@ -102,7 +102,8 @@ def test_the_still_picture_has_both_above_each_other(both: TwoTheatres, quorum: 
     assert list(places) == ["A · acks = 1", "B · acks = all"]
     middle, height = places["B · acks = all"], float(root.get("height", 0))
     brokers = [float(each.get("y", 0)) for each in drawn if each.text == "broker 1"]
-    assert brokers[0] < middle < brokers[1] < height
+    in_b = len(brokers) // 2  # a box and a lane on each side
+    assert max(brokers[:in_b]) < middle < min(brokers[in_b:]) <= max(brokers) < height
     assert any("controllers" in str(each.text) for each in drawn) == quorum
     for element in root.iter():
         assert element.tag.removeprefix(SVG) in ALLOWED and not REFUSED & set(element.attrib)
@@ -129,7 +130,7 @@ def test_they_play_together_and_are_broken_together(
     assert page.get_by_text(f'TwoTheatres("{__name__}:till~acks=1~acks=all.7.').is_visible()
 
     page.evaluate("minikafka.model.set('answered', minikafka.model.get('asked'))")
-    page.locator("section:nth-of-type(2) .mk-picture text", has_text="broker 2").click()
+    page.locator("section:nth-of-type(2) .mk-picture text", has_text="broker 2").first.click()
     assert page.locator(".mk-acts [aria-pressed=true]").inner_text() == "2"
     opened.press("k")
     act = page.evaluate("minikafka.model.get('request').act")

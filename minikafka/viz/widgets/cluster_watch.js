@@ -16,10 +16,11 @@ class ClusterWatch {
     this.svg = document.createElementNS(SVG, "svg");
     this.svg.setAttribute("role", "img");
     this.figure = element("figure", { class: "mk-picture" }, this.svg);
-    this.alarms = element("dl", { class: "mk-alarms" });
+    this.alarms = element("dl", { class: "mk-alarms mk-extra" });
+    this.now = element("p", { class: "mk-now mk-until-more" });
     this.notice = element("p", { class: "mk-ended", role: "status", hidden: "" }, "minikafka watch does not answer, so this picture is out of date.");
     const keys = [kbd("space"), " pauses, ", kbd("← →"), " step, ", kbd("F"), " full screen · ? means unknown · ISR changes and elections count from the start of watching"];
-    this.root = chrome(model, "mk-watch", keys, this.notice, this.alarms, element("div", { class: "mk-column" }, this.figure, this.makeBar()));
+    this.root = chrome(model, "mk-watch", keys, this.notice, this.alarms, element("div", { class: "mk-column" }, this.figure, this.makeBar(), this.now));
     this.root.addEventListener("keydown", event => this.onKey(event));
     el.append(this.root);
     this.draw = this.draw.bind(this);
@@ -91,6 +92,8 @@ class ClusterWatch {
     const values = JSON.stringify(view.alarms);
     if (values !== this.values) this.alarms.replaceChildren(...alarmRows(view.alarms, view.meanings));
     this.values = values;
+    const raised = Object.entries(view.alarms).filter(each => isRaised(...each)).map(([name, value]) => `${name} is ${orUnknown(value)}`);
+    this.now.textContent = raised.length ? `Alarm: ${raised.join(", ")}.` : "No alarm is raised.";
     this.drawBar(view);
   }
 

@@ -155,9 +155,16 @@ function keep(all) {
   try { localStorage.setItem(STORE, JSON.stringify(all)); } catch { /* kept in memory */ }
 }
 
+// A question hides nothing.
+function withoutMore(root) {
+  root.querySelector(".mk-more").remove();
+  root.classList.remove("mk-brief");
+  return root;
+}
+
 // The frame of a question, with `words` as a label above it.
 function card(model, kind, words, keys, body) {
-  const root = chrome(model, kind, keys, body);
+  const root = withoutMore(chrome(model, kind, keys, body));
   root.querySelector("h2").replaceChildren(...withCode(model.get("title")));
   root.querySelector("header").prepend(element("h3", {}, words));
   root.setAttribute("aria-label", `${words}: ${model.get("title")}`);
@@ -287,7 +294,7 @@ class Progress extends Part {
     super(model);
     this.list = element("ol", { class: "mk-chapters" });
     this.next = element("span", { "aria-live": "polite" });
-    this.root = chrome(model, "mk-progress", [this.next], this.list);
+    this.root = withoutMore(chrome(model, "mk-progress", [this.next], this.list));
     root.append(this.root);
     this.show();
     this.watch = new IntersectionObserver(([entry]) => { if (entry.isIntersecting) this.ask(); });

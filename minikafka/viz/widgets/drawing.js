@@ -171,6 +171,8 @@ function addMore(model, root) {
   show();
 }
 
+const isBrief = node => Boolean(node.closest(".mk-brief"));
+
 const hasModifier = event => event.ctrlKey || event.metaKey || event.altKey;
 const runsCell = event => event.key === "Enter" && (event.shiftKey || hasModifier(event));
 

@@ -2,7 +2,7 @@
 // A window closes where the staircase reaches its end plus the grace.
 
 const STATE = ["records", "size_ms", "grace_ms", "end_ms", "selected"];
-const PLOT_TOP = 24, PLOT_HEIGHT = 330, PLOT_LEFT = 44;
+const PLOT_TOP = 24, PLOT_HEIGHT = 320, PLOT_LEFT = 44;
 const letterOf = index => String.fromCharCode(97 + index);
 const inSeconds = ms => `${+(ms / 1000).toFixed(3)} s`;
 

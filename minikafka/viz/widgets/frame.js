@@ -9,6 +9,9 @@
 
 // The tallest picture that fits into 600 px together with its padding and the play bar.
 const FRAME_PICTURE_PX = 530;
+// Before "more", the whole widget fits into 560 px: title, picture, play bar and a sentence of two lines.
+const BRIEF_PICTURE_PX = 410;
+const pictureRoom = root => isBrief(root) ? BRIEF_PICTURE_PX : FRAME_PICTURE_PX;
 
 const frameBody = (side, ...parts) =>
   element("div", { class: "mk-body" }, element("div", { class: "mk-column" }, ...parts), side);
@@ -61,7 +64,7 @@ class LookForSection {
   // `looks` holds [anchor, first words, the rest]. Adds a call-out for each anchor that exists in the
   // picture.
   show(looks, picture) {
-    if (this.node.open) callOuts(picture, looks.map(([anchor]) => anchor), this.signs);
+    if (this.node.open && !isBrief(this.node)) callOuts(picture, looks.map(([anchor]) => anchor), this.signs);
     const rows = looks.map(([anchor, first, rest]) => [anchor in picture.anchors, first, rest]), key = rows.join();
     if (key === this.shown) return;
     this.shown = key;

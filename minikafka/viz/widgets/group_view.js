@@ -40,7 +40,7 @@ function signsIn({ lanes, isAlone }) {
     ["unread: no owner", bar("", "new")],
     has("revoked") && ["revoked", (p, x, y) => revokedMark(p, x + 15, y + 2, 14)],
     (has("lost") || isAlone) && ["out of the group", (p, x, y) => cross(p, x + 15, y + 9, 3)],
-    ["generation or epoch", (p, x, y) => generationMark(p, x + 15, y + 9.5, 2)],
+    ["generation or epoch", (p, x, y) => generationMark(p, x + 6, y + 9.5, 2)],
     ["heartbeat", (p, x, y) => diamond(p, x + 15, y + 9)],
     isAlone && ["waiting to join", (p, x, y) => parked(p, x + 1, y + 2, 28, 14, "")],
     isAlone && has("slow") && ["time between polls", (p, x, y) => pollGapBar(p, x + 1, y + 2, 28, 14)],
@@ -102,6 +102,7 @@ class GroupView extends Player {
     this.memberButtons = row("Choose a member");
     this.actButtons = MEMBER_ACTS.map(([what, words]) => button(words, () => this.act(what)));
     this.undoButton = button("undo", () => this.act("undo"));
+    this.memberButtons.className = "mk-extra";
     this.changes = row("Change the group", button("add a member", () => this.act("join")), this.memberButtons, ...this.actButtons, this.undoButton);
     this.status = element("p", { role: "status" });
     const controls = element("div", { class: "mk-controls" }, this.changes,
@@ -144,7 +145,7 @@ class GroupView extends Player {
 
   layOut(width) {
     // On a projector the play bar grows too, and leaves less room.
-    const layout = layOutGroup(this.story, this.lanes, width, 600 / this.size - (600 - FRAME_PICTURE_PX));
+    const layout = layOutGroup(this.story, this.lanes, width, this.isBrief ? BRIEF_PICTURE_PX - 50 : 600 / this.size - (600 - FRAME_PICTURE_PX), this.isBrief);
     this.legend.replaceChildren(...signsIn(layout).flatMap(([words, paintIt]) => [glyph(30, 19, p => paintIt(p, 0, 0)), element("span", {}, words)]));
     this.run = null;
     return layout;
@@ -158,7 +159,7 @@ class GroupView extends Player {
     this.clock.textContent = clockText(place * 1000);
     this.root.dataset.moment = this.moment;
     if (!this.playing) this.svg.setAttribute("aria-label", this.lanes.map(lane => describeLane(lane, place)).join(" "));
-    const [mark, text] = this.now.children, sentence = `${inSeconds(at)} · ${words}`;
+    const [mark, text] = this.now.children, sentence = `${inSeconds(at)} · ${layout.isBrief && layout.isAlone ? words.replaceAll(`${this.lanes[0].name}: `, "") : words}`;
     if (text.textContent === sentence) return;
     text.textContent = sentence;
     mark.style.background = `var(--mk-${colour || "ink-3"})`;
@@ -177,6 +178,7 @@ class GroupView extends Player {
 
   showControls() {
     const { hasKernel, chosen, story } = this;
+    this.root.classList.toggle("mk-chosen", Boolean(chosen));
     this.changes.hidden = this.actKeys.hidden = !hasKernel;
     this.laneButtons.forEach((node, i) => node.setAttribute("aria-pressed", i - 1 === this.only));
     for (const node of this.memberButtons.children) node.setAttribute("aria-pressed", node.textContent === chosen);

@@ -1,7 +1,7 @@
 // The picture of the group view. Times are milliseconds; viz/group_history.py explains the data.
 //
 //                    C joins      B is killed              acts, the same for all lanes
-//     eager        ⬡2                      ⬡3              one lane per protocol, with generations
+//     eager        |generation 2        |g3                 one lane per protocol, with generations
 //     orders-0   A────┤░ A────────┃────────┤░ A────    0   A reads 0 1
 //     orders-1   B────┤░ B────✕▒▒▒┃▒▒▒▒▒▒▒▒░░ C────   ▬7   B died 2.0 s ago
 //                the whole run    playhead           lag and members at the playhead
@@ -79,7 +79,8 @@ function remarksOn(lanes, end) {
 // ---- layout ----------------------------------------------------------------------------------------
 
 // Compute the layout. Rows shrink so that the picture fits into `maxHeight`, as far as text allows.
-function layOutGroup(story, lanes, width, maxHeight) {
+// Before "more", a single protocol has no name, and the lag has no chart.
+function layOutGroup(story, lanes, width, maxHeight, isBrief = false) {
   const isWide = width >= 640, isAlone = lanes.length === 1;
   const left = isWide ? 92 : 24, right = width - (isWide ? 206 : 30);
   const x = time => left + (right - left) * time / (story.end || 1);
@@ -93,13 +94,13 @@ function layOutGroup(story, lanes, width, maxHeight) {
   const partitions = lanes[0].partitions.length, members = lanes[0].members.length;
   const rows = isAlone ? partitions + members : Math.max(partitions, isWide ? members : 0);
   const top = taken.length * ACT_ROW + 2, head = isWide ? LANE_HEAD : LANE_HEAD + 18;
-  const extra = head + LANE_GAP + (isAlone ? LAG_CHART + 3 * LANE_GAP : 0);
+  const extra = head + LANE_GAP + (isAlone ? (isBrief ? 0 : LAG_CHART) + 3 * LANE_GAP : 0);
   const row = Math.max(12, Math.min(isAlone ? 24 : 20, Math.floor(((maxHeight - top - TIME_AXIS) / lanes.length - extra) / rows)));
   const laneHeight = extra + rows * row, laneTop = index => top + index * laneHeight;
   const partitionTop = (index, i) => laneTop(index) + head + i * row;
   const memberTop = (index, i) => isAlone ? partitionTop(index, partitions + i) + 2 * LANE_GAP : partitionTop(index, i);
   const bottom = laneTop(lanes.length);
-  return { story, lanes, width, isWide, isAlone, left, right, x, acts, top, row, bottom, laneTop, partitionTop, memberTop,
+  return { story, lanes, width, isWide, isAlone, isBrief, left, right, x, acts, top, row, bottom, laneTop, partitionTop, memberTop,
     height: bottom + TIME_AXIS, remarks: remarksOn(lanes, story.end) };
 }
 
@@ -117,23 +118,26 @@ function memberAt(layout, px, py) {
 
 // ---- symbols -----------------------------------------------------------------------------------------
 
-function ownerBar(p, x, y, w, h, member, state, isChosen = false) {
+// Members differ in lightness, because each hue has a meaning: [fill, text].
+const MEMBER_LOOKS = [["read-soft", "read-text"], ["read-text", "inv"], ["cell", "ink"], ["ink-2", "inv"], ["surface", "read-text"]];
+const lookOf = (lane, name) => MEMBER_LOOKS[lane.members.findIndex(each => each.name === name) % MEMBER_LOOKS.length];
+
+function ownerBar(p, x, y, w, h, member, state, isChosen = false, [fill, ink] = MEMBER_LOOKS[0]) {
   if (!member) return p.hatch(x, y, w, h, "ink-2", 4);
-  const look = { read: { fill: "read-soft", stroke: "read" }, slow: { fill: "surface", stroke: "read", stroke_dasharray: "5 2" },
+  const look = { read: { fill, stroke: "read" }, slow: { fill: "surface", stroke: "read", stroke_dasharray: "5 2" },
     dead: { fill: "lost-soft", stroke: "lost", stroke_dasharray: "2 2" } }[state];
   p.rect(x, y, w, h, { rx: 2, stroke_width: 0.8, ...look, ...(isChosen ? { stroke: "ink", stroke_width: 1.8 } : {}) });
   const words = fitting(state === "read" ? [] : [`${member} ${state}`], w - 16, 11, true) || shortened(member, w - 7, 11, true);
   if (state === "dead") p.hatch(x + textWidth(words, 11, true) + 8, y, Math.max(0, w - textWidth(words, 11, true) - 8), h, "lost", 5);
-  p.text(x + 5, y + h / 2 + 4, words, state === "dead" ? "lost-text" : "read-text", 11, { bold: 1 });
+  p.text(x + 5, y + h / 2 + 4, words, { dead: "lost-text", read: ink }[state] ?? "read-text", 11, { bold: 1 });
 }
 
 const revokedMark = (p, x, y, h) => p.line(x, y - 0.5, x, y + h + 0.5, { stroke: "rule", stroke_width: 2.6 });
 
-// A smaller `hexagon` that fits in a lane header.
-function generationMark(p, x, y, number) {
-  p.path(["M", x, y - 9, "L", x + 9, y - 4.5, "V", y + 4.5, "L", x, y + 9, "L", x - 9, y + 4.5, "V", y - 4.5, "Z"],
-    { fill: "read-soft", stroke: "read", stroke_width: 1.2 });
-  p.text(x, y + 4, `${number}`, "read-text", 11, { bold: 1, text_anchor: "middle" });
+// A generation begins: a post with words, which cannot be taken for a call-out.
+function generationMark(p, x, y, number, room = 28, word = "generation") {
+  p.line(x, y - 7, x, y + 9, { stroke: "read", stroke_width: 1.6 });
+  p.text(x + 3, y + 4, fitting([`${word} ${number}`, `${word[0]}${number}`], room, 11), "read-text", 11, { halo: "surface" });
 }
 
 const pollGapBar = (p, x, y, w, h) => p.rect(x, y, w, h, { rx: 2, fill: "cell", stroke: "edge" });
@@ -151,7 +155,7 @@ function drawRun(layout, chosen) {
     layout.lanes.forEach((lane, index) => drawOwners(p, layout, lane, index, chosen));
     if (layout.isAlone) {
       drawMemberRows(p, layout, chosen);
-      drawLagChart(p, layout);
+      if (!layout.isBrief) drawLagChart(p, layout);
     }
     const least = Math.max(1, story.end * 52 / (right - left)), unit = 10 ** Math.floor(Math.log10(least));
     const step = unit * [1, 2, 5, 10].find(factor => factor * unit >= least);
@@ -167,21 +171,20 @@ function drawRun(layout, chosen) {
 function drawOwners(p, layout, lane, index, chosen) {
   const { story, x, row, left, right, width, isWide } = layout, y = layout.laneTop(index), first = layout.partitionTop(index, 0);
   p.line(0, y, width, y, { stroke: "line" });
-  p.text(0, y + 16, shortened(lane.name, isWide ? left - 6 : width - 110, 12, true), "ink", 12, { bold: 1, halo: "surface" });
+  if (!layout.isBrief || !layout.isAlone) p.text(0, y + 16, shortened(lane.name, isWide ? left - 6 : width - 110, 12, true), "ink", 12, { bold: 1, halo: "surface" });
   p.text(width, y + 16, `${lane.cost.unread_s.toFixed(1)} s unread`, "ink", isWide ? 14 : 12, { bold: 1, text_anchor: "end", halo: "surface" });
   p.text(right + 28, first - 6, "lag", "ink-3", 11, { text_anchor: "end" });
   if (isWide && !layout.isAlone) // member rows do not line up with partition rows
     p.rect(right + 37, first - 1, width - right - 37, layout.laneTop(index + 1) - first - 2, { rx: 5, fill: "raised" });
-  const place = at => Math.max(left + 9, Math.min(right - 4, x(at)));
   lane.generations.forEach(([at, number], i) => {
-    const next = lane.generations[i + 1];
-    if (number && !(next && place(next[0]) - place(at) < 18)) generationMark(p, place(at), first - 10.5, number);
+    const start = Math.max(left, x(at)), room = Math.min(right + 6, x(lane.generations[i + 1]?.[0] ?? Infinity)) - start - 4;
+    if (number && room > -4) generationMark(p, start, first - 10.5, number, room, lane.name === "KIP-848" ? "epoch" : "generation");
   });
   lane.partitions.forEach((partition, i) => {
     const top = layout.partitionTop(index, i) + 1, h = row - (row > 15 ? 3 : 1.5);
     p.text(left - 7, top + h / 2 + 4, isWide ? shortened(partition.name, left - 8, 11) : indexOfPartition(partition), "ink-2", 11, { text_anchor: "end" });
     for (const [from, until, member, state] of spansOf(partition.owners, story.end))
-      ownerBar(p, x(from), top, x(until) - x(from), h, member, state, member === chosen);
+      ownerBar(p, x(from), top, x(until) - x(from), h, member, state, member === chosen, lookOf(lane, member));
     for (const [at, , state] of partition.owners) {
       if (at > 0 && state === "revoked") revokedMark(p, x(at), top, h);
       if (at > 0 && state === "lost") cross(p, x(at), top + h / 2, 3);
@@ -233,7 +236,7 @@ function drawGroup(layout, run, time, chosen) {
     });
     if (isWide) lane.members.forEach((member, i) => drawMemberNow(p, layout, lane, member, layout.memberTop(index, i), time, chosen));
   });
-  if (isAlone) p.text(right + 28, bottom - 14, `${totalLag(layout.lanes[0], time)}`, "ink", 11, { text_anchor: "end", bold: 1 });
+  if (isAlone && !layout.isBrief) p.text(right + 28, bottom - 14, `${totalLag(layout.lanes[0], time)}`, "ink", 11, { text_anchor: "end", bold: 1 });
   for (const { kind, index, from, until, row: i } of layout.remarks) // keep the call-out from hiding the gap
     p.anchor(kind, x(until) - x(from) > 40 ? x(until) - 16 : x(from) - 15, layout.partitionTop(index, i) + row / 2);
   return p;

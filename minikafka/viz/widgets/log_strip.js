@@ -47,9 +47,17 @@ function roomyLayout(story, width) {
   };
 }
 
+// Before "more", each log is drawn once: its cells hold the keys and values, and there is no lens. Files, flags and
+// epochs appear only in a run where they matter.
+function briefLayout(story, width) {
+  const roomy = roomyLayout(story, width), room = roomy.isCluster ? roomy.room : width - roomy.left - 52;
+  return { ...roomy, room, isBrief: true, batch: 58, has_pins: false, spans: spans(story, room, NEAR_PX),
+    isAlone: !roomy.isCluster, hasOneFile: story.lanes.every(lane => lane.segments.base.length < 2) };
+}
+
 // The roomiest layout that fits this height. Lanes first get tighter; then all but one fold.
-function layout(story, width, height) {
-  const roomy = roomyLayout(story, width), tight = { ...roomy, isTight: true, batch: 24, lens: roomy.lens - 4 };
+function layout(story, width, height, isBrief = false) {
+  const roomy = (isBrief ? briefLayout : roomyLayout)(story, width), tight = { ...roomy, isTight: true, batch: isBrief ? roomy.batch : 24, lens: roomy.lens - 4 };
   const heightWith = (common, unfolded) => draw(story, common, 1,
     story.lanes.map((_, i) => ({ view: null, from: 0, open: common.folds && i !== unfolded ? 0 : 1 }))).height;
   const choices = [roomy, tight, { ...roomy, folds: true }, { ...tight, folds: true }];
@@ -74,7 +82,7 @@ function draw(story, common, span, shown, before = null) {
   let y = 2;
   story.lanes.forEach((lane, index) => {
     const { view, from, start, open, isChosen } = shown[index];
-    const key = shown[index].key && `${shown[index].key} ${y} ${span} ${common.width}`;
+    const key = shown[index].key && `${shown[index].key} ${y} ${span} ${common.width} ${common.isBrief}`;
     let strip = before?.strips[index];
     if (!key || strip?.key !== key) {
       const drawn = new Picture(common.width);
@@ -99,8 +107,8 @@ function draw(story, common, span, shown, before = null) {
 
 // The static picture of a moment. `span` is the number of offsets per lane; by default, all files fit.
 // `numbered` lists the anchors of the call-outs. `isFramed` limits the height as in the live widget.
-export function still({ story, moment, width, span = null, numbered = [], isFramed = false }) {
-  const common = isFramed ? layout(story, width, FRAME_PICTURE_PX) : roomyLayout(story, width), unfolded = laneOf(story, moment);
+export function still({ story, moment, width, span = null, numbered = [], isFramed = false, isBrief = false }) {
+  const common = isFramed ? layout(story, width, FRAME_PICTURE_PX, isBrief) : roomyLayout(story, width), unfolded = laneOf(story, moment);
   const offsets = span ?? common.spans.fit;
   const shown = story.lanes.map((lane, index) => {
     const view = look(story, index, moment), from = view ? windowStart(lane, view.reach, offsets) : 0;
@@ -223,7 +231,7 @@ class LogStrip extends Player {
 
   // -- drawing ----------------------------------------------------------------------------------
 
-  layOut(width) { return layout(this.story, width, FRAME_PICTURE_PX); }
+  layOut(width) { return layout(this.story, width, pictureRoom(this.root), this.isBrief); }
 
   get strips() { return this.picture?.strips ?? []; }
 
@@ -282,12 +290,14 @@ class LogStrip extends Player {
     const { text, kind } = this.story.moments;
     const clock = clockText(this.time);
     this.clock.textContent = clock;
-    if (this.momentShown === moment) return;
+    if (this.momentShown === moment && this.wasAlone === this.layout.isAlone) return;
     this.momentShown = moment;
+    this.wasAlone = this.layout.isAlone;
     this.root.dataset.moment = moment;
     this.range.setAttribute("aria-valuetext", `${clock}, ${text[moment] ?? "nothing happened"}`);
     this.svg.setAttribute("aria-label", describe(this.story, views));
-    this.nowText.textContent = text[moment] ?? "Nothing happened in this run.";
+    const words = text[moment] ?? "Nothing happened in this run.";
+    this.nowText.textContent = this.layout.isAlone ? words.replace(/high watermark \d+, (.*) committed/, "the broker has stored $1") : words;
     this.nowCount.textContent = text.length ? `${moment + 1} / ${text.length}` : "";
     this.nowMark.style.background = `var(--mk-${IDEA[kind[moment]] ?? "ink-3"})`;
     this.showNumbers(views);
@@ -406,7 +416,7 @@ class LogStrip extends Player {
   onPoint(event) {
     if (this.dragged) return this.drag(event);
     const point = this.pointed(event), isFolded = point && this.strips[point.index].isFolded;
-    this.svg.style.cursor = point ? (isFolded || point.isName ? "pointer" : "zoom-in") : "";
+    this.svg.style.cursor = point ? (isFolded || point.isName ? "pointer" : this.isBrief ? "" : "zoom-in") : "";
     if (!this.held) this.setFocus(point && !point.isName ? { [point.index]: point.offset } : {});
   }
 

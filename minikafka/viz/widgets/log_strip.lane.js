@@ -25,8 +25,8 @@ class Strip {
     this.height = mix(24, layout.batch);
     this.yTag = y;
     this.yFlag = y + (layout.has_flights ? mix(13, 28) : 4);
-    this.yTab = this.yFlag + mix(17, 21);
-    this.yBox = this.yTab + 15;
+    this.yTab = this.yFlag + (layout.isAlone ? 0 : mix(17, 21));
+    this.yBox = this.yTab + (layout.hasOneFile ? 0 : 15);
     this.yBatch = this.yBox + mix(4, 5);
     this.yEnd = this.yBatch + this.height + mix(4, 5);
     this.yReaders = this.yEnd + pins + mix(3, layout.isTight ? 20 : 22);
@@ -34,8 +34,9 @@ class Strip {
     this.yLens = this.yReaders + this.pitch * readers + (layout.isTight ? 13 : 26);
     this.bottom = mix(Math.max(this.yReaders + (readers ? 17 : 4), this.yTab + 56),
       this.yLens + layout.lens + (layout.isTight ? 5 : readers ? 27 : 8));
+    if (layout.isBrief) this.bottom = mix(Math.max(this.yReaders + 17, this.yTab + 56), this.yReaders + this.pitch * readers);
     // If space is tight, a partition that never gets a record takes only one line.
-    this.isOneLine = layout.isTight && !layout.isCluster && !lane.log_end.value.some(end => end > 0);
+    this.isOneLine = (layout.isTight || layout.isBrief) && !layout.isCluster && !lane.log_end.value.some(end => end > 0);
     if (this.isOneLine) this.bottom = this.yReaders = y + 17;
   }
 
@@ -58,7 +59,7 @@ class Strip {
       return this.picture.text(this.layout.left, this.yTag + 12, "gets no records in this run", "ink-3", 11);
     }
     if (!view) return this.name(view, isChosen);
-    const lens = this.open > 0.99 ? new Lens(this, view, start) : null;
+    const lens = this.open > 0.99 && !this.layout.isBrief ? new Lens(this, view, start) : null;
     const layers = [
       () => { lens?.beam(); this.deleted(view); }, () => this.segments(view), () => this.slot(view),
       () => this.batches(view), () => this.pins(view), () => { this.margin(); this.name(view, isChosen); },
@@ -75,12 +76,13 @@ class Strip {
   }
 
   name(view, isChosen) {
-    const paint = this.picture, { lane } = this, y = this.yTab + 12;
+    const paint = this.picture, { lane } = this, y = this.layout.isAlone ? this.yBatch + this.height / 2 + 4 : this.yTab + 12;
     const room = this.layout.left - 12, name = shortened(lane.name, room, 14, true);
     paint.text(0, y, name, "ink", 14, { bold: 1 });
     const underline = textWidth(name, 14, true) * 0.92;
     if (isChosen) paint.line(0, y + 4, underline, y + 4, { stroke: "ink", stroke_width: 2 });
     if (!view) return void paint.text(0, y + 17, "no log", "ink-3", 11);
+    if (this.layout.isAlone) return void paint.text(0, y + 17, view.down ? "down" : view.is_paused ? "paused" : "", "lost-text", 11, { bold: 1 });
     const leads = view.epoch !== null, epoch = view.epoch ?? view.follows;
     if (leads) crown(paint, 7, y + 13.5, view.is_deposed || view.down ? "edge" : "rule");
     if (leads && view.down) paint.line(-1, y + 18, 15, y + 9, { stroke: "lost", stroke_width: 1.8 });
@@ -112,7 +114,7 @@ class Strip {
 
   segments(view) {
     const paint = this.picture, bases = view.segments.map(([base]) => base), { left, slot } = this.layout;
-    view.segments.forEach(([base, goes], i) => {
+    if (!this.layout.hasOneFile) view.segments.forEach(([base, goes], i) => {
       const isOpen = i === bases.length - 1, end = isOpen ? view.log_end : bases[i + 1];
       if (this.side(base) > 0 || (!isOpen && this.side(end) < 0)) return;
       const x0 = this.clip(this.x(base) + 1), x1 = this.clip(this.x(end) + (isOpen ? slot + 8 : -1.5));
@@ -229,14 +231,17 @@ class Strip {
       if (this.side(offset + 0.5)) continue;
       if (offset > base) paint.line(x, top, x, bottom, { stroke: "edge", stroke_width: 0.6 });
       const key = hasKeys && records.length ? records[offset - base][0] : null;
-      paint.text(x + scale / 2, key === null ? y : y - 6, `${offset}`, ...style);
+      const value = this.layout.isBrief && this.height > 50 ? records[offset - base]?.[1] ?? null : null, up = value === null ? 0 : key === null ? 8 : 9;
+      paint.text(x + scale / 2, (key === null ? y : y - 6) - up, `${offset}`, ...value === null ? style : ["ink", 14, { ...style[2], bold: 1 }]);
       if (key !== null)
-        drawKey(paint, this.layout.keys, key, x + scale / 2, y + 6, scale - 8, kind !== "committed");
+        drawKey(paint, this.layout.keys, key, x + scale / 2, y + 6 - up, scale - 8, kind !== "committed");
+      if (value !== null) paint.text(x + scale / 2, y + (key === null ? 12 : 17), fitting(beginningsOf(value), scale - 3, 11), ...style);
     }
   }
 
   // Draw a pin below each batch that has an index entry.
   pins(view) {
+    if (this.layout.isBrief) return;
     const { base, end, indexed } = this.lane.batches, stop = this.offset(this.layout.width + 20);
     let before = -Infinity;
     for (const [i, kind] of view.batches) {
@@ -260,8 +265,9 @@ class Strip {
   posts(view) {
     const { log_start: start, high_watermark: high, log_end: end } = view, paint = this.picture;
     const y1 = this.yBatch + this.height + 4, words = [`HW ${whole(high)}`, `LEO ${whole(end)}`];
-    if (this.side(start) === 0) this.logStart(start, y1);
+    if (this.side(start) === 0 && (start > 0 || !this.layout.isBrief)) this.logStart(start, y1);
     if (view.transactions) this.lastStable(view);
+    if (this.layout.isAlone) return;
     const nudge = high === end ? 1.3 : 0, sides = [this.side(high), this.side(end)];
     if (sides[1] === 0) paint.anchor("end", ...flag(paint, this.x(end) + nudge, this.yFlag, y1, words[1], 1));
     if (sides[0] === 0) paint.anchor("high", ...flag(paint, this.x(high) - nudge, this.yFlag, y1, words[0], -1));

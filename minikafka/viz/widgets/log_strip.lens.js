@@ -66,11 +66,7 @@ class Lens {
     paint.text(middle, y + 18, `${offset}`, kind === "gone" ? "ink-3" : "ink", 14,
       { bold: 1, ...centre });
     if (key !== null) drawKey(paint, this.layout.keys, key, middle, y + 34, w, isHatched || state === "abort");
-    if (value !== null) {
-      const letters = [...value];
-      const cuts = letters.map((_, n) => letters.slice(0, letters.length - n).join("") + (n ? "…" : ""));
-      paint.text(middle, y + 52, fitting(cuts, w + 4, 11), "ink-2", 11, centre);
-    }
+    if (value !== null) paint.text(middle, y + 52, fitting(beginningsOf(value), w + 4, 11), "ink-2", 11, centre);
   }
 
   freeSlot() {
@@ -118,6 +114,9 @@ class Lens {
     });
   }
 }
+
+// A value, and ever shorter beginnings of it.
+const beginningsOf = value => [...value].map((_, n, letters) => letters.slice(0, letters.length - n).join("") + (n ? "…" : ""));
 
 // Draw a key centred on (x, y), at most `room` wide: its shape and name, or just the name.
 function drawKey(paint, keys, key, x, y, room, isHatched) {

@@ -131,7 +131,7 @@ function describe(story, views) {
 
 // Zoom levels, in offsets per strip: `near` is the closest, `fit` shows all files that exist at one time, and
 // `all` includes the deleted ones.
-function spans(story, room) {
+function spans(story, room, widest = FAR_PX) {
   let fit = 1, all = 1;
   for (const lane of story.lanes) {
     const { moment, value } = lane.log_end, { base } = lane.segments;
@@ -142,7 +142,7 @@ function spans(story, room) {
       all = Math.max(all, value[i] - lane.first);
     });
   }
-  fit = Math.max(fit, room / FAR_PX);
+  fit = Math.max(fit, room / widest);
   return { near: Math.min(fit, room / NEAR_PX), fit, all: Math.max(fit, all) };
 }
 

@@ -65,8 +65,8 @@ class LogStrip(Played, files="log_strip"):
         return f"LogStrip({lanes or 'no partition'}; {self._story.last + 1} moments)"
 
     def svg(self, width: int = 720) -> str:
-        """The moment at the playhead as a static SVG, numbered like the look-for list."""
-        numbered = [anchor for anchor, _, _ in self.look_for]
+        """The moment at the playhead as a static SVG. With `more`, it has the call-outs."""
+        numbered = [anchor for anchor, _, _ in self.look_for if self.more]
         return still_svg(
             "log_strip",
             width=width,
@@ -74,6 +74,7 @@ class LogStrip(Played, files="log_strip"):
             moment=self.moment,
             numbered=numbered,
             isFramed=True,
+            isBrief=not self.more,
         )
 
     def text(self) -> str:

@@ -159,8 +159,12 @@ class Microscope extends Player {
   }
 
   showHeadline() {
-    const own = this.model.get("settings"), words = headline(this.story);
-    this.headline.replaceChildren(...withCode(own ? `${words} ${own}` : words));
+    const { story } = this, before = allSettings(this.firstStory), own = this.model.get("settings");
+    const isCompared = words => story.differ.some(name => words.startsWith(`${knobName(name)} `));
+    const all = allSettings(story), moved = all.filter(words => !before.includes(words) && !isCompared(words));
+    const compared = all.filter(isCompared).map(words => story.differ.length > 1 ? words : words.slice(knobName(story.differ[0]).length + 1));
+    const rest = moved.length ? `Changed: ${moved.join(" · ")}.` : own; // the author's line describes only the first run
+    this.headline.replaceChildren(...withCode(`${headline(story).slice(0, -1)}${compared.length ? `: ${compared.join(" · ")}` : ""}. ${rest}`.trim()));
   }
 
   showError() {
@@ -336,7 +340,7 @@ class Microscope extends Player {
   near(event) {
     const box = this.svg.getBoundingClientRect(), px = (event.clientX - box.left) / this.size, py = (event.clientY - box.top) / this.size;
     const { layout } = this, at = this.from + (px - layout.left) / ((layout.right - layout.left) / this.span), slack = this.span / (layout.right - layout.left) * 6;
-    const side = layout.sides.find(each => py >= each.top && py < each.consumer + LANE_TALL + 4);
+    const side = layout.sides.find(each => py >= each.top && py < Math.min(each.bottom, each.consumer + LANE_TALL + 4));
     if (!side || px < layout.left || px > layout.right) return null;
     const away = ({ opened, acked, left, over: ended, row, appended, polled, fetch, arrived, answered }) => {
       const off = (from, to) => Math.max(0, (from ?? Infinity) - at, at - (to ?? -Infinity));
@@ -379,7 +383,7 @@ class Microscope extends Player {
 
   // ---- drawing ----------------------------------------------------------------------------------------
 
-  layOut(width) { return layout(this.story, width); }
+  layOut(width) { return layout(this.story, width, this.isBrief); }
 
   paint() {
     this.keepInView();
@@ -393,7 +397,8 @@ class Microscope extends Player {
     dataset.selected = selected ? `${selected.side.name} ${selected.batch.index}` : "";
     dataset.from = Math.round(this.from);
     dataset.span = Math.round(this.span);
-    const words = momentWords(this.story, this.layout.sides, time, this.endUs), said = selected ? batchWords(selected.side, selected.batch) : words;
+    const words = momentWords(this.story, this.layout.sides, time, this.endUs), said = selected ? batchWords(selected.side, selected.batch)
+      : this.isBrief ? briefWords(this.layout, time) : words;
     if (this.nowText.textContent !== said) this.nowText.textContent = said;
     this.range.setAttribute("aria-valuetext", words);
     if (this.labelled !== this.story) {

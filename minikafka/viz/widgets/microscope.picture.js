@@ -24,25 +24,27 @@ function rowsOf(batches, pad) {
   return Math.max(1, ends.length);
 }
 
-export function layout(story, width) {
-  const sides = sidesOf(story), end = endOf(story, sides), isWide = width >= NUMBERS_BESIDE, column = width >= ROOMY_AT ? 250 : 204;
+// Before "more", a side has only the lanes that the compared settings are about: its batches, or its fetches.
+export function layout(story, width, isBrief = false) {
+  const hasBatches = !isBrief || !isAboutConsumer(story), hasFetches = !isBrief || !hasBatches;
+  const sides = sidesOf(story), end = endOf(story, sides), isWide = width >= NUMBERS_BESIDE, column = isBrief ? 104 : width >= ROOMY_AT ? 250 : 204;
   const left = width >= ROOMY_AT ? 108 : 88, right = isWide ? width - column - 20 : width - 8;
-  const pad = end * 9 / (right - left), room = ROWS_TALL * (sides.length > 1 ? 1 : 1.5);
+  const pad = end * 9 / (right - left), room = !hasBatches ? 30 : ROWS_TALL * (sides.length > 1 ? 1 : 1.5);
   let y = AXIS + TICKS + 10;
   for (const side of sides) { // the height does not depend on the run, so sliders stay under the pointer
     const rows = rowsOf(side.batches, pad), blocked = side.late ? 14 : 0;
     Object.assign(side, { top: y, blocked, rows, tall: Math.min(54, (room - blocked) / rows), wire: y + GAP + room });
-    side.broker = side.wire + WIRE;
+    side.broker = side.wire + (hasBatches ? WIRE : 0);
     side.consumer = side.broker + LANE_TALL + WIRE;
-    y = side.bottom = side.consumer + READ_TALL + GAP;
+    y = side.bottom = hasFetches ? side.consumer + READ_TALL + GAP : side.wire + GAP;
   }
   sides.forEach((side, i) => { // beside its lanes, or below the lanes of both sides
     side.numbers = isWide ? { x: right + 20, y: side.top + 4, w: column }
       : { x: i * (width / 2 + 8), y: y + 20, w: width / sides.length - 8 };
   });
-  if (!isWide) y += 20 + NUMBERS_TALL;
+  if (!isWide) y += 20 + (isBrief ? 88 : NUMBERS_TALL);
   const scales = { acks: scaleOf(sides.map(side => side.acks)), read: scaleOf(sides.map(side => side.read)) };
-  return { story, sides, end, width, left, right, isWide, bottom: y, height: y + 24, scales, names: story.differ };
+  return { story, sides, end, width, left, right, isWide, isBrief, hasBatches, hasFetches, bottom: y, height: y + 24, scales, names: story.differ };
 }
 
 // ---- the plot ------------------------------------------------------------------------------------
@@ -96,16 +98,17 @@ class Plot {
   // ---- a side ----
 
   side(side) {
-    this.blocked(side);
-    const chosen = this.view.selected?.side === side ? this.view.selected.batch : null;
-    for (const [y, tall] of [[side.broker, LANE_TALL], [side.consumer, READ_TALL]])
+    const { hasBatches, hasFetches } = this.layout, chosen = this.view.selected?.side === side ? this.view.selected.batch : null;
+    if (hasBatches) this.blocked(side);
+    if (hasFetches) for (const [y, tall] of [[side.broker, LANE_TALL], [side.consumer, READ_TALL]])
       this.picture.rect(this.layout.left, y, this.layout.right - this.layout.left, tall, { rx: 3, fill: "raised", stroke: "line" });
-    if (chosen) this.halo(side, chosen);
-    this.batches(side);
+    if (chosen && hasBatches) this.halo(side, chosen);
+    if (hasBatches) this.batches(side);
+    if (!hasFetches) return;
     this.wires(side);
     this.parkedFetches(side);
     this.buffer(side);
-    if (chosen) this.path(side, chosen);
+    if (chosen && hasBatches) this.path(side, chosen);
   }
 
   // Mark the times when the program is blocked: `send` waits for memory, or `flush` for responses.
@@ -204,7 +207,7 @@ class Plot {
       const p = view.time < t1 ? (view.time - t0) / (t1 - t0 || 1) : 1;
       points.push("M", this.x(t0), y0, "L", this.x(t0 + (t1 - t0) * p), y0 + (y1 - y0) * p);
     };
-    for (const batch of side.batches) {
+    for (const batch of this.layout.hasBatches ? side.batches : []) {
       line(sent, batch.left, side.wire, batch.arrived, side.broker);
       if (side.settings.acks !== "0") line(acks, batch.answered, side.broker, batch.acked, side.wire);
     }
@@ -325,6 +328,11 @@ class Plot {
   names(side) {
     const { picture, layout } = this, room = layout.left - 6;
     picture.text(0, side.top + 19, side.label, "ink", 14, { bold: 1 });
+    if (!layout.hasBatches) {
+      picture.text(18, side.top + 19, layout.names.map(name => `${knobName(name)} = ${knobText(name, side.settings[name])}`).join(", "), "ink", 12, { bold: 1, halo: "surface" });
+      for (const [y, words] of [[side.broker + 14, "broker"], [side.consumer + 18, "consumer"]]) picture.text(0, y, words, "ink-2", 11);
+      return;
+    }
     picture.text(14, side.top + 18, "producer", "ink-2", 11);
     layout.names.slice(0, 2).forEach((name, i) => {
       const y = side.top + 35 + i * 30;
@@ -332,6 +340,7 @@ class Plot {
       picture.text(0, y, fitting(knobNames(name), room, 11), "ink-2", 11);
       picture.text(0, y + 14, knobText(name, side.settings[name]), "ink", 12, { bold: 1 });
     });
+    if (!layout.hasFetches) return;
     const disc = layout.left - 13, own = side.name;
     picture.anchor(own, disc + 2, side.top + 14);
     picture.anchor(`${own}.wire`, disc, side.wire + WIRE / 2 - 4);
@@ -410,17 +419,19 @@ function keyNumbers(story, { measured: m, settings }) {
     [...rate >= 1000 ? [(rate / 1000).toFixed(1), "k/s"] : [`${whole(rate)}`, "/s"], [isAcked ? "records acked" : "records sent", "records"]]];
 }
 
-function numbersOf(picture, { story, isWide, sides, scales }, side) {
-  const { measured: m, numbers: { x, y, w } } = side, column = w / 2, size = column < 100 ? 18 : column < 120 ? 22 : 25;
+function numbersOf(picture, { story, isWide, isBrief, sides, scales }, side) {
+  const { measured: m, numbers: { x, y, w } } = side, column = isBrief ? w : w / 2, size = column < 100 ? 18 : column < 120 ? 22 : 25;
   if (isWide) picture.line(x - 10, side.top, x - 10, side.bottom, { stroke: "line" });
   else picture.text(x, y - 2, side.label, "ink", 14, { bold: 1 });
   picture.anchor(`${side.name}.numbers`, ...isWide ? [x - 10, y + 36] : [x + 26, y - 7]);
   keyNumbers(story, side).forEach(([value, unit, words], i) => {
+    if (isBrief && i % 2) return;
     const left = x + i % 2 * column, top = y + (i >> 1) * 44;
     picture.text(left, top + 23, value, "ink", size, { bold: 1 });
     picture.text(left + textWidth(value, size, true) * 1.05 + 3, top + 23, unit, "ink-2", 12);
     picture.text(left, top + 37, fitting(words, column - 4, 11), "ink-2", 11);
   });
+  if (isBrief) return;
   const acked = side.settings.acks === "0" ? ["time until sent", "until sent"] : ["time to ack", "to ack"];
   [["acks", acked, m.acknowledged, "ink-2"], ["read", ["time to poll()", "to poll()"], m.polled, "read"]].forEach(([key, title, spread, fill], i) => {
     const highest = Math.max(...sides.flatMap(each => binsOf(each[key], scales[key].most)));
@@ -463,6 +474,6 @@ export function draw(layout, view) {
   plot.playhead();
   plot.columns();
   for (const side of layout.sides) numbersOf(picture, layout, side);
-  picture.height = legendLine(picture, layout);
+  picture.height = layout.hasBatches ? legendLine(picture, layout) : layout.bottom;
   return picture;
 }

@@ -155,3 +155,11 @@ function momentWords(story, sides, time, end) {
   });
   return `${ms(time)}: ${arrived} of ${plural(story.arrivals.length, "record")} arrived. ${sentences.join(". ")}.`;
 }
+
+// The same before "more": only what the lanes show, and at the end, which side is faster.
+function briefWords({ story, sides, end, hasBatches }, time) {
+  const counts = sides.map(({ label, batches, fetches, measured }) => hasBatches ? `${label} has sent ${plural(batches.filter(batch => batch.left <= time).length, "request")}`
+    : `${label} has sent ${plural(time >= end ? measured.fetches : fetches.filter(fetch => fetch.left <= time).length, "fetch request")}`);
+  const verdict = time >= end && story.b ? looksOf({ story }).at(-1).slice(1) : [];
+  return [`For ${plural(story.arrivals.filter(at => at <= time).length, "record")}, ${counts.join(" and ")}.`, ...verdict].join(" ");
+}

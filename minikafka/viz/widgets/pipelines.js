@@ -12,7 +12,7 @@
 
 // ---- the picture -------------------------------------------------------------------------------
 
-const TAG = 86, TALL = 18, ROW = 32, LANE = 26, HEAD = 44, FOOT = 46, TWO = 620, BETWEEN = 44;
+const TAG = 86, TALL = 18, ROW = 32, TIGHT_ROW = 28, LANE = 26, HEAD = 44, FOOT = 46, TWO = 620, BETWEEN = 44;
 const mix = (a, b, p) => a + (b - a) * p;
 
 // A program that has to be written (+) or changed (≠); filled while the team works on it.
@@ -32,18 +32,19 @@ function queueBox(p, x, y, count) {
 }
 
 // The positions of both sides. `height` covers both.
-function layout(state, width) {
+function layout(state, width, tallest = Infinity) {
   const isWide = width >= TWO, w = isWide ? (width - BETWEEN) / 2 : width;
-  const body = (state.sources.length + state.targets.length) * ROW + LANE + 28;
+  const count = state.sources.length + state.targets.length, rest = LANE + 28;
+  const row = Math.max(TIGHT_ROW, Math.min(ROW, Math.floor((tallest - HEAD - FOOT - rest) / count))), body = count * row + rest;
   const tall = HEAD + body + FOOT;
   const second = isWide ? [w + BETWEEN, 0] : [0, tall + 26];
-  return { width, w, body, isWide, height: second[1] + tall, sides: [[0, 0], second] };
+  return { width, w, row, body, isWide, height: second[1] + tall, sides: [[0, 0], second] };
 }
 
 // A side has its systems (`places`), the programs between them, a header, and a footer with its numbers.
 class Side {
   constructor(picture, state, side, where, [x, y], view) {
-    Object.assign(this, { picture, state, side, view, x, y, w: where.w, body: where.body, top: y + HEAD });
+    Object.assign(this, { picture, state, side, view, x, y, w: where.w, row: where.row, body: where.body, top: y + HEAD });
     this.places = {};
     this.taken = []; // symbol positions
     this.now = side.programs.find(one => one.todo);
@@ -160,7 +161,7 @@ class OneLog extends Side {
     this.head("One log", formula(state, "+"), "programs");
     this.cell = w > 400 ? 15 : 11;
     this.xEnd = this.x + w - TAG - 46; // where the next record goes
-    this.yLane = this.top + state.sources.length * ROW + 10;
+    this.yLane = this.top + state.sources.length * this.row + 10;
     const landed = side.programs.reduce((sum, p) => sum + (p.to === LOG ? p.carried : 0), 0);
     this.end = mix(state.end - landed, state.end, this.view.p); // animated: grows as records arrive
     this.landing = this.view.p < 1 ? state.end - landed : state.end;
@@ -176,7 +177,7 @@ class OneLog extends Side {
     this.foot();
   }
 
-  yOf(systems, name, top) { return top + systems.findIndex(s => s.name === name) * ROW + TALL / 2; }
+  yOf(systems, name, top) { return top + systems.findIndex(s => s.name === name) * this.row + TALL / 2; }
 
   xOf(offset) { return this.xEnd + (offset - this.end) * this.cell; }
 
@@ -274,6 +275,7 @@ class Pipelines {
   remove() {
     cancelAnimationFrame(this.frame);
     this.watch.disconnect();
+    this.model.off("change:more", this.onMore);
   }
 
   // -- building ---------------------------------------------------------------------------------
@@ -284,19 +286,20 @@ class Pipelines {
     this.svg.addEventListener("click", event => this.onClick(event));
     this.figure = element("figure", { class: "mk-picture" });
     this.figure.append(this.svg);
-    this.names = element("div", { class: "mk-names", role: "radiogroup", "aria-label": "System" });
+    this.names = element("div", { class: "mk-names mk-extra", role: "radiogroup", "aria-label": "System" });
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
     this.root = chrome(this.model, "mk-pipelines", this.buildKeys(),
       frameBody(this.buildSide(), this.figure, this.buildBar(), element("div", { class: "mk-acts" }, this.names, this.buildVerbs()), this.now));
     this.root.addEventListener("keydown", event => this.onKey(event));
+    this.model.on("change:more", this.onMore = () => this.redraw());
     root.append(this.root);
   }
 
   buildVerbs() {
     this.breaks = button("", () => this.doBreak());
-    this.swaps = button("", () => this.act("swap", this.selected));
-    this.removes = button("", () => this.act("remove", this.selected));
-    this.addsSource = button("", () => this.doAdd(Object.keys(SOURCES)));
+    this.swaps = button("", () => this.act("swap", this.selected), { class: "mk-extra" });
+    this.removes = button("", () => this.act("remove", this.selected), { class: "mk-extra" });
+    this.addsSource = button("", () => this.doAdd(Object.keys(SOURCES)), { class: "mk-extra" });
     this.addsTarget = button("", () => this.doAdd(TARGETS));
     return element("div", { class: "mk-verbs" }, this.breaks, this.swaps, this.removes, this.addsSource, this.addsTarget);
   }
@@ -453,7 +456,7 @@ class Pipelines {
     this.frame = 0;
     if (!(this.width > 40)) return;
     this.advance(now);
-    const where = layout(this.state, this.width), p = this.reducedMotion.matches && this.p < 1 ? 0.75 : this.p;
+    const where = layout(this.state, this.width, isBrief(this.root) ? BRIEF_PICTURE_PX : Infinity), p = this.reducedMotion.matches && this.p < 1 ? 0.75 : this.p;
     const picture = draw(this.state, where, { p, selected: this.selected });
     this.places = picture.places;
     this.looks.show(looksOf(this.state), picture);
@@ -480,7 +483,7 @@ class Pipelines {
 
   statusText() {
     const { direct, log } = this.state;
-    return `${direct.programs.length} pipelines or ${log.programs.length} programs? Break a system, swap its database, or add one. Then press play.`;
+    return `${direct.programs.length} pipelines or ${log.programs.length} programs? Break a system, or add one. Then press play.`;
   }
 
   // Rebuild the buttons only when systems are added or removed, because one may be focused or pressed.

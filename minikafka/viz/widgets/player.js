@@ -79,12 +79,14 @@ class Player {
     this.watch.observe(this.figure);
     this.onModel = () => { if (model.get("moment") !== this.moment) this.go(model.get("moment")); };
     model.on("change:moment", this.onModel);
+    model.on("change:more", this.onMore = () => this.resize(this.width ?? 0));
   }
 
   remove() {
     cancelAnimationFrame(this.frame);
     this.watch.disconnect();
     this.model.off("change:moment", this.onModel);
+    this.model.off("change:more", this.onMore);
   }
 
   placesOf(times) { return timeline(times); }
@@ -199,10 +201,9 @@ class Player {
   // -- drawing ----------------------------------------------------------------------------------
 
   resize(width) {
-    const size = enlarged(this.root);
-    if (width < 40 || (width === this.width && size === this.size)) return;
-    this.width = width;
-    this.size = size;
+    const size = enlarged(this.root), brief = isBrief(this.root);
+    if (width < 40 || (width === this.width && size === this.size && brief === this.isBrief)) return;
+    Object.assign(this, { width, size, isBrief: brief });
     this.layout = this.layOut(Math.floor(width / size));
     this.jump = true;
     this.drawTicks();

@@ -95,7 +95,7 @@ class SegmentBrowser extends Player {
     this.nowText = element("span");
     this.nowCount = element("small");
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowText, this.nowCount);
-    this.detail = element("div", { class: "mk-detail", tabindex: "0", role: "group", hidden: "",
+    this.detail = element("div", { class: "mk-detail mk-extra", tabindex: "0", role: "group", hidden: "",
       "aria-label": "The selected batch" });
     this.root = chrome(this.model, "mk-segments", this.buildKeys(), this.buildAsk(),
       frameBody(this.buildSide(), this.figure, this.buildBar(), this.now, foldingSection("Files", false, this.files)), this.detail);
@@ -118,7 +118,7 @@ class SegmentBrowser extends Player {
       });
     this.hint = element("output", { class: "mk-hint" });
     const by = element("div", { class: "mk-by", role: "group", "aria-label": "Search type" }, ...this.buttons);
-    return element("div", { class: "mk-ask" }, by, this.number, this.slider, this.hint);
+    return element("div", { class: "mk-ask mk-extra" }, by, this.number, this.slider, this.hint);
   }
 
   buildSide() {
@@ -292,13 +292,13 @@ class SegmentBrowser extends Player {
   // Nothing is animated, so redraw only when the step, the search or the selection changes.
   paint() {
     const view = this.view, { width } = this.layout;
-    const key = [this.asked, view.moment, JSON.stringify(view.chosen), width, this.size, this.looks.node.open].join(" ");
+    const key = [this.asked, view.moment, JSON.stringify(view.chosen), width, this.size, this.looks.node.open, this.isBrief].join(" ");
     if (this.painted === key) {
       this.showPlace();
       return;
     }
     this.painted = key;
-    const picture = framedSheet(this.directory, view, width), files = new Sheet(this.directory, view, width - 8).listing();
+    const picture = framedSheet(this.directory, { ...view, isBrief: this.isBrief }, width), files = new Sheet(this.directory, view, width - 8).listing();
     this.picturePlaces = picture.places;
     this.looks.show(this.model.get("has_own_look_for") ? this.model.get("look_for") : view.looks, picture);
     this.show(picture);

@@ -17,11 +17,11 @@ const PART_NAMES = { time_index: ".timeindex", index: ".index" };
 
 // ---- layout ----------------------------------------------------------------------------------------
 
-// The picture with as many rows per binary search as fit the frame.
+// The picture with as many rows per binary search as fit the frame. Before "more", there may be none.
 function framedSheet(directory, view, width) {
   for (let rows = 8; ; rows--) {
     const picture = new Sheet(directory, view, width, rows).draw();
-    if (picture.height <= FRAME_PICTURE_PX || rows === 1) return picture;
+    if (picture.height <= (view.isBrief ? BRIEF_PICTURE_PX : FRAME_PICTURE_PX) || rows === (view.isBrief ? 0 : 1)) return picture;
   }
 }
 
@@ -52,7 +52,7 @@ class Sheet {
       for (const part of ["time_index", "index"]) this.entries(part);
       this.bytes();
       this.lens();
-      this.records();
+      if (!this.view.isBrief || this.isBrowsing) this.records();
     }
     this.picture.height = this.y;
     return this.picture;

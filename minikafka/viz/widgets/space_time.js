@@ -68,7 +68,7 @@ class SpaceTime extends Player {
     this.nowText = element("span");
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowText);
     this.bytes = new BytesAndFields(() => this.showPiece());
-    this.detail = element("div", { class: "mk-detail", hidden: "" });
+    this.detail = element("div", { class: "mk-detail mk-extra", hidden: "" });
     this.root = chrome(this.model, "mk-space-time", this.buildKeys(),
       frameBody(this.side, this.figure, bar, this.now, foldingSection("Filters", false, this.buildFilters())), this.detail);
     this.root.addEventListener("keydown", event => this.onKey(event));
@@ -299,7 +299,7 @@ class SpaceTime extends Player {
 
   // ---- drawing ---------------------------------------------------------------------------------
 
-  layOut(width) { return plan(this.story, this.shown, width, this.span); }
+  layOut(width) { return plan(this.story, this.shown, width, this.span, pictureRoom(this.root)); }
 
   view(from = this.from) {
     return { time: this.time, from, to: from + this.span, focus: this.focus, onlyLinked: this.model.get("only_linked") };

@@ -14,7 +14,7 @@ const BANDS = { write: "Produce", read: "Fetch", commit: "followers", rule: "oth
 
 const wholeOf = story => Math.max(1, story.end);
 
-function plan(story, shown, width, span) {
+function plan(story, shown, width, span, tallest = FRAME_PICTURE_PX) {
   const isDense = shown.lanes.length > DENSE_LANES, isPart = span < wholeOf(story) * 0.999;
   const scale = (width - LEFT - RIGHT) / span;
   const common = { story, shown, width, span, scale, isDense, row: isDense ? 18 : 22 };
@@ -22,7 +22,7 @@ function plan(story, shown, width, span) {
   common.top = AXIS + (isPart ? common.overview.bottom + 10 : 0);
   for (const widestGap of [Infinity, 48, 36]) { // lanes move closer until they fit the frame
     placeLanes(common, widestGap);
-    if (common.height <= FRAME_PICTURE_PX) break;
+    if (common.height <= tallest) break;
   }
   placeArrows(common);
   placeMarks(common);

@@ -37,13 +37,13 @@ class WhySection {
   }
 
   // `parts` are this run's parts of the step. The section unfolds while the playhead rests on the step.
-  show(scene, time, parts, isOpen) {
+  show(scene, time, parts, isOpen, named) {
     const rows = scene.reasons.filter(row => row[0] === time && parts.some(part => part.explains(row)));
     const calls = [...new Map(rows.map(row => [`${row}`, row])).values()];
     Object.assign(this.node, { hidden: !calls.length, open: isOpen });
     this.list.replaceChildren(...calls.map(([, node, rule, replacement, result, ...given]) => {
       const [purpose, ...names] = scene.rules[rule], code = words => element("code", {}, words);
-      return element("div", {}, element("p", {}, `${node} asks `, element("b", {}, code(rule)), ...replacement ? [", replaced by ", code(replacement)] : []),
+      return element("div", {}, element("p", {}, `${named(node)} asks `, element("b", {}, code(rule)), ...replacement ? [", replaced by ", code(replacement)] : []),
         element("small", {}, purpose.replaceAll("`", "")), fieldList([...names.map((name, i) => [name, given[i]]), ["result", result]]));
     }));
   }

@@ -10,7 +10,7 @@
 export function still({ story, time, width, partitions, view }) {
   const frames = time ? null : framesOf(story), state = lookAt(story, time || story.end);
   const { height, shapes } = frames ? drawFrames(story, frames, width) : drawTheatre(state, arrange(story, width, chooseView([story], view, partitions)));
-  const label = frames ? frames.map(([at]) => describeTheatre(lookAt(story, at))).join(" ") : describeTheatre(state, view === "plain");
+  const label = frames ? frames.map(([at]) => describeTheatre(lookAt(story, at))).join(" ") : describeTheatre(state, chooseView([story], view, partitions).view);
   return { width, height, shapes: flat(shapes), anchors: {}, label };
 }
 
@@ -29,7 +29,7 @@ export function inWords({ story, time, partitions, view }) {
   const frames = time ? null : framesOf(story);
   if (frames) return frames.map(([at, words]) => `${words}\n  ${describeTheatre(lookAt(story, at))}`).join("\n");
   const state = lookAt(story, time || story.end), looks = whatMatters(state, arrange(story, 866, chooseView([story], view, partitions)));
-  return [describeTheatre(state, view === "plain"), ...looks.map(({ first, rest }, i) => `${i + 1}. ${first} ${rest}`)].join("\n");
+  return [describeTheatre(state, chooseView([story], view, partitions).view), ...looks.map(({ first, rest }, i) => `${i + 1}. ${first} ${rest}`)].join("\n");
 }
 
 class Theatre extends ForkingStage {
@@ -40,9 +40,10 @@ class Theatre extends ForkingStage {
       view.counters, view.alarmSection, view.why.node, view.looks.node, foldingSection("Legend", false, signsOf(view.scene))));
     this.open(root, view.scene.brokers.length > 5 ? "mk-theatre mk-large" : "mk-theatre", [frameBody(side, view.figure, this.bar, this.now, this.acts), this.forks],
       { partitions: () => this.changeView() });
+    if (this.chosen.view === "plain") this.root.querySelector(".mk-more").before(view.tally); else this.acts.append(view.tally);
   }
 
-  arrange(scene, width, tallest) { return arrange(scene, width, this.chosen, tallest); }
+  arrange(scene, width, tallest) { return arrange(scene, width, { ...this.chosen, isBrief: this.isBrief }, tallest); }
 
   moreButtons() {
     const { scene, layout } = this.views[0], count = partitionNames(scene).length;

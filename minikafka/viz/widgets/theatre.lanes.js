@@ -1,8 +1,8 @@
 // The copies of one log, drawn under each other: a partition's replicas, or the controllers' Raft logs.
 //
 //                    6   7   8 ┊ 9   10  …  32  33
-//     replica 1 ♛   e0  e0  e0 ┊ e1  e1  …  e1▕        each cell names the epoch or term of its record
-//     replica 3     e0  e0  e0▕┊ e0  e0  …  e0  e0     ▕ the commit point   ┊ the logs differ from here
+//     broker 1 ♛    e0  e0  e0 ┊ e1  e1  …  e1▕        each cell names the epoch or term of its record
+//     broker 3      e0  e0  e0▕┊ e0  e0  …  e0  e0     ▕ the commit point   ┊ the logs differ from here
 //
 // The last offsets are always in view, and so is the first one at which a copy differs or ends.
 
@@ -38,13 +38,13 @@ function drawLanes(p, state, layout, followed) {
   p.text(left - 5, y + 33, "offset", "ink-3", 11, { text_anchor: "end" });
   columns.forEach((offset, i) => p.text(left + (i + 0.5) * cell, y + 33, `${offset ?? "…"}`, offset === differs ? "lost-text" : "ink-2", 11,
     { text_anchor: "middle", bold: offset === differs }));
-  for (const name of names.filter(each => rows[each])) drawLane(p, log, name, { ...rows[name], left, cell, columns, edgeOf, isRaft, isWide, followed });
+  for (const name of names.filter(each => rows[each])) drawLane(p, log, name, { ...rows[name], left, cell, columns, edgeOf, isRaft, isWide, followed, named: layout.named });
   if (warning) p.line(edgeOf(differs), y + 23, edgeOf(differs), y + h - 2, { stroke: "lost", stroke_width: 1.4, stroke_dasharray: "3 2" });
 }
 
-function drawLane(p, log, name, { x, y, left, cell, columns, edgeOf, isRaft, isWide, followed }) {
+function drawLane(p, log, name, { x, y, left, cell, columns, edgeOf, isRaft, isWide, followed, named }) {
   const own = log.replicas[name], isDead = own.life === DOWN, tall = LANE_TALL - 5, isAlone = aloneTest(log, name);
-  p.text(x + 10, y + 14, isWide ? `${isRaft ? "controller" : "replica"} ${idOf(name)}` : idOf(name), isDead ? "lost-text" : "ink", 12, { bold: 1 });
+  p.text(x + 10, y + 14, isWide ? named(name) : idOf(name), isDead ? "lost-text" : "ink", 12, { bold: 1 });
   if (own.role === "leads") crown(p, left - 13, y + 9, isDead || own.epoch < log.epoch ? "edge" : "rule");
   columns.forEach((offset, i) => {
     const at = left + i * cell, middle = { text_anchor: "middle" };

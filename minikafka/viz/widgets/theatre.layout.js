@@ -44,10 +44,11 @@ function chooseView(scenes, view = "auto", partitions = []) {
 }
 
 // The second partition is left out if the picture would be too tall, and so are lanes that nobody has asked for.
-function arrange(scene, width, { view = "brokers", isAuto, partitions = [], quorum = true }, tallest = TALLEST_PX) {
+// Before "more", the controllers are left out too if necessary.
+function arrange(scene, width, { view = "brokers", isAuto, partitions = [], quorum = true, isBrief = false }, tallest = TALLEST_PX) {
   const all = partitionNames(scene), existing = partitions.filter(name => all.includes(name)), wanted = existing.length ? existing : all;
   const copies = view === "raft" ? scene.raft : view === "replicas" ? scene.replicas.filter(each => each.name === wanted[0]) : [];
-  const withoutLanes = () => arrange(scene, width, { partitions, quorum }, tallest);
+  const withoutLanes = () => arrange(scene, width, { partitions, quorum, isBrief }, tallest);
   if (view === "raft" ? !copies.length : view === "replicas" && copies.length < 2) return withoutLanes();
   const place = count => placeNodes(scene, width, view, wanted.slice(0, count), quorum || view === "raft");
   let layout = place(view === "raft" ? 0 : copies.length ? 1 : 2);
@@ -62,6 +63,9 @@ function arrange(scene, width, { view = "brokers", isAuto, partitions = [], quor
   }
   if (view !== "raft" && scene.replicas.some(each => each.transactions.length))
     layout.height += transactionLegend(new Picture(width), layout.legendY = layout.height, width);
+  if (isBrief && quorum && layout.height > tallest && view !== "raft" && view !== "plain")
+    return arrange(scene, width, { view, isAuto, partitions: layout.shown, quorum: false, isBrief }, tallest);
+  Object.assign(layout, { isBrief, named: namer(scene, view), noun: layout.isPlain ? nounOf(scene) : "record" });
   layout.links = pairsOf(nodeNames(scene)).map(([from, to]) => ({ from, to, way: wayBetween(layout, from, to) })).filter(link => link.way);
   return layout;
 }

@@ -9,7 +9,7 @@ const brokersText = names => `${names.length > 1 ? "Brokers" : "Broker"} ${listO
 // The call-outs, most urgent first: { at, first, rest }, where `at` is the number's position.
 function whatMatters(state, layout) {
   const found = [];
-  const add = (at, [urgency, , first, rest]) => found.push({ urgency, at, first, rest });
+  const add = (at, [urgency, , first, rest]) => found.push({ urgency, at, first: layout.named(first), rest: layout.named(rest) });
   if (layout.hasQuorum) for (const look of quorumLooks(state)) {
     const { x, y, r } = layout.rings[look[1]];
     add([Math.max(9, x - r - 9), y - r - 5], look);
@@ -116,11 +116,12 @@ function* partitionLooks(state, partition) {
 }
 
 // The whole state in one sentence, for screen readers and terminals.
-function describeTheatre(state, isPlain = false) {
+function describeTheatre(state, view = "") {
+  const isPlain = view === "plain";
   const roles = { Leader: "leads the quorum", Follower: "is a follower in the quorum", Unattached: "has no known quorum leader",
     Prospective: "asks for pre-votes", Candidate: "asks for votes", Resigned: "has resigned as quorum leader" };
   const nodes = state.nodes.map(each => `${inWordsOf(each.name)} ${{ [DOWN]: "is down", [PAUSED]: "is paused" }[each.life] ?? roles[isPlain ? "" : each.role] ?? "is up"}`);
   const partitions = state.partitions.map(each => each.isLed ? `broker ${idOf(each.leader)} leads ${each.name} ${isPlain ? "up to offset" : "with LEO"} ${each.replicas[each.leader].end}` : `${each.name} has no leader`);
   const programs = Object.keys(state.scene.programs).map(name => `program ${name}: ${programAt(state, name).state}`);
-  return `${clockText(state.time)}: ${[...nodes, ...partitions, ...programs].join("; ")}.`;
+  return namer(state.scene, view)(`${clockText(state.time)}: ${[...nodes, ...view === "raft" ? [] : partitions, ...programs].join("; ")}.`);
 }

@@ -26,14 +26,14 @@ function drawTheatre(state, layout, selected = null, followed = null) {
   return p;
 }
 
-// Each label takes the first free position around its message or link. If there is none, it is omitted.
+// Each label takes the first free position around its message or link. If there is none, it is omitted, unless it is needed.
 function drawLabels(p, layout) {
   const taken = [...layout.occupied, ...p.marks];
-  for (const { x, y, words, colour } of p.labels.slice(0, MAX_LABELS)) {
+  for (const { x, y, words, colour, isNeeded } of p.labels.slice(0, MAX_LABELS)) {
     const w = textWidth(words, 11), h = 13;
     const places = [[x - w / 2, y - 22], [x - w / 2, y + 9], [x + 19, y - 7], [x - w - 19, y - 7], [x + 12, y - 15], [x + 12, y + 2]];
-    const free = places.map(([left, top]) => ({ x: left, y: top, w, h }))
-      .find(box => box.x >= 0 && box.y >= 0 && box.x + w <= layout.width && !taken.some(other => intersects(box, other)));
+    const inside = places.map(([left, top]) => ({ x: left, y: top, w, h })).filter(box => box.x >= 0 && box.y >= 0 && box.x + w <= layout.width);
+    const free = inside.find(box => !taken.some(other => intersects(box, other))) ?? (isNeeded && (inside.find(box => box.y > y) ?? inside[0]));
     if (!free) continue;
     taken.push(free);
     p.text(free.x + w / 2, free.y + 10.5, words, colour, 11, { text_anchor: "middle", halo: free.y + 6 < layout.bandTall ? "raised" : "surface" });
@@ -165,7 +165,7 @@ function drawBroker(p, state, layout, broker, isSelected) {
     : { stroke: isPaused ? "edge" : "ink-2", stroke_width: 1.8 }) });
   const status = broker.trouble ? [broker.trouble] // a watched cluster does not tell why a broker is silent
     : isDead ? [`down since ${clockText(broker.lifeSince)}`, "down"] : isPaused ? ["paused"] : state.isIsolated(broker.name) ? ["isolated"] : [];
-  const name = w < 150 && status.length ? broker.id : `broker ${broker.id}`, used = textWidth(name, 14, true) + 18;
+  const name = w < 150 && status.length ? broker.id : layout.named?.(broker.name) ?? `broker ${broker.id}`, used = textWidth(name, 14, true) + 18;
   p.text(x + 10, y + 19, name, "ink", 14, { bold: 1 });
   if (status.length) p.text(x + used, y + 19, fitting(status, w - used - 8, 11, true), "lost-text", 11, { bold: 1 });
   else if (!layout.isNarrow) {
@@ -181,14 +181,14 @@ function drawBroker(p, state, layout, broker, isSelected) {
 }
 
 // A narrow log has four lines instead of three: its epoch and its ISR move down. With lanes, it has no records.
-function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, lanes }) {
-  const own = partition.replicas[broker.name];
+function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, lanes, noun }) {
+  const own = partition.replicas[broker.name], title = noun === "order" ? "orders" : partition.name;
   if (!own) {
-    p.text(x, y + 14, shortened(partition.name, w, 12), "ink-3", 12);
-    return p.text(x, y + 34, Object.keys(partition.replicas).length ? "no replica" : "not created", "ink-3", 11);
+    p.text(x, y + 14, shortened(title, w, 12), "ink-3", 12);
+    return p.text(x, y + 34, Object.keys(partition.replicas).length ? `no ${isPlain ? "copy" : "replica"}` : "not created", "ink-3", 11);
   }
   const isDead = broker.life === DOWN, leads = own.role === "leads", isDeposed = leads && own.epoch < partition.epoch;
-  const name = shortened(partition.name, isNarrow ? w - 12 : w - 90, 12, true), low = y + 57 - (lanes ? STRIP_TALL : 0);
+  const name = shortened(title, isNarrow ? w - 12 : w - 90, 12, true), low = y + 57 - (lanes ? STRIP_TALL : 0);
   let at = x + textWidth(name, 12, true) + 5;
   p.text(x, y + 14, name, "ink", 12, { bold: 1 });
   if (leads) {
@@ -199,7 +199,7 @@ function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, 
   const high = lanes ? x + w : drawStrip(p, state, partition, broker, { x, y: y + 21, w }, isNarrow);
   if (isPlain) {
     const role = isDead ? "stored on disk" : isDeposed ? "former leader" : leads ? "the leader" : own.isInSync ? "a copy" : "a copy, behind";
-    return p.text(x, low, fitting([`${role}: ${plural(own.end - own.start, "record")}`, role], w, 11), "ink-2", 11);
+    return p.text(x, low, fitting([`${role}: ${plural(own.end - own.start, noun)}`, role], w, 11), "ink-2", 11);
   }
   const epochWide = own.epoch < 0 ? 0 : ribbon(p, isNarrow ? x : at, isNarrow ? low - 11 : y + 3, `e${own.epoch}`) + 5;
   if (!isNarrow) p.text(x + w, y + 14, fitting([`LEO ${own.end}`], x + w - at - epochWide, 11, true), "ink", 11, { bold: 1, text_anchor: "end" });
@@ -258,12 +258,12 @@ function drawClient(p, state, layout, name) {
   p.path(shape, { fill: "surface", stroke_width: 1.8, ...(isRunning ? { stroke: isProducer ? "write" : "read" } : { stroke: "edge", stroke_dasharray: "4 3" }) });
   const hasGeneration = group && group[1] >= 0 && w > 190 && !layout.isPlain, left = x + (isProducer ? 10 : 20), room = w - (hasGeneration ? 56 : 26);
   const title = shortened(name, room, 13, true), used = textWidth(title, 13, true) + 9;
-  const kind = isProducer ? ["producer"] : group ? [`consumer in group ${group[3]}`, `group ${group[3]}`] : ["consumer"];
+  const kind = layout.noun === "order" ? [isProducer ? "sends orders" : "reads orders"] : isProducer ? ["producer"] : group ? [`consumer in group ${group[3]}`, `group ${group[3]}`] : ["consumer"];
   p.text(left, y + 17, title, "ink", 13, { bold: 1 });
   p.text(left + used, y + 17, fitting(kind, room - used, 11), "ink-3", 11);
   if (hasGeneration) hexagon(p, x + w - 20, y + h / 2, `${group[1]}`);
   const lines = isRunning ? linesOf(state, layout, name, isProducer) : [];
-  if (!lines.length) lines.push({ words: !isRunning ? ["not running"] : isProducer ? [layout.isPlain ? "no record is waiting" : "no pending batches", "idle"] : ["no partition"] });
+  if (!lines.length) lines.push({ words: !isRunning ? ["not running"] : isProducer ? [layout.isPlain ? `no ${layout.noun} is waiting` : "no pending batches", "idle"] : [layout.isBrief ? "" : "no partition"] });
   drawLines(p, lines, left, y, room);
 }
 
@@ -284,11 +284,12 @@ function drawProgram(p, state, layout, name, isSelected) {
 
 function linesOf(state, layout, name, writes) {
   const names = partitionsOf(state, name, writes).sort((a, b) => layout.shown.includes(b) - layout.shown.includes(a));
-  return names.map(each => (writes ? producerLine : consumerLine)(state, name, each)).filter(Boolean);
+  return names.filter(each => !layout.isBrief || layout.shown.includes(each)).map(each => (writes ? producerLine : consumerLine)(state, name, each, layout)).filter(Boolean);
 }
 
 function drawLines(p, lines, left, y, room) {
-  lines.slice(0, 2).forEach(({ words, colour = "ink-2", batches = 0 }, i) => {
+  lines.slice(0, 2).forEach(({ words, colour = "ink-2", batches = 0, orders = 0 }, i) => {
+    for (let n = 0; n < Math.min(orders, Math.floor(room / 7)); n++) p.rect(left + 7 * n, y + 38, 5, 10, { fill: "write-soft", stroke: "write" });
     const count = Math.min(batches, room > 200 ? MAX_BATCHES : room > 140 ? 2 : 0), low = y + 33 + 14 * i, indent = count && 13 * count + 3;
     const more = i && lines.length > 2 ? ` (+${lines.length - 2})` : "", wordings = words.map(each => each + more);
     for (let n = 0; n < count; n++) p.rect(left + 13 * n, low - 9, 10, 10, { rx: 2, fill: "write-soft", stroke: "write", stroke_width: 1.3 });
@@ -296,19 +297,21 @@ function drawLines(p, lines, left, y, room) {
   });
 }
 
-// The trace counts a batch's records when it closes. An open batch has at least one.
-function producerLine(state, client, name) {
-  const [, closed = [], isOpen] = rowAt(state.scene.waiting[client][name], state.time) ?? [], sizes = isOpen ? [...closed, 1] : closed;
+// The records of an open batch are known from its request. If it is never sent, it has at least one.
+function producerLine(state, client, name, { noun }) {
+  const [, closed = [], isOpen] = rowAt(state.scene.waiting[client][name], state.time) ?? [];
+  const known = valueAt(state.scene.filling[`${client} ${name}`], state.time), sizes = isOpen ? [...closed, known || 1] : closed, isGuess = isOpen && !known;
   const batches = sizes.length, count = sizes.reduce((a, b) => a + b, 0);
   if (!count) return null;
-  const records = isOpen ? `${count} or more records` : plural(count, "record");
-  if (state.partitions.find(each => each.name === name)?.isLed)
-    return { batches, words: [`${name}: ${records} without an ack`, `${name}: ${count}${isOpen ? "+" : ""} waiting`] };
+  const records = isGuess ? `${count} or more ${noun}s` : plural(count, noun), isLed = state.partitions.find(each => each.name === name)?.isLed;
+  if (noun === "order") return { orders: count, colour: isLed ? "ink-2" : "lost-text", words: [`${records} waiting${isLed ? "" : " for a leader"}`, `${count} waiting`] };
+  if (isLed) return { batches, words: [`${name}: ${records} without an ack`, `${name}: ${count}${isGuess ? "+" : ""} waiting`] };
   return { batches, colour: "lost-text", words: [`${name}: no leader for ${records}`, `${name}: no leader`] };
 }
 
-function consumerLine(state, client, name) {
+function consumerLine(state, client, name, { noun }) {
   const position = valueAt(state.scene.positions[client]?.[name], state.time, null), partition = state.partitions.find(each => each.name === name);
+  if (noun === "order") return { words: [`has read ${plural(position ?? 0, noun)}`] };
   if (position === null) return { words: [name] };
   const lag = (partition?.replicas[partition.leader]?.high ?? 0) - position;
   return { words: [`${name}: position ${position}${lag > 0 ? `, lag ${lag}` : ""}`, `${name} at ${position}`] };
@@ -333,6 +336,16 @@ function drawMessages(p, state, layout, selected) {
     if (!isCut) p.path(curve(way), { ...THIN, stroke: idea, stroke_opacity: 0.3 });
     if (selected?.message === number) p.circle(x, y, 11, HIGHLIGHT);
     inFlight(p, x, y, idea, [dx, dy], isResponse, isHeartbeat);
-    if (!isCut) p.labels.push({ x, y, colour: `${idea}-text`, words: isHeartbeat ? "heartbeat" : isResponse ? title : `${title} ${more.split(" · ")[0]}`.trim() });
+    const words = isHeartbeat ? "heartbeat" : isResponse ? title : `${title} ${more.split(" · ")[0]}`.trim(), colour = `${idea}-text`;
+    if (!isCut && number === decidingVote(state, to)) p.labels.unshift({ x, y, colour, words: "deciding vote", isNeeded: true });
+    else if (!isCut) p.labels.push({ x, y, colour, words: layout.noun === "order" && !isHeartbeat ? words.match(/\d+ records?/)?.[0].replace("record", "order") ?? "" : words });
   }
+}
+
+// The message in flight that will give this candidate its majority, if there is one.
+function decidingVote(state, name) {
+  const node = state.voters.find(each => each.name === name && each.role === "Candidate" && each.life === UP);
+  const coming = node && state.scene.messages.filter(([sent, arrived, , to, , , title, , kind]) =>
+    kind === "Vote" && title === "granted" && to === name && node.since <= sent && sent <= state.time && state.time < arrived).sort((a, b) => a[1] - b[1]);
+  return coming?.[state.majority - votesFor(state, node).filter(vote => vote === "counted").length - 1]?.at(-1);
 }

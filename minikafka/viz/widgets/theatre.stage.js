@@ -9,6 +9,7 @@
 // speed gives each message FLIGHT_MS on the screen, and plays the time between messages at IDLE_SPEED.
 const AUTO = "auto", FLIGHT_MS = 260, IDLE_SPEED = 0.7;
 const PACES = [AUTO, 1, 0.5, 0.25, 0.1, 0.01, 0.001];
+const BRIEF_STAGE_PX = BRIEF_PICTURE_PX - 24; // a line below the sentence says what can be clicked
 const NEAR_PX = 12, DELAY_MS = 1000;
 const STAGE_PX = 600, STAGE_WINDOW_PX = 1280; // the height of the picture and the play bar, in a window of this width
 
@@ -47,6 +48,7 @@ class View {
     this.svg.setAttribute("role", "img");
     this.figure = element("figure", { class: "mk-picture" }, this.svg);
     this.counters = element("div", { class: "mk-numbers" });
+    this.tally = element("strong", { class: "mk-tally mk-until-more" });
     this.alarms = element("dl", { class: "mk-alarms" });
     this.alarmSection = foldingSection("Alarms", false, this.alarms);
     this.looks = new LookForSection(redraw);
@@ -62,8 +64,9 @@ class View {
     this.looks.show(picture.looks, picture);
     patch(this.svg, picture.shapes);
     this.ifChanged("size", [picture.width, picture.height, size], sizes => sizeTo(this.svg, ...sizes));
-    this.ifChanged("label", describeTheatre(state, this.layout.isPlain).replace(/^.*?: /, ""), label => this.svg.setAttribute("aria-label", label));
-    this.ifChanged("price", priceAt(this.scene, time), price => this.showPrice(price));
+    this.ifChanged("label", describeTheatre(state, this.layout.view).replace(/^.*?: /, ""), label => this.svg.setAttribute("aria-label", label));
+    const hasLeaders = this.layout.view !== "raft" && state.partitions.length > 0, hasBegun = state.partitions.some(each => each.epoch >= 0 || each.leader);
+    this.ifChanged("price", { ...priceAt(this.scene, time), hasLeaders, hasBegun, noun: this.layout.noun }, price => this.showPrice(price));
     this.ifChanged("alarms", this.layout.isPlain ? null : alarmsAt(state), values => this.showAlarms(values));
   }
 
@@ -81,12 +84,16 @@ class View {
     this.alarms.replaceChildren(...alarmRows(values ?? {}));
   }
 
-  showPrice({ acknowledged, lost, soFar, leaderless, duplicates, unread }) {
-    const { producers, consumers } = this.scene;
+  // The trace shows when a batch is written twice, but not when a program repeats its own work.
+  showPrice({ acknowledged, lost, soFar, leaderless, duplicates, unread, hasLeaders, hasBegun, noun }) {
+    const { producers, consumers, programs } = this.scene, hasPrograms = Object.keys(programs).length > 0;
+    this.tally.textContent = producers.length && hasLeaders && (lost || !hasPrograms) ? `${plural(lost, noun === "order" ? noun : "acknowledged record")} lost${soFar}` : "";
+    this.tally.classList.toggle("mk-trouble", lost > 0);
     this.counters.classList.toggle("mk-loss", lost > 0);
     this.counters.replaceChildren(...[
-      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} acknowledged`), numeral(leaderless, "s", "without a leader"),
-      producers.length && numeral(`${duplicates}`, "", "written twice"), consumers.length && numeral(unread, "s", "longest unread"),
+      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} acknowledged`),
+      hasLeaders && numeral(hasBegun ? leaderless : "–", "s", "without a leader"),
+      producers.length && !hasPrograms && numeral(`${duplicates}`, "", "written twice"), consumers.length && numeral(unread, "s", "longest unread"),
     ].filter(Boolean));
   }
 
@@ -118,7 +125,7 @@ class Stage extends Player {
     this.bar.append(this.undoButton = button("undo", () => this.undo(), { label: "Undo the last action" }));
     this.menu = element("div", { class: "mk-menu", role: "group" });
     this.hint = element("p", { role: "status" });
-    this.acts = element("div", { class: "mk-acts", role: "group", "aria-label": "Break it" }, this.buttons = element("div"), this.hint);
+    this.acts = element("div", { class: "mk-acts", role: "group", "aria-label": "Break it" }, this.buttons = element("div", { class: "mk-extra" }), this.hint);
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowMark = element("i"), this.nowText = element("span"));
     this.chosen = chooseView(scenes, model.get("view"), model.get("partitions")); // a fork keeps the view
     this.load(scenes);
@@ -167,11 +174,7 @@ class Stage extends Player {
 
   load(scenes) {
     this.views.forEach((view, i) => { view.scene = scenes[i]; });
-    this.beats = stepsOf(scenes, this.chosen, false);
-    this.steps = stepsOf(scenes, this.chosen, true);
-    this.times = this.steps.map(({ time }) => time);
-    this.places = this.placesOf(this.times);
-    this.last = this.times.length - 1;
+    this.findSteps();
     this.end = this.places.at(-1);
     this.range.max = Math.max(1, Math.round(this.end));
     this.flights = scenes.flatMap(scene => scene.messages.filter(([sent, arrived, from, to, , , , , kind]) =>
@@ -179,6 +182,19 @@ class Stage extends Player {
     this.seek(this.place);
     this.layAgain();
   }
+
+  // Before "more", the steps name only what is drawn.
+  findSteps(drawn = undefined) {
+    const scenes = this.views.map(view => view.scene);
+    this.stepsKey = drawn && `${drawn.shown} ${drawn.hasQuorum}`;
+    this.beats = stepsOf(scenes, this.chosen, false, drawn);
+    this.steps = stepsOf(scenes, this.chosen, true, drawn);
+    this.times = this.steps.map(({ time }) => time);
+    this.places = this.placesOf(this.times);
+    this.last = this.times.length - 1;
+  }
+
+  named(text) { return namer(this.views[0].scene, this.chosen.view)(text); }
 
   placesOf(times) { return times.map(time => time / 1000); } // the track is in virtual ms
 
@@ -247,8 +263,11 @@ class Stage extends Player {
     const largest = enlarged(this.root), room = STAGE_PX * Math.max(1, innerWidth / STAGE_WINDOW_PX) - (STAGE_PX - FRAME_PICTURE_PX) * largest;
     for (this.size = largest; ; this.size = Math.max(1, this.size - 0.05)) {
       const width = Math.floor(this.width / this.size);
-      for (const view of this.views) view.layout = this.arrange(view.scene, width, Math.min(TALLEST_PX, room / this.size));
-      if (this.size === 1 || this.views.every(view => view.layout.height * this.size <= room)) return { width };
+      for (const view of this.views) view.layout = this.arrange(view.scene, width, Math.min(this.isBrief ? BRIEF_STAGE_PX : TALLEST_PX, room / this.size));
+      if (this.size > 1 && this.views.some(view => view.layout.height * this.size > room)) continue;
+      const drawn = this.isBrief ? this.views[0].layout : undefined;
+      if (this.stepsKey !== (drawn && `${drawn.shown} ${drawn.hasQuorum}`)) this.findSteps(drawn);
+      return { width };
     }
   }
 
@@ -286,7 +305,7 @@ class Stage extends Player {
     this.nowText.textContent = `${clockText(step.time)} · ${step.text}`;
     this.nowMark.style.background = `var(--mk-${step.idea || "ink-3"})`;
     this.range.setAttribute("aria-valuetext", this.nowText.textContent);
-    this.views.forEach((view, i) => view.why.show(view.scene, step.time, step.sides[i], isResting && !view.layout.isPlain));
+    this.views.forEach((view, i) => view.why.show(view.scene, step.time, step.sides[i], isResting && !view.layout.isPlain, view.layout.named));
   }
 
   // -- selecting ----------------------------------------------------------------------------------
@@ -361,11 +380,12 @@ class Stage extends Player {
     const { menu, selected, size } = this;
     if (menu.contains(document.activeElement)) this.root.focus({ preventScroll: true });
     if (!selected) return menu.remove();
-    const { view, node, program, from, to, message, x, y } = selected, title = node ? inWordsOf(node) : from ? `link ${idOf(from)} – ${idOf(to)}` : program ?? selected.words;
+    const { view, node, program, from, to, message, x, y } = selected, title = node ? this.named(node) : from ? `link ${idOf(from)} – ${idOf(to)}` : program ?? this.named(selected.words);
     menu.setAttribute("aria-label", title);
     const fields = node ? nodeFields(lookAt(view.scene, this.time), node, view.layout.shown)
       : program ? programFields(lookAt(view.scene, this.time), program) : message ? messageFields(view.scene, message) : [];
-    menu.replaceChildren(element("b", {}, title), fields.length ? fieldList(fields) : "", ...this.possibleActs.map(([words, key, act]) => keyButton(words, key, () => this.act(act))), this.isLive ? "" : this.idleHint);
+    menu.replaceChildren(element("b", {}, title), fields.length && !(this.isBrief && view.layout.isPlain) ? fieldList(fields) : "", ...this.possibleActs.map(([words, key, act]) => keyButton(words, key, () => this.act(act))),
+      this.isBrief && this.canUndo ? keyButton("undo", "z", () => this.undo()) : "", this.isLive ? "" : this.idleHint);
     view.figure.append(menu);
     const within = (value, most) => `${Math.max(4, Math.min(most - 4, value))}px`;
     menu.style.left = within((x + 14) * size - menu.offsetWidth / 2, view.figure.clientWidth - menu.offsetWidth);
@@ -438,7 +458,7 @@ class Stage extends Player {
   showActs() {
     const { selected, nodes } = this, label = words => element("span", {}, words), parts = [];
     if (this.isLive) {
-      parts.push(label("Break"), ...nodes.map(node => button(idOf(node), () => this.selectNode(node), { label: `Choose ${inWordsOf(node)}`, "aria-pressed": `${selected?.node === node}` })));
+      parts.push(label("Break"), ...nodes.map(node => button(idOf(node), () => this.selectNode(node), { label: `Choose ${this.named(node)}`, "aria-pressed": `${selected?.node === node}` })));
       for (const [name] of Object.entries(this.views[0].layout?.clients ?? {}).filter(([, client]) => client.isProgram))
         parts.push(button(name, () => this.selectProgram(name), { label: `Choose program ${name}`, "aria-pressed": `${selected?.program === name}` }));
       if (nodes.length > 1) parts.push(keyButton("link", "l", () => this.selectLink()));
@@ -448,7 +468,7 @@ class Stage extends Player {
     }
     const view = this.views[0].layout?.view;
     this.replace(this.buttons, ...parts, view ? keyButton(`view: ${view} ›`, "v", () => this.nextView(), { label: "Show the next view" }) : "", ...this.moreButtons());
-    this.hint.textContent = this.note || (!this.isLive ? this.idleHint : this.hasMessages ? "Click a node, a link or a message." : "Click a node or a link to break it in both runs.");
+    this.hint.textContent = this.note || (!this.isLive ? this.idleHint : this.isBrief ? `Click a ${this.named("broker 0").slice(0, -2)} to break it${this.hasMessages ? "" : " in both runs"}.` : this.hasMessages ? "Click a node, a link or a message." : "Click a node or a link to break it in both runs.");
     this.hint.className = this.note && this.isError ? "mk-trouble" : "";
     if (!this.canUndo && document.activeElement === this.undoButton) this.root.focus({ preventScroll: true });
     if (this.undoButton.hidden === this.canUndo) { // the track's width changes

@@ -19,6 +19,14 @@ const rowAt = (rows, time) => rows?.[rowsUpTo(rows, time) - 1] ?? null;
 const valueAt = (rows, time, otherwise = 0) => rowAt(rows, time)?.[1] ?? otherwise;
 const idOf = node => node.replace(/^\D+/, "");
 const inWordsOf = node => node.replace("-", " ");
+// One machine has one name: "node 1" where only the quorum matters, otherwise "broker 1". A machine that is only a
+// controller is "controller 1" there.
+const namer = (scene, view) => text => text.replace(/\b(broker|controller)(s?)[- ](\d+)\b(?!-)/gi, (_, old, many, id) => {
+  const word = view === "raft" || !scene.replicas.length ? "node" : scene.controllers.includes(`controller-${id}`) ? "controller" : "broker";
+  return `${old < "a" ? word[0].toUpperCase() + word.slice(1) : word}${many} ${id}`;
+});
+// The plain view calls the records of the topic "orders" orders.
+const nounOf = scene => scene.replicas.length && scene.replicas.every(({ name }) => name === "orders-0") ? "order" : "record";
 const listOf = words => words.length < 2 ? words.join("") : `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
 
 const byName = (a, b) => a.length - b.length || (a < b ? -1 : 1);

@@ -9,14 +9,18 @@ const OF_QUORUM = /votes?\b|quorum|metadata log|election timers/;
 
 // The steps of one or two runs: { time, idea, text, sides }. A side lists its parts of the step: { text, explains, followed },
 // where `explains` selects the rows of `scene.reasons` that belong to it. Two runs are called A and B.
-function stepsOf(scenes, { view, partitions }, followsRecords) {
+// `drawn` has the partitions that the picture shows, and whether it shows the quorum. Other beats are left out.
+function stepsOf(scenes, { view, partitions }, followsRecords, drawn = view === "raft" ? { shown: [], hasQuorum: true } : null) {
   const rows = new Map(), end = Math.max(...scenes.map(scene => scene.end));
   scenes.forEach((scene, side) => {
-    const beats = [[0, "", "The run begins"], ...scene.beats, [end, "", "The run ends"]].filter(([, , text]) => view !== "plain" || !OF_QUORUM.test(text));
-    const parts = beats.map(([time, idea, text]) => ({ time, idea, text: view === "plain" ? text.replace(/ in epoch \d+/, "") : text,
+    const hidden = drawn ? partitionNames(scene).filter(name => !drawn.shown.includes(name)) : [], named = namer(scene, view);
+    const isDrawn = text => !(OF_QUORUM.test(text) && (view === "plain" || drawn?.hasQuorum === false)) && !text.split(/[ :,]/).some(word => hidden.includes(word));
+    const beats = [[0, "", "The run begins"], ...scene.beats, [end, "", "The run ends"]].filter(([, , text]) => isDrawn(text));
+    const parts = beats.map(([time, idea, text]) => ({ time, idea, text,
       explains: ([, , rule]) => !RECORD_RULES.includes(rule) || (rule === "acknowledges" && idea === "lost") }));
     if (followsRecords) parts.push(...recordSteps(scene, view, partitions[0] ?? partitionNames(scene)[0]));
     for (const part of parts) {
+      part.text = named(view === "plain" ? inPlainWords(part.text, nounOf(scene)) : part.text);
       const row = rows.get(part.time) ?? rows.set(part.time, { ...part, sides: scenes.map(() => []) }).get(part.time);
       if (part.idea === "lost" || !row.idea) row.idea = part.idea;
       row.sides[side].push(part);
@@ -27,6 +31,12 @@ function stepsOf(scenes, { view, partitions }, followsRecords) {
     return { time, idea, sides, text: a === b ? a : [a && `A: ${a}`, b && `B: ${b}`].filter(Boolean).join(" · ") };
   });
 }
+
+const PLAIN_WORDS = [[/ in epoch \d+| in a Produce request/, ""], [/ leads orders-0.*/, " is the leader"], [/^topic orders is created.*/, "The brokers are ready for orders"],
+  [/^Consumers may read it now: (.*) (is|are) committed/, "Every copy has $1 now"],
+  [/gets the acknowledgement for (.*)/, "hears that the brokers have $1"], [/appends (.*?)( to its log)?$/, "stores $1"], [/has fetched/, "has copied"], [/fetches again, which /, ""],
+  [/is out of sync/g, "has fallen behind"], [/is in sync again/g, "has a full copy again"], [/acknowledged |orders-0: | of orders-0/g, ""], [/orders-0/g, "the orders"], [/record/g, "order"]];
+const inPlainWords = (text, noun) => PLAIN_WORDS.slice(0, noun === "order" ? Infinity : 1).reduce((words, [old, plain]) => words.replace(old, plain), text);
 
 // The first row of a column between two times that passes a test.
 function firstRow(rows, since, until, test = () => true) {

@@ -10,7 +10,7 @@ class ForkingStage extends Stage {
     const encoded = model.get("scenes")[model.get("fork")];
     super(model, JSON.parse(encoded), pace);
     this.encoded = encoded;
-    this.forks = element("div", { class: "mk-forks" });
+    this.forks = element("div", { class: "mk-forks mk-extra" });
     if (!model.get("problem")) this.bar.append(button("token", () => this.copyToken(), { label: "Copy this moment as a token" }));
   }
 
@@ -81,8 +81,8 @@ class ForkingStage extends Stage {
       this.savePosition();
     });
     patch(svg, picture.shapes);
-    const names = forks.map(({ at_ms, words }, i) => button(i ? `${clockText(at_ms * 1000)} · ${words}` : "the original run", () => this.goFork(i),
-      { label: i ? `Fork ${i}: ${words}` : "The original run", "aria-pressed": `${i === fork}` }));
+    const names = forks.map(({ at_ms, words }, i) => button(i ? `${clockText(at_ms * 1000)} · ${this.named(words)}` : "the original run", () => this.goFork(i),
+      { label: i ? `Fork ${i}: ${this.named(words)}` : "The original run", "aria-pressed": `${i === fork}` }));
     this.forkHead = element("i");
     this.replace(this.forks, element("div", { class: "mk-tree" }, svg, this.forkHead), element("div", {}, ...names));
     this.showPlace();

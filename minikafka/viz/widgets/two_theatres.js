@@ -8,6 +8,7 @@
 
 const SIDES = ["A", "B"];
 const HEAD = 24, BETWEEN = 22; // in the still picture
+const SIDE_PX = 60; // a side's name and counters
 
 // The still picture: A above B.
 export function still({ stories, names, time, width, quorum, view }) {
@@ -61,10 +62,10 @@ class TwoTheatres extends ForkingStage {
     });
     const row = (kind, parts) => element("div", { class: `mk-pair ${kind}` }, ...parts);
     const readings = this.views.map((view, i) => element("div", { role: "group", "aria-label": `Results of ${SIDES[i]}`, "data-side": SIDES[i] }, view.why.node, view.looks.node));
-    this.open(root, "mk-two", [row("mk-sides", sections), this.bar, this.now, this.acts, row("mk-readings", readings), this.forks]);
+    this.open(root, "mk-two", [row("mk-sides", sections), this.bar, this.now, this.acts, row("mk-readings mk-extra", readings), this.forks]);
   }
 
-  arrange(scene, width, tallest) { return arrange(scene, width, { ...this.chosen, quorum: this.model.get("quorum") }, tallest); }
+  arrange(scene, width, tallest) { return arrange(scene, width, { ...this.chosen, quorum: this.model.get("quorum"), isBrief: this.isBrief }, tallest - (this.isBrief ? SIDE_PX : 0)); }
 }
 
 export default renderer((model, el) => new TwoTheatres(model, el));

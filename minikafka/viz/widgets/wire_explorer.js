@@ -160,7 +160,7 @@ class WireExplorer {
   build(root) {
     this.view = new BytesAndFields(() => this.moved());
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
-    this.versions = element("div", { class: "mk-versions" });
+    this.versions = element("div", { class: "mk-versions mk-extra" });
     this.view.replacementAt = at => this.corruptValueAt(at);
     this.root = chrome(this.model, "mk-wire", this.buildKeys(), this.versions, this.view.node, this.now, this.buildResults());
     this.root.addEventListener("keydown", event => this.onKey(event));
@@ -181,7 +181,7 @@ class WireExplorer {
     this.every = button(["Corrupt every byte ", kbd("A")], () => this.set("revealed", !this.model.get("revealed")));
     this.resultsBox = element("div", { class: "mk-corruptions" },
       element("div", { class: "mk-tools" }, element("h3", {}, "One wrong byte"),
-        element("div", { class: "mk-choice", role: "group", "aria-label": "Bits to flip" }, ...this.masks), this.corrupt, this.every),
+        element("div", { class: "mk-choice mk-extra", role: "group", "aria-label": "Bits to flip" }, ...this.masks), this.corrupt, this.every),
       element("div", { class: "mk-verdict" }, element("div", {}, this.mapBox, this.counts), this.answer));
     return this.resultsBox;
   }
