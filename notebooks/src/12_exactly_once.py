@@ -52,18 +52,21 @@ async def commit_first(app):
 
 
 # %% [markdown]
-# The shop has the orders 0 to 9, and a poll returns five. `sim.process` starts the program. `crash`
-# kills it between the invoices 7 and 8, and starts it again.
-
+# The shop has ten orders, from apple to jam, and a poll returns five. An invoice repeats its
+# order's word. `sim.process` starts the program. `crash` kills it after the invoice for ham, and
+# starts it again.
 
 # %%
+ORDERS = ["apple", "bun", "cake", "date", "egg", "fig", "gum", "ham", "ice", "jam"]
+
+
 def shop(sim):
     sim.broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
                transaction_state_log_num_partitions=1)  # fmt: skip
     sim.admin().create_topics([mk.NewTopic("orders"), mk.NewTopic("invoices")])
     with sim.producer(client_id="till") as till:
-        for number in range(10):
-            till.send("orders", str(number).encode())
+        for order in ORDERS:
+            till.send("orders", order.encode())
     return sim
 
 
@@ -82,13 +85,13 @@ def invoices(sim, isolation_level="read_committed"):
     with sim.consumer(client_id="auditor", isolation_level=isolation_level) as auditor:
         auditor.assign([("invoices", 0)])
         auditor.seek_to_beginning()
-        return [int(record.value) for record in auditor.poll(1_000)]
+        return [record.value.decode() for record in auditor.poll(1_000)]
 
 
 invoices(crash(commit_first))
 
 # %% [markdown]
-# Orders 8 and 9 are lost. The committed offset was already 10, so the new process skipped them.
+# Ice and jam are lost. The committed offset was already 10, so the new process skipped them.
 #
 # ## It repeats records
 #
@@ -119,7 +122,7 @@ reveal("12.a", len(repeated) - len(set(repeated)))
 # <details><summary>The answer, and why</summary>
 #
 # Three. Idempotence only recognises a batch that the *same* producer sends again. The new process
-# has a new producer id, and starts at the committed offset, 5.
+# has a new producer id, and starts at the committed offset, 5, which holds fig.
 # </details>
 
 # %%
@@ -155,8 +158,8 @@ once = crash(exactly_once)
 invoices(once)
 
 # %% [markdown]
-# Each order has one invoice. But the killed process had already written 5, 6 and 7, and a log only
-# grows.
+# Each order has one invoice. But the killed process had already written fig, gum and ham, and a log
+# only grows.
 
 # %%
 predict("12.b", "Ten invoices count. What is the log end offset of `invoices`?", [10, 13, 16])
@@ -176,7 +179,8 @@ reveal("12.b", once.consumer().end_offsets([("invoices", 0)])["invoices", 0])
 LogStrip(once.trace, topics=["invoices"], look_for=[], title="Committed, aborted, committed")
 
 # %% [markdown]
-# The markers `C` and `A` end each transaction. The offsets 6 to 8 hold the aborted invoices.
+# The markers `C` and `A` end each transaction. The offsets 6 to 8 hold the aborted invoices: fig,
+# gum and ham.
 #
 # Who writes the markers? One broker is the **transaction coordinator** for this `transactional.id`.
 # It first writes its decision to the topic `__transaction_state`, and then sends a marker to each
@@ -197,38 +201,38 @@ show_rule("next_transaction_state")
 # ## The last stable offset
 #
 # A consumer with `isolation.level=read_committed` skips aborted records. But what about a
-# transaction that is still open? Here, `slow` writes invoice 1 and does not commit. Then `quick`
-# writes invoice 2 and commits.
+# transaction that is still open? Here, `quick` commits apple, and `slow` writes bun and does not
+# commit. Then `quick` commits cake.
 
 # %%
 sim = shop(mk.Simulator(seed=12))
 slow, quick = (sim.producer(client_id=name, transactional_id=name) for name in ("slow", "quick"))
 with quick.transaction():
-    quick.send("invoices", b"0")
+    quick.send("invoices", b"apple")
 slow.init_transactions()
 slow.begin_transaction()
-slow.send("invoices", b"1").result()
+slow.send("invoices", b"bun").result()
 with quick.transaction():
-    quick.send("invoices", b"2")
+    quick.send("invoices", b"cake")
 
 # %%
-predict("12.c", "Which invoices does the auditor read?", ["[0]", "[0, 2]", "[0, 1, 2]"])
+predict("12.c", "What does the auditor read?", ["apple", "apple, cake", "apple, bun, cake"])
 
 # %%
-reveal("12.c", invoices(sim))
+reveal("12.c", ", ".join(invoices(sim)))
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# Only 0. Records are read in order, and invoice 1 is undecided. The auditor must stop at the first
+# Only apple. Records are read in order, and bun is undecided. The auditor must stop at the first
 # record of the oldest open transaction. That is the **last stable offset** (LSO).
 # </details>
 
 # %%
-LogStrip(sim.trace, topics=["invoices"], look_for=[], title="Offset 2 holds back offset 3")
+LogStrip(sim.trace, topics=["invoices"], look_for=[], title="Bun holds back cake")
 
 # %% [markdown]
-# The high watermark is 5, but the last stable offset is 2. If `slow` has died, the auditor waits
+# The log ends at offset 5, but the last stable offset is 2. If `slow` has died, the auditor waits
 # until this rule aborts the transaction, by default after about a minute:
 
 # %%
@@ -243,7 +247,7 @@ show_rule("transaction_timed_out")
 # %%
 replacement = sim.producer(client_id="replacement", transactional_id="slow")
 with replacement.transaction():  # the first block calls init_transactions
-    replacement.send("invoices", b"1")
+    replacement.send("invoices", b"bun")
 
 try:
     slow.commit_transaction()
@@ -252,7 +256,7 @@ except mk.TransactionError as error:
 invoices(sim)
 
 # %% [markdown]
-# Invoice 1 counts once. For the replacement, the coordinator has aborted the open transaction and
+# Bun counts once. For the replacement, the coordinator has aborted the open transaction and
 # raised the id's **epoch**. It refuses requests with an older epoch: the zombie is **fenced**.
 
 # %%
@@ -278,15 +282,18 @@ pair = Theatre(two_programs, acts=acts, at_ms=10_500, partitions=["invoices-0"],
 pair
 
 # %%
-invoices(pair.sim)
+billed = invoices(pair.sim)
+print(*billed)
+print(len(billed) - len(set(billed)), "invoices are repeated")
 
 # %% [markdown]
-# In the picture, `b` has billed all orders, but the open transaction of `a` holds the last stable
-# offset at 0. Press play to see it aborted.
+# The numbers in the picture are offsets. `b` has billed all orders, but the open transaction of `a`
+# holds the last stable offset at 0. Press play to see it aborted.
 #
 # **Break it yourself.** Click a program, and kill, pause or isolate it. Then run the cell above
-# again. Can you get an invoice twice? Try `commit_last` too. If `a` never returns, the auditor
-# reads nothing, because the run ends before its transaction times out.
+# again. Can you get an invoice twice? Try `commit_last` too: the group refuses the commit of `a`,
+# which then fails. If `a` never returns, the auditor reads nothing, because the run ends before its
+# transaction times out.
 #
 # ## A delayed commit
 #
@@ -303,7 +310,7 @@ print("our rules:", delayed.play(rules={}).harm or "no harm")
 # %% [markdown]
 # ## What the guarantee does not cover
 #
-# **Effects outside Kafka.** `exactly_once` *processed* the orders 5, 6 and 7 twice. If it had sent
+# **Effects outside Kafka.** `exactly_once` *processed* fig, gum and ham twice. If it had sent
 # an email for each, no abort would take that back.
 #
 # **Readers that do not ask for it.** The Java consumer's default is `read_uncommitted`:
@@ -319,7 +326,7 @@ invoices(once, "read_uncommitted")
 sim = shop(mk.Simulator(seed=12))
 bank = sim.producer(transactional_id="bank")
 with bank.transaction():
-    bank.send("invoices", b"0")
+    bank.send("invoices", b"apple")
 print("committed:", invoices(sim))
 
 (broker,) = sim.broker_hosts()
