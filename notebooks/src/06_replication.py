@@ -13,158 +13,128 @@
 # %% [markdown]
 # # 06 · Replication: in-sync replicas, the high watermark, acks
 #
-# Machines fail, so Kafka keeps each partition on several brokers. In this chapter you break brokers
-# and see which records survive.
+# **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
+# 50 minutes.
 #
-# **After this chapter you can**
-#
-# - explain how followers copy a log, and when a record is committed,
-# - say what `acks` 0, 1 and all guarantee, and lose an acknowledged record on purpose,
-# - say how a slow follower affects producers and consumers,
-# - choose `min.insync.replicas`.
-#
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
-
-# %% [markdown]
-# ## Three copies
-#
-# In a café, the till (a producer) writes orders, and the kitchen (a consumer) reads them. The topic
-# has one partition, with a copy on each of three brokers. Each copy is called a **replica**.
+# Machines fail, so Kafka keeps each partition on several brokers. Each copy is a
+# [replica](glossary.ipynb#replica). One is the [leader](glossary.ipynb#leader), and the
+# [followers](glossary.ipynb#follower) copy its log. Each broker sends regular
+# [heartbeats](glossary.ipynb#heartbeat) to a [controller](glossary.ipynb#controller), which chooses
+# the leader. Here, a shop writes orders to three replicas (`replication_factor`), and billing reads
+# them. `sim.arrivals` calls a function at random times.
 
 # %%
 import minikafka as mk
 from minikafka.lab import predict, reveal, show_rule
+from minikafka.lab.inside import offsets, reads
 from minikafka.viz import Theatre, TwoTheatres
 
-timeouts = {"broker_session_timeout_ms": 3_000, "replica_lag_time_max_ms": 3_000}
 
-
-def shop(sim: mk.Simulator, acks: str = "all") -> None:
-    """Four orders per second, for ten seconds."""
-    sim.cluster(brokers=3, **timeouts)
+def orders(sim: mk.Simulator, acks: str = "all") -> None:
+    """Four orders per second. A broker that is silent for 3 s counts as dead."""
+    timing = {"broker_heartbeat_interval_ms": 500, "broker_session_timeout_ms": 3_000}
+    sim.cluster(brokers=3, fast_failover_enable=False, **timing)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
-    till = sim.producer(client_id="till", acks=acks, request_timeout_ms=3_000)
-    kitchen = sim.consumer(client_id="kitchen")
-    kitchen.assign([("orders", 0)])
-    sim.arrivals(0.004, lambda: till.send("orders", b"tea"), "customers")
-    sim.arrivals(0.02, kitchen.poll, "kitchen")
+    shop = sim.producer(client_id="shop", acks=acks, request_timeout_ms=3_000)
+    billing = sim.consumer(client_id="billing")
+    billing.assign([("orders", 0)])
+    sim.arrivals(0.004, lambda: shop.send("orders", b"tea"), "customers")
+    sim.arrivals(0.02, billing.poll, "billing")
     sim.run(10_000)
 
 
-Theatre(
-    shop,
-    at_ms=3_240,
-    title="Follow an order to all three replicas",
-    settings="One partition, three replicas",
-)
+Theatre(orders, at_ms=3_257, view="plain", title="Follow an order to all three replicas")
 
 # %% [markdown]
-# This widget is the *theatre*. Press **step** (→) eight times, and read the caption each time. The
-# till sends its order only to broker 3, which has the crown beside `orders-0`: it is the
-# partition's **leader**, and appends the order at offset 7. Brokers 1 and 2 are **followers**. They
-# fetch the order, and then ask for more. The *high watermark* moves, and the till gets its
-# acknowledgement.
+# Press **step** (the third button) a few times. The shop sends its order only to the leader, broker
+# 3. The followers [fetch](glossary.ipynb#fetch) it, as a consumer would. Then the shop gets its
+# [acknowledgement](glossary.ipynb#acknowledgement).
 #
-# Now click broker 3, choose **kill**, and press play. Another broker becomes the leader.
-# **Restart** broker 3: it copies the records that it missed. **Undo** reverts your last action.
+# Now click broker 3, choose **kill**, and press **play**. Its heartbeats stop, and the controller
+# chooses another leader.
 #
-# The circles at the top are the *controllers*, which choose the leader (chapter 07).
+# ## When is a record safe?
 #
-# | term | meaning |
-# |---|---|
-# | log end offset (LEO) | the next free offset in a replica's log |
-# | in-sync replicas (ISR) | the leader, and the followers that keep up with it |
-# | committed | a record is committed when every replica in the ISR has it |
-# | high watermark (HW) | the end of the committed records; consumers can read only below it |
+# - The leader and the followers that keep up with it are the in-sync replicas
+#   ([ISR](glossary.ipynb#ISR)).
+# - A record is [committed](glossary.ipynb#committed-record) when all of them have it. (A consumer's
+#   [committed offset](glossary.ipynb#committed-offset) is something else.)
+# - The [high watermark](glossary.ipynb#high-watermark) (HW) is the end of the committed records.
+#   Consumers read only below it.
+# - A replica's [log end offset](glossary.ipynb#log-end-offset) (LEO) is its next free offset.
 #
-# ## One order, step by step
-#
-# The leader *acknowledges* a record when this rule agrees. The producer chooses `acks`, and the
-# default is `all`:
+# The producer's `acks` says when the leader acknowledges a record. The default is `all`:
 
 # %%
 show_rule("acknowledges")
 
 # %% [markdown]
-# Suppose that every message takes 10 ms. With `acks=1`, the till waits 20 ms.
+# Suppose that every message takes 10 ms. With `acks=1`, the shop waits 20 ms.
 
 # %%
-predict("06.a", "How many ms does the till wait for the response with acks=all?", [20, 30, 40, 60])
+predict("06.a", "How many ms does the shop wait for the response with acks=all?", [20, 30, 40, 60])
 
 # %%
 sim = mk.Simulator(seed=6, network=mk.Link(latency_us=10_000))
 brokers = sim.cluster(brokers=3)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
-took_ms = {}
-for acks in ("0", "1", "all"):
-    till = sim.producer(acks=acks, linger_ms=0)
-    till.send("orders", b"the first").result()  # this one also finds the leader
-    sim.run(600)
-    began = sim.now
-    till.send("orders", b"tea").result()
-    took_ms[acks] = round((sim.now - began) / 1_000)
-    sim.run(600)
-reveal("06.a", took_ms["all"])
+shop = sim.producer(acks="all", linger_ms=0)
+shop.send("orders", b"the first").result()  # this one also finds the leader
+sim.run(600)
+began = sim.now  # in microseconds
+shop.send("orders", b"tea").result()
+reveal("06.a", round((sim.now - began) / 1_000))
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
 # 40 ms, for four messages: the order to the leader, the order to the waiting followers, their next
-# fetch requests, and the response to the till.
+# fetch requests, and the response to the shop.
 # </details>
 #
-# Each broker has its own LEO and high watermark. Here they are while broker 2, the leader,
-# replicates one more order:
+# Follow one more order. Broker 2 leads.
 
 # %% jupyter={"outputs_hidden": true}
-began = sim.now
-till.send("orders", b"scone")
+sim.run(600)
+shop.send("orders", b"scone")
 sim.run(5)
-print("         broker 1        broker 2        broker 3")
-for pause_ms in (10, 10, 10, 560, 0):
-    logs = [broker.statistics().partitions[0] for broker in brokers]
-    columns = "   ".join(f"LEO {log.log_end_offset}, HW {log.high_watermark}" for log in logs)
-    print(f"{(sim.now - began) / 1_000:3.0f} ms   {columns}")
-    sim.run(pause_ms)
+print("        broker 1      broker 2      broker 3")
+for ms in (5, 15, 25, 35):
+    logs = [offsets(broker, "orders") for broker in brokers]
+    print(
+        f"{ms:2} ms", *(f"LEO {log['end']}, HW {log['high watermark']}" for log in logs), sep="   "
+    )
+    sim.run(10)
 
 # %% [markdown]
-# - After 15 ms, only the leader has the order. After 25 ms, all replicas have it, but *the leader
-#   does not know that yet*.
-# - A follower sends fetch requests, like a consumer. "Fetch from offset 7" also means "I have
-#   everything before 7", so the leader needs no other message to track its followers.
-# - After 35 ms, the leader has received that request from both followers. Offset 6 is
-#   **committed**. The leader moves the high watermark to 7 and responds to the till. Only now can
-#   consumers read the order, regardless of the producer's `acks` setting.
-# - The followers learn the new high watermark from the next fetch response. If no more records
-#   arrive, that takes half a second.
+# After 25 ms, all replicas have the order, but *the leader does not know that yet*. A follower's
+# next request, "fetch from offset 3", also means "I have everything before 3". After 35 ms, the
+# leader has heard that from both, and moves the high watermark.
 #
 # ## What an acknowledgement guarantees
 #
-# | `acks` | the producer waits for | here | a record can be lost if |
-# |---|---|---|---|
-# | `0` | nothing | 0 ms | anything goes wrong |
-# | `1` | the leader | 20 ms | the leader is replaced before the followers copy the record |
-# | `all` | all in-sync replicas | 40 ms | all in-sync replicas fail |
+# | `acks` | the producer waits for | a record can be lost if |
+# |---|---|---|
+# | `0` | nothing | anything goes wrong |
+# | `1` | the leader | the leader is replaced before the followers copy it |
+# | `all` | all in-sync replicas | all in-sync replicas fail |
 #
-# Now run the café twice, with `acks=1` and with `acks=all`. At 4 s, the leader is **isolated**: it
-# cannot reach the other brokers, but the till can still reach it. About 3 s later, the controller
-# chooses another leader. At 9 s, the old leader is reconnected. In both runs, 53 orders are
-# acknowledged.
+# At 4 s, the leader is **isolated**: it cannot reach the other brokers, but the shop can still
+# reach it. About 3 s later, the controller chooses another leader. At 9 s, the old one is
+# reconnected.
 
 # %%
 predict("06.b", "With acks=1, how many of the 53 acknowledged orders are lost?", [0, 1, 30, 53])
 
 # %%
 both = TwoTheatres(
-    shop,
+    orders,
     {"acks": "1"},
     {"acks": "all"},
     acts=["4 s: isolate broker-3", "9 s: reconnect broker-3"],
     at_ms=8_995,
     quorum=False,
     title="Two brokers act as the leader",
-    settings="Broker 3 is isolated at 4 s, and reconnected at 9 s",
 )
 reveal("06.b", both.prices[0].lost)
 
@@ -172,126 +142,85 @@ reveal("06.b", both.prices[0].lost)
 # <details><summary>The answer, and why</summary>
 #
 # **30.** Broker 3 did not know that it had been replaced, and kept acknowledging orders that no
-# follower could copy. When it is reconnected, it *truncates* its log: it deletes them.
+# follower could copy. They are the red cells in A.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
 both
 
 # %% [markdown]
-# The picture shows the moment before broker 3 is reconnected. In A, the red cells at offsets 9 to
-# 38 are the 30 lost orders. The till has sent nothing to the new leader, broker 1.
+# With `acks=all` (B), the isolated leader cannot commit, so it acknowledges nothing. The shop's
+# request times out, and it sends its orders to the new leader. They are late, but none is lost.
 #
-# With `acks=all` (B), the isolated leader cannot commit, so it acknowledges nothing. The till's
-# request times out after 3 s. The till then finds the new leader and sends its orders again. They
-# are late, but none is lost.
-#
-# In both runs, the kitchen keeps fetching from broker 3, and gets nothing until it is reconnected.
-# The *without a leader* counter runs from 4 s, because an isolated leader cannot commit.
-#
-# The tags `e0` and `e1` are **leader epochs**. The epoch increases with each leader change, and
-# each batch stores the epoch in which it was written. Broker 3's fetch names the epoch of its last
-# record, 0. In the new leader's log, that epoch ends at offset 9, so this rule says yes, and broker
-# 3 truncates its log there:
-
-# %%
-show_rule("has_diverged")
-
-# %% [markdown]
-# Offsets alone are not enough: in B, both brokers have a record at offset 9, but from different
-# epochs. Step forward to 9.2 s to see broker 3 truncate its log.
+# The tags `e0` and `e1` are [leader epochs](glossary.ipynb#leader-epoch). The number increases with
+# each new leader, and each [batch](glossary.ipynb#batch) stores it. In the new leader's log, epoch
+# 0 ends at offset 9. Press **play**: broker 3 learns that, and deletes its own records from there
+# on.
 #
 # ## A silent follower
 #
-# Now return to `acks=all`. Broker 2, a follower, is **paused** at 4 s, as in a long garbage
-# collection: it does nothing, but its connections stay open. The leader and broker 1 are healthy,
-# and the till still sends four orders per second.
+# Broker 2, a follower, is **paused** at 4 s, as in a long garbage collection. The other two are
+# healthy, and the shop sends four orders per second with `acks=all`.
 
 # %%
-predict("06.c", "How many orders does the kitchen get in the next 2.5 seconds?", [0, 5, 10])
+predict("06.c", "How many orders does billing get in the next 2.5 seconds?", [0, 5, 10])
 
 # %%
-silent = Theatre(
-    shop,
-    acts=["4 s: pause broker-2", "8 s: resume broker-2"],
-    at_ms=6_500,
-    title="The high watermark waits for broker 2",
-    settings="`acks` = all; broker 2 is paused at 4 s, and resumes at 8 s",
-)
-moves = [e.time / 1_000 for e in silent.sim.trace.of("position")]
-reveal("06.c", len([ms for ms in moves if 4_000 < ms < 6_500]))
+acts = ["4 s: pause broker-2", "8 s: resume broker-2"]
+silent = Theatre(orders, acts=acts, at_ms=6_500, title="The high watermark waits for broker 2")
+reveal("06.c", reads(silent.sim, from_ms=4_000, to_ms=6_500))
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# None. The leader and broker 1 write the next order, but a majority is not enough. Broker 2 is
-# still in the ISR, so the order is not committed. Consumers cannot read it, and the till gets no
-# acknowledgement.
+# None. A majority is not enough. Broker 2 is still in the ISR, so nothing new is committed.
 # </details>
 
 # %% jupyter={"outputs_hidden": true}
 silent
 
 # %% [markdown]
-# Step forward to 6.9 s. Broker 2 **leaves the ISR**, and the high watermark moves again. At 8 s,
-# broker 2 resumes, catches up, and rejoins the ISR. The wait depends on the fault:
+# Press **play**. At 7 s, broker 2 **leaves the ISR**, and the high watermark moves again. After
+# 8 s, it catches up and rejoins.
 #
-# | the follower | leaves the ISR | Kafka's default |
-# |---|---|---|
-# | sends no heartbeats to the controller | after `broker.session.timeout.ms` | 9 s |
-# | sends heartbeats, but does not catch up | after `replica.lag.time.max.ms` | 30 s |
-# | shuts down cleanly | immediately | |
-# | is killed | immediately (in Kafka, after the session timeout) | 9 s |
+# A follower leaves the ISR when its heartbeats stop for `broker.session.timeout.ms` (9 s by
+# default), or when it has not caught up for `replica.lag.time.max.ms` (30 s).
 #
-# In this café, both timeouts are 3 s. The limit is a time, not a number of records:
-
-# %%
-show_rule("stays_in_sync")
-
-# %% [markdown]
-# **Only the controller changes the ISR.** It notices missing heartbeats itself. The leader notices
-# a follower that lags or has caught up, and asks the controller for the change. An isolated leader
-# therefore cannot remove its followers and commit records on its own.
+# **Only the controller changes the ISR**, so an isolated leader cannot drop its followers and
+# commit alone. A leader can only ask for a change. While it waits to hear whether a follower was
+# added, that follower is *joining*. The controller may already count it as in sync, so the high
+# watermark waits for it too.
 #
 # ## How small can the ISR become?
 #
-# If two of three brokers are down, only the leader is in sync. `min.insync.replicas` sets a lower
-# limit: with a smaller ISR, the leader rejects `acks=all` requests. Compare the default of 1 with
-# 2:
+# With fewer in-sync replicas than `min.insync.replicas`, the leader rejects `acks=all` requests,
+# and the high watermark stops. Kill both followers, and compare the default of 1 with 2:
 
 # %%
-world = mk.Simulator(seed=6)
-hosts = world.cluster(brokers=3, controllers=1)
 for least in (1, 2):
+    sim = mk.Simulator(seed=6)
+    # The controller has its own machine, so it survives.
+    brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
     configs = {"min.insync.replicas": least}
-    world.admin().create_topics([mk.NewTopic(f"min-{least}", 1, 3, configs=configs)])
-hosts[0].kill()
-hosts[1].kill()
-world.run(1_000)
-till = world.producer(acks="all", delivery_timeout_ms=5_000, request_timeout_ms=1_000)
-for least in (1, 2):
+    sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3, configs=configs)])
+    brokers[0].kill()
+    brokers[1].kill()
+    sim.run(10_000)
     try:
-        print(f"min-{least}: written at offset {till.send(f'min-{least}', b'tea').result().offset}")
+        print(least, "offset", sim.producer(retries=0).send("orders", b"tea").result().offset)
     except mk.KafkaError as error:
-        print(f"min-{least}: {error}")
+        print(least, error)
 
 # %% [markdown]
-# The first topic accepts the order, which now depends on one disk. The second rejects it with
-# `NOT_ENOUGH_REPLICAS`, and the producer retries until `delivery.timeout.ms` has passed.
+# With 1, the order depends on one disk. With 2, it is rejected with `NOT_ENOUGH_REPLICAS`. Without
+# `retries=0`, the producer would retry for two minutes, and then report a timeout.
 #
-# - The setting is only a minimum. If three replicas are in sync, `acks=all` waits for all three.
-# - The leader still acknowledges records with `acks=1`. But the high watermark stops while the ISR
-#   is too small, so consumers cannot read them yet.
-# - The ISR can shrink only while a controller is active, so this cell runs one on its own machine.
-#   In the theatre above, killing both followers also kills two of the three controllers.
-#
-# The usual choice is **three replicas, `min.insync.replicas=2` and `acks=all`**. Every acknowledged
-# record is then on at least two brokers, and you can still write while one broker is down.
+# The setting is only a minimum: if three replicas are in sync, `acks=all` waits for all three.
 
 # %% [markdown]
 # ## Exercises
 #
-# The exercises need only this cell, even after a kernel restart.
+# The exercises need only this cell.
 
 # %%
 import minikafka as mk
@@ -302,9 +231,8 @@ from minikafka.viz import Theatre
 # ### 1 · Write the rule: commit
 #
 # The leader asks this rule for its new high watermark, which must never decrease.
-# `follower_end_offsets` looks like `{2: 7, 3: 5}`, with -1 until a follower has fetched. The
-# followers in `joining` may be in the ISR already. Remember `min.insync.replicas`. The check runs
-# the engine with your rule, and shows you any harm that it does.
+# `follower_end_offsets` looks like `{2: 7, 3: 5}`, with -1 until a follower has fetched. `isr`
+# (with the leader) and `joining` hold broker ids. `min_isr` is `min.insync.replicas`.
 
 
 # %%
@@ -336,27 +264,25 @@ check("06.2", settings)
 # settings = {"replication_factor": 3, "min_insync_replicas": 2, "acks": "all"}
 # ```
 #
-# With `min_insync_replicas=3`, one failed broker stops all writes. With `acks=1`, the leader does
-# not wait for any follower.
+# This is the usual choice. With a minimum of 3, one failed broker stops all writes.
 # </details>
 #
 # ### 3 · Goal: lose an acknowledged order
 #
-# This till uses `acks=1`. Break the cluster so that the count of lost records rises above 0. Then
-# run the check below the theatre.
+# This shop uses `acks=1`. Break the cluster so that an order is lost. Then run the check.
 
 
 # %%
-def counter(sim: mk.Simulator) -> None:
-    """A till that does not wait for replication."""
-    sim.cluster(brokers=3, broker_session_timeout_ms=3_000)
+def hasty(sim: mk.Simulator) -> None:
+    """A shop that does not wait for the followers."""
+    sim.cluster(brokers=3, broker_session_timeout_ms=3_000, fast_failover_enable=False)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
-    till = sim.producer(client_id="till", acks=1)
-    sim.arrivals(0.004, lambda: till.send("orders", b"tea"))
+    shop = sim.producer(client_id="shop", acks=1)
+    sim.arrivals(0.004, lambda: shop.send("orders", b"tea"))
     sim.run(10_000)
 
 
-theatre = Theatre(counter, at_ms=4_000, title="Lose an acknowledged order", settings="`acks` = 1")
+theatre = Theatre(hasty, at_ms=4_000, title="Lose an acknowledged order")
 theatre
 
 # %%
@@ -366,27 +292,16 @@ check("06.3", theatre.sim)
 # <details><summary>Answer</summary>
 #
 # ```python
-# theatre = Theatre(counter, acts=["4 s: isolate broker-3"], at_ms=8_000)
+# theatre = Theatre(hasty, acts=["4 s: isolate broker-3"], at_ms=8_000)
 # ```
 #
-# Isolate the leader, so that it acknowledges orders that no follower can copy. They are lost when
-# another broker becomes the leader. Killing the leader rarely works here, because its last records
-# are usually already on their way to the followers.
+# Isolate the leader. Killing it rarely works here, because its last records are usually already on
+# their way to the followers.
 # </details>
-
-# %% [markdown]
-# ## What real Kafka does differently
-#
-# - **The rules and names are the same**: LEO, high watermark, ISR and leader epochs (KIP-101).
-# - **Both rely on copies, not on the disk.** By default, a replica does not flush a record before
-#   it counts as written. That is safe unless all in-sync replicas lose power at the same time.
-# - **A Kafka follower can fetch with several threads** from one leader (`num.replica.fetchers`).
-#   minikafka sends one request at a time to each leader.
 #
 # ## Summary
 #
-# The followers fetch from the leader. A record is committed when every in-sync replica has it. Then
-# the leader responds to `acks=all`, and consumers can read the record. A slow follower leaves the
-# ISR until it has caught up. `acks=all` needs an ISR of at least `min.insync.replicas`.
+# A record is committed when every in-sync replica has it. Then the leader answers `acks=all`, and
+# consumers can read the record. A slow follower leaves the ISR until it has caught up.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

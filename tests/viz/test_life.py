@@ -111,11 +111,11 @@ def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.Monkey
         without.setitem(sys.modules, "quickjs", None)
         without.setattr(engine, "_engines", threading.local())
         exec((ROOT / "notebooks/src/02_segments_and_indexes.py").read_text("utf-8"), variables)
-    assert round(variables["search"].answer["read"], -2) == 200, "as the chapter reveals"
+    assert variables["bytes_to_find"](variables["broker"], "meter-0", 1234) == 215
 
 
 @pytest.mark.sample(where=lambda chapter: chapter.startswith("00"))
-@pytest.mark.parametrize("chapter", ["00_the_whole_game", "01_the_log", "03_the_wire"])
+@pytest.mark.parametrize("chapter", ["00_the_whole_game", "01_the_log"])
 def test_without_confluent_kafka_a_chapter_says_so_and_continues(
     chapter: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -64,11 +64,11 @@ def settings(answer: Mapping[str, Any]) -> Verdict:
 def _is_acknowledged(acks: str, copies: int, least: int, dead: int) -> bool:
     """Whether an order is acknowledged while `dead` brokers other than the leader are down."""
     sim = Simulator(seed=26)
-    hosts = sim.cluster(brokers=BROKERS, controllers=1)
+    hosts = sim.cluster(brokers=BROKERS, controllers=1, fast_failover_enable=False)
     configs = {"min.insync.replicas": str(least)}
     admin = sim.admin()
     admin.create_topics([NewTopic("orders", 1, copies, configs=configs)])
-    till = sim.producer(
+    shop = sim.producer(
         acks=acks, linger_ms=0, delivery_timeout_ms=TIMEOUT_MS, request_timeout_ms=1_000
     )
     (partition,) = admin.describe_topics(["orders"])["orders"].partitions
@@ -76,9 +76,9 @@ def _is_acknowledged(acks: str, copies: int, least: int, dead: int) -> bool:
     others = {host.node.static.node_id for host in hosts[:BROKERS]} - set(partition.replicas)
     for broker in [*followers, *sorted(others)][:dead]:
         hosts[broker - 1].kill()
-    sim.run(TIMEOUT_MS)
+    sim.run(10_000)  # their sessions expire
     try:
-        till.send("orders", b"tea").result()
+        shop.send("orders", b"tea").result()
     except KafkaError:
         return False
     return acks != "0"  # acks=0 has no acknowledgement
@@ -92,7 +92,7 @@ def lose_one(sim: Simulator) -> Verdict:
     if trace is None:
         return not_yet("this run has no trace.")
     if {"all", "0"} & _acks(trace):
-        return not_yet("the till must use acks=1.")
+        return not_yet("the shop must use acks=1.")
     acknowledged, lost, *_ = scene(trace).price
     if lost:
         return accepted(f"{lost} of {acknowledged} acknowledged orders were lost.")
@@ -103,7 +103,7 @@ def lose_one(sim: Simulator) -> Verdict:
         return not_yet("orders-0 has the same leader as before, so nothing is lost.")
     return not_yet(
         "the new leader has all acknowledged orders. What keeps the followers from "
-        "copying while the till can still reach the leader?"
+        "copying while the shop can still reach the leader?"
     )
 
 

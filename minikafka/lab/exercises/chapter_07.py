@@ -84,10 +84,11 @@ def split_vote(sim: Simulator) -> Verdict:
     won: dict[int, str] = {}
     for event in sim.trace.of("quorum_role"):
         role, term = event.what["role"], event.what["epoch"]
+        node = f"node {event.node.rpartition('-')[2]}"
         if role == "Candidate":
-            candidates.setdefault(term, []).append(event.node)
+            candidates.setdefault(term, []).append(node)
         elif role == "Leader":
-            won[term] = event.node
+            won[term] = node
     for term, nodes in candidates.items():
         if len(nodes) > 1 and term not in won:
             return accepted(f"{' and '.join(nodes)} split the vote in term {term}.")

@@ -1,0 +1,149 @@
+"""The chapters of *Inside Kafka*: their helpers, what their texts claim, and their answers."""
+
+from __future__ import annotations
+
+import re
+import struct
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from minikafka.engine.admin import NewTopic
+from minikafka.lab import inside
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.corruption import kinds_of
+from minikafka.viz.replay import failover, play, with_settings
+from minikafka.viz.scene import scene
+
+SCRIPTS = Path(__file__).parents[2] / "notebooks/src"
+MINUTE_MS = 60_000
+
+
+def script(chapter: str) -> str:
+    (path,) = SCRIPTS.glob(f"{chapter}_*.py")
+    return path.read_text(encoding="utf-8")
+
+
+@cache
+def variables(chapter: str) -> dict[str, Any]:
+    """Run a chapter up to its exercises."""
+    names: dict[str, Any] = {}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("MINIKAFKA_PROGRESS", "")
+        exec(script(chapter).partition("## Exercises")[0], names)
+    return names
+
+
+def answer(chapter: str, name: str) -> Any:
+    """What a chapter's folded answer defines."""
+    blocks = re.findall(r"```python\n(.*?)```", re.sub(r"(?m)^# ?", "", script(chapter)), re.S)
+    (code,) = [each for each in blocks if each.removeprefix("def ").startswith(name)]
+    names = {"mk": None, "struct": struct, "minute": MINUTE_MS, "hour": 60 * MINUTE_MS}
+    exec(code, names)
+    return names[name]
+
+
+def test_the_bytes_of_a_search_are_those_that_the_picture_counts() -> None:
+    pytest.importorskip("quickjs", reason="needs quickjs-ng for the picture's search")
+    names = variables("02")
+    search = names["SegmentBrowser"]("meter-0", files=names["broker"].files)
+    assert inside.bytes_to_find(names["broker"], "meter-0", 1234) == 215
+    for offset in (0, 590, 591, 1225, 1234, 1999):
+        search.value = offset
+        spare = inside.bytes_to_find(names["broker"], "meter-0", offset) - search.answer["read"]
+        assert spare in (0, 8), offset  # a binary search may save its last step
+
+
+def test_a_run_without_a_trace_says_so() -> None:
+    with pytest.raises(ValueError, match="has no trace"):
+        inside.terms(Simulator(trace=False))
+
+
+def test_an_index_may_be_empty_or_end_before_the_offset() -> None:
+    begin_at = answer("02", "begin_at")
+    assert [begin_at(5, []), begin_at(5, [(9, 700)]), begin_at(2**40, [(9, 700)])] == [0, 0, 700]
+
+
+def test_an_hour_of_retention_holds_when_the_producer_stops() -> None:
+    sim = Simulator(seed=1)
+    broker = sim.broker()
+    sim.admin().create_topics([NewTopic("t", configs=answer("02", "configs"))])
+    sim.producer().send("t", None).result()
+    sim.run(59 * MINUTE_MS)
+    assert inside.offsets(broker, "t")["start"] == 0
+    sim.run(20 * MINUTE_MS)
+    assert inside.offsets(broker, "t")["start"] == 1
+
+
+@pytest.mark.parametrize("data", [b"GET / HTTP/1.1", struct.pack(">i", -4)])
+def test_frames_refuses_an_impossible_size(data: bytes) -> None:
+    with pytest.raises(ValueError, match="cannot have"):
+        answer("03", "frames")(data)
+
+
+def test_frames_splits_an_empty_read_and_a_long_one() -> None:
+    frames = answer("03", "frames")
+    assert frames(b"") == ([], b"")
+    assert frames(b"\0\0\0\1a" * 100_000 + b"\0") == ([b"a"] * 100_000, b"\0")
+
+
+def test_zigzag_covers_64_bits() -> None:
+    assert [*map(answer("03", "zigzag"), (2**63 - 1, -(2**63)))] == [2**64 - 2, 2**64 - 1]
+
+
+def test_the_corrupt_bytes_of_chapter_03() -> None:
+    order = variables("03")["order"]
+    frame = bytes.fromhex(order.frames[-1]["hex"])
+    kinds = kinds_of(order.corruptions[str(order.version)], order.mask)
+    at = frame.index(b"two teas")
+    assert frame[at - 1] == 0x10 and set(kinds[at : at + 8]) == {"checksum"}
+    assert variables("03")["broker"].ask(frame[:4] + b"\1" + frame[5:]).closed
+
+
+def test_a_killed_leader_of_chapter_06_is_replaced_only_after_its_session() -> None:
+    sim = play(variables("06")["orders"], 7, ["3.3 s: kill broker-3"])
+    assert sim.trace is not None
+    price = scene(sim.trace).price
+    assert price.lost == 0 and 2.5 <= price.leaderless_s < 3.5
+
+
+@pytest.mark.parametrize("restarted", [None, 1, 3])
+def test_the_open_question_of_chapter_08(restarted: int | None) -> None:
+    repair = [f"7 s: restart broker-{restarted}"] if restarted else []
+    sim = play(failover, 7, ["5 s: kill broker-3", "5.2 s: kill broker-1", *repair])
+    assert sim.trace is not None
+    leads = [e for e in sim.trace.of("leads") if e.what["topic"] == "orders" and e.time > 5.2e6]
+    assert {e.node for e in leads} == ({"broker-2"} if restarted else set())
+
+
+def test_a_minimum_of_two_prevents_the_loss_of_chapter_08() -> None:
+    names = variables("08")
+    sim = play(with_settings(names["orders"], {"unclean": True, "min_isr": 2}), 7, names["faults"])
+    assert sim.trace is not None
+    price = scene(sim.trace).price
+    assert price.acknowledged and not price.lost
+
+
+def test_a_table_skips_null_keys_and_keeps_empty_ones() -> None:
+    table = answer("10", "table")
+    assert table([]) == {}
+    assert table([(0, None, b"1"), (1, b"", b""), (2, b"jam", None), (3, None, None)]) == {b"": b""}
+
+
+@pytest.mark.parametrize(
+    ("ratio", "row"),
+    [(0.1, (99, 152_278, 25)), (0.5, (18, 26_370, 45)), (0.9, (3, 3_452, 205))],
+)
+def test_the_dirty_ratios_in_the_manual(ratio: float, row: tuple[int, int, int]) -> None:
+    names = variables("10")
+    sim, shop = names["prices"](names["compacted"] | {"min.cleanable.dirty.ratio": ratio})
+    names["write"](sim, shop, " ".join(f"product-{number % 20}=5" for number in range(400)))
+    copied = sum(event.what["size_bytes"] for event in sim.trace.of("segments_swapped"))
+    stored = most = 0
+    for event in sim.trace.of("append", "cleaned"):
+        if event.what["topic"] == "prices":
+            stored += 1 if event.kind == "append" else -event.what["removed_records"]
+            most = max(most, stored)
+    assert (len(sim.trace.of("cleaned")), copied, most) == row
