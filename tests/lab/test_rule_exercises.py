@@ -3,6 +3,7 @@
 tests/notebooks/test_notebooks.py tries the untouched cells and the folded answers.
 """
 
+import re
 from contextlib import suppress
 from inspect import signature
 from math import inf
@@ -12,7 +13,7 @@ import pytest
 
 from minikafka import Simulator
 from minikafka.lab import check, exercises, progress
-from minikafka.lab.exercises import RULES
+from minikafka.lab.exercises import RULES, loops
 from minikafka.ruleset import RuleSet
 
 
@@ -49,7 +50,7 @@ def leader(*groups):
 
 
 def expired(size, age, total, max_bytes, max_ms):
-    is_old, is_large = max_ms != -1 and age >= max_ms, max_bytes != -1 and total - size > max_bytes
+    is_old, is_large = max_ms != -1 and age >= max_ms, max_bytes != -1 and total - size >= max_bytes
     return "too much" if is_old or is_large else None
 
 
@@ -66,8 +67,8 @@ def changed(name, **arguments):
 
 RIGHT = {
     "02.1": expired,
-    "04.1": lambda linger_ms, *reasons: 0.0 if any(reasons) else linger_ms + 0.5,
-    "05.1": lambda size, least, most, can_grow: size > least or size > most or not can_grow,
+    "04.1": lambda linger_ms, *reasons: 0.0 if any(reasons) else float(linger_ms),
+    "05.1": lambda size, least, most, can_grow: size >= least or size >= most or not can_grow,
     "06.1": committed(in_or_joining),
     "07.1": lambda candidate, its, own, voted, _: voted in (None, candidate) and not its < own,
     "08.3": leader("isr", "eligible", "last if none", "unclean"),
@@ -78,6 +79,9 @@ RIGHT = {
 """Right rules. Most of them give other answers than ours."""
 
 WRONG = [
+    ("02.1", changed("retention_reason", log_bytes=lambda g: g.log_bytes - 1), "exactly"),
+    ("04.1", changed("ready_after_ms", linger_ms=lambda g: g.linger_ms + 1), "instead of 120"),
+    ("05.1", changed("answers_fetch", min_bytes=lambda g: g.min_bytes + 1), "exactly"),
     ("02.1", lambda size, age, total, most, ms: "x" if age > ms else None, "gone after only"),
     ("02.1", lambda size, age, total, most, ms: "x" if 0 <= ms < age else None, "still there"),
     ("02.1", lambda size, age, total, most, ms: expired(0, age, total, most, ms), "gone after"),
@@ -92,21 +96,21 @@ WRONG = [
     ("05.1", lambda size, least, *_: size >= least, "closed segment"),
     ("05.1", lambda size, least, _, can_grow: size >= least or not can_grow, "fetch.max.bytes"),
     ("06.1", committed(in_or_joining, pick=lambda ends: sorted(ends)[len(ends) // 2]), "is gone"),
-    ("06.1", committed(lambda *_: True), "the till is still waiting"),
-    ("06.1", committed(in_or_joining, min_isr_counts=False), "read by the kitchen"),
+    ("06.1", committed(lambda *_: True), "the shop is still waiting"),
+    ("06.1", committed(in_or_joining, min_isr_counts=False), "read by billing"),
     ("06.1", committed(lambda each, isr, _: each in isr), "Broker 2 catches up"),
     ("07.1", lambda _, its, own, *__: its >= own, "two leaders"),
     ("07.1", lambda _, its, own, voted, __: voted is None and its > own, "still not started"),
-    ("07.1", lambda _, its, own, voted, __: voted is None, "gone: broker-3 leads"),
-    ("07.1", lambda _, its, own, voted, __: voted is None and its[1] >= own[1], "broker-1 leads"),
-    ("08.3", leader("isr"), "the till is still waiting"),
+    ("07.1", lambda _, its, own, voted, __: voted is None, "gone: node 3 leads"),
+    ("07.1", lambda _, its, own, voted, __: voted is None and its[1] >= own[1], "node 1 leads"),
+    ("08.3", leader("isr"), "the shop is still waiting"),
     ("08.3", lambda _, alive, *__: min(alive, default=None), "is gone"),
     ("08.3", leader("isr", "eligible", "unclean"), "loses power. Broker 2 restarts"),
     ("08.3", leader("isr", "any"), "Unclean elections are off"),
     ("08.3", leader("isr", "eligible", "last if none"), "only a follower restarts"),
     ("08.3", leader("isr", "eligible", "last", "unclean"), "is gone"),
     ("08.3", leader("isr", "last if none", "unclean"), "broker 2 is eligible"),
-    ("08.3", lambda preferences, *_: preferences[0], "the till is still waiting"),
+    ("08.3", lambda preferences, *_: preferences[0], "the shop is still waiting"),
     ("09.1", lambda *_: 0, "is alive"),
     ("09.1", lambda silence, timeout, _: max(0, timeout / 2 - silence), "after it fell silent"),
     ("09.1", lambda silence, timeout, _: max(0, timeout - silence), "C joins"),
@@ -152,6 +156,33 @@ def test_right_rules_pass_however_they_are_written(exercise):
 def test_a_typical_mistake_gets_its_story(exercise, rule, words):
     verdict = check(exercise, rule=rule)
     assert not verdict.is_accepted and verdict.draw and words in verdict.why, verdict
+    assert f"The call that did it: {RULES[exercise].name}(" in verdict.why
+
+
+def test_a_verdict_names_the_wrong_call_and_not_a_harmless_one():
+    why = check("07.1", rule=lambda _, its, own, *__: its >= own).why
+    assert re.search(r"candidate=(\d), .*voted_for=(?!\1)\d.*\) returned True\.$", why), why
+
+    def late(silence_ms, timeout_ms, is_waiting):  # each of its answers differs from ours
+        return 1 if is_waiting else 0 if silence_ms > timeout_ms / 2 else 250
+
+    assert check("09.1", rule=late).why.endswith("is_waiting=False) returned 0.")
+
+
+def spins(*_):
+    while True:
+        with suppress(Exception):
+            pass
+
+
+@pytest.mark.parametrize("loop", ["while True: pass", "while True:\n        given = 1"])
+def test_an_endless_loop_gets_a_verdict(loop, monkeypatch):
+    monkeypatch.setattr(loops, "MAX_STEPS", 1_000)
+    cell = {}
+    exec(f"def mine(*given):\n    {loop}", cell)
+    assert "called as answers_fetch(size_bytes=0" in check("05.1", rule=cell["mine"]).why
+    assert "endless loop in mine, near line" in check("00.2", cell["mine"]).why
+    assert "endless loop in spins" in check("00.2", spins).why
 
 
 @pytest.mark.parametrize(

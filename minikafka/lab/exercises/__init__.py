@@ -38,6 +38,7 @@ from minikafka.lab.exercises import (
     chapter_20,
     chapter_21,
 )
+from minikafka.lab.exercises.loops import EndlessLoop, limited
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
 from minikafka.simulator.budget import OverBudget, budget
 
@@ -87,8 +88,10 @@ def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
             return not_yet(f"exercise {exercise} takes no rule. Leave out rule=.")
         judge, answer = RULES[exercise], rule
     try:
-        with budget(MAX_EVENTS):
+        with budget(MAX_EVENTS), limited(answer if rule is ... else None):
             verdict = judge(answer)
+    except EndlessLoop as loop:
+        return not_yet(f"your code does not end. Is there an endless loop in {loop}?")
     except OverBudget:
         return not_yet(
             f"the simulation is still running after {MAX_EVENTS:,} events. "

@@ -91,12 +91,12 @@ def _retain(rules: Replaced, retention_ms: int, retention_bytes: int) -> None:
     broker = sim.broker(log_retention_check_interval_ms=1_000)
     configs = {"retention.ms": retention_ms, "retention.bytes": retention_bytes}
     sim.admin().create_topics([NewTopic("orders", configs={**configs, "segment.ms": 1_500})])
-    till, trace = sim.producer(client_id="till", linger_ms=0), sim.trace
+    producer, trace = sim.producer(client_id="shop", linger_ms=0), sim.trace
     assert trace is not None
     limits = retention_ms / 1_000, retention_bytes / ORDER_BYTES  # in orders
     draw = partial(viz.LogStrip, trace, title=TITLE, look_for=[])
     for written in range(1, 15):
-        till.send("orders", b"tea".ljust(100))
+        producer.send("orders", b"tea".ljust(100))
         sim.run(1_000)
         (log,) = broker.statistics().partitions
         start, kept = log.log_start_offset, written - log.log_start_offset
@@ -128,6 +128,22 @@ def _size_first(rules: Replaced) -> None:
     _retain(rules, 60_000, 600)
 
 
+def _exactly(rules: Replaced) -> None:
+    """retention.bytes is 340. The log has exactly that much without its oldest file."""
+    sim = Simulator(seed=2, rules=rules)
+    broker = sim.broker(log_retention_check_interval_ms=1_000)
+    configs = {"retention.ms": -1, "retention.bytes": 2 * ORDER_BYTES, "segment.ms": 500}
+    sim.admin().create_topics([NewTopic("orders", configs=configs)])
+    shop, trace = sim.producer(client_id="shop"), sim.trace
+    assert trace is not None
+    for _ in range(3):
+        shop.send("orders", b"tea".ljust(100))
+        sim.run(3_000)
+    if not broker.statistics().partitions[0].log_start_offset:
+        draw = partial(viz.LogStrip, trace, title=TITLE, look_for=[])
+        raise Harm("order 0 is still there, although the log is large enough without it", draw)
+
+
 def _no_limit(rules: Replaced) -> None:
     """retention.ms and retention.bytes are both -1. An order arrives every second."""
     _retain(rules, -1, -1)
@@ -141,6 +157,6 @@ def _zero(rules: Replaced) -> None:
 
 RULE = RuleJudge(
     "retention_reason",
-    (_by_time, _by_size, _time_first, _size_first, _no_limit, _zero),
+    (_by_time, _by_size, _time_first, _size_first, _no_limit, _zero, _exactly),
     "Each limit deleted old files, and none too early.",
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from itertools import count
 from typing import Any
 
 from minikafka.engine.admin import NewTopic
@@ -11,10 +12,11 @@ from minikafka.engine.config import ConfigError
 from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises.harm import Replaced, RuleJudge, Shop
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
-from minikafka.wire.errors import KafkaError
+from minikafka.wire.messages.produce import ProduceRequest
 
-MAX_REQUESTS, MAX_P99_MS = 10, 20
+MAX_REQUESTS, MAX_P99_MS, MAX_SENDS = 10, 20, 5_000
 
 
 def how_much_memory(answer: Any) -> Verdict:
@@ -54,31 +56,69 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     return accepted(f"{found}.")
 
 
+class _Spinning(BaseException):
+    """Ends a loop of retries that cannot succeed. The learner's code may catch any Exception."""
+
+
 def back_pressure(answer: Callable[[Producer, list[bytes]], None]) -> Verdict:
-    """04.3: every value arrives once and in order, even when `send` raises."""
+    """04.3: every value arrives once and in order, or the caller gets an error."""
+    lines = [b"line %d " % number * 20 for number in range(100)]
+    stories = (
+        ("the broker is down for 4 seconds", lines, 4_000),
+        ("one line is too large", [*lines[:50], bytes(3_000), *lines[50:]], 0),
+        ("the broker is down for longer than delivery.timeout.ms", lines, 30_000),
+        ("the broker is down for too long, and all lines fit into memory", lines[:3], 30_000),
+    )
+    for story, wanted, outage_ms in stories:
+        try:
+            found, error = _send_all(answer, wanted, outage_ms)
+        except _Spinning:
+            return not_yet(f"{story}, and send_all tries again for ever. Can that ever succeed?")
+        if error and outage_ms == 4_000:
+            return not_yet(f"{story}. send_all raised {error!r}, and did not try again.")
+        if repeated := len(found) - len(set(found)):
+            return not_yet(f"{story}, and {repeated} lines are in the log more than once.")
+        if not error and (missing := len(wanted) - len(found)):
+            lost = f"{missing} of {len(wanted)} lines are missing"
+            return not_yet(f"{story}. {lost}, but send_all raised no error. Who knows of the loss?")
+        if found != [line for line in wanted if line in found]:
+            return not_yet(f"{story}, and the lines are in the wrong order.")
+    return accepted("all lines survived a short outage, and each line that failed caused an error.")
+
+
+def _send_all(
+    answer: Callable[[Producer, list[bytes]], None], values: list[bytes], outage_ms: int
+) -> tuple[list[bytes | None], Exception | None]:
+    """What is in the log afterwards, and the error with which the answer reported a failure."""
     sim = Simulator(seed=24)
     broker = sim.broker()
     sim.admin().create_topics([NewTopic("log", configs={"flush.messages": "1"})])
-    producer = sim.producer(
-        buffer_memory=8_000, batch_size=2_000, max_block_ms=300, linger_ms=0, max_request_size=2_000
-    )
-    producer.send("log", b"ready").result()
-    broker.crash()
-    sim.call_later(4_000, broker.restart)
-    wanted = [b"line %d " % number * 20 for number in range(100)]
+    limits: dict[str, Any] = {
+        "buffer_memory": 8_000,
+        "batch_size": 2_000,
+        "max_request_size": 2_000,
+    }
+    limits |= {"max_block_ms": 300, "request_timeout_ms": 5_000, "delivery_timeout_ms": 10_000}
+    producer: Any = sim.producer(linger_ms=0, **limits)
+    send, calls, error = producer.send, count(), None
+    send("log", b"ready").result()
+
+    def counted(*arguments: Any, **options: Any) -> Any:
+        if next(calls) > MAX_SENDS:
+            raise _Spinning
+        return send(*arguments, **options)
+
+    producer.send = counted
+    if outage_ms:
+        broker.crash()
+        sim.call_later(outage_ms, broker.restart)
     try:
-        answer(producer, list(wanted))
-    except KafkaError as error:
-        return not_yet(f"send raised {error.code.name}, and send_all did not try again.")
+        answer(producer, list(values))
+    except Exception as raised:  # a learner may report a failure with an error of their own
+        error = raised
     producer.flush()
-    found = _read(sim)[1:]
-    if found == wanted:
-        return accepted("all 100 lines arrived once and in order, despite a 4-second outage.")
-    if len(set(found)) < len(found):
-        return not_yet(f"{len(found) - len(set(found))} lines are in the log more than once.")
-    if len(found) < len(wanted):
-        return not_yet(f"{len(wanted) - len(found)} of 100 lines are missing.")
-    return not_yet("all lines are there, but in the wrong order.")
+    sim.run(outage_ms)  # until the broker is back
+    return _read(sim)[1:], error
 
 
 def _read(sim: Simulator) -> list[bytes | None]:
@@ -106,20 +146,25 @@ def _send_two(
     """Send an order, and call `second` later. The order must be acknowledged in time."""
     shop = Shop(rules, partitions=2)
     sizes: dict[str, Any] = {"batch_size": 200, "buffer_memory": 300}
-    till = shop.sim.producer(client_id="till", linger_ms=linger_ms, **sizes)
-    till.partitions_for("orders")
+    producer = shop.sim.producer(client_id="shop", linger_ms=linger_ms, **sizes)
+    producer.partitions_for("orders")
+    shop.sim.run(50)  # until it has its producer id
     shop.begin()
-    first = till.send("orders", b"tea".ljust(80), partition=0)
-    shop.sim.call_later(after_ms, partial(second, till))
+    first = producer.send("orders", b"tea".ljust(80), partition=0)
+    shop.sim.call_later(after_ms, partial(second, producer))
     shop.sim.run_until(first.done, 500)
-    if shop.elapsed_ms > limit_ms + 10:
-        raise shop.harm(f"the first order has waited {shop.elapsed_ms} ms instead of {limit_ms}")
+    assert shop.sim.trace is not None
+    began = shop.sim.trace.of("batch_opened")[0].time
+    sent = [each for each in shop.sim.trace.of("sent") if type(each.what.body) is ProduceRequest]
+    waited_ms = ((sent[0].time if sent else shop.sim.now) - began) // MS
+    if waited_ms > limit_ms:
+        raise shop.harm(f"the first order has waited {waited_ms} ms instead of {limit_ms}")
     return shop
 
 
 def _lingers(rules: Replaced) -> None:
-    """linger.ms is 120. The till sends an order, and a second one 90 ms later."""
-    shop = _send_two(rules, lambda till: till.send("orders", b"jam", partition=0), 120)
+    """linger.ms is 120. The shop sends an order, and a second one 90 ms later."""
+    shop = _send_two(rules, lambda producer: producer.send("orders", b"jam", partition=0), 120)
     if (left_ms := shop.elapsed_ms) < 90:
         shop.sim.run(220)
         raise shop.harm(f"two orders took two requests: the first left alone after {left_ms} ms")
@@ -127,27 +172,27 @@ def _lingers(rules: Replaced) -> None:
 
 def _fills(rules: Replaced) -> None:
     """linger.ms is 120. After 90 ms, an order arrives that does not fit into the open batch."""
-    _send_two(rules, lambda till: till.send("orders", bytes(80), partition=0), 90)
+    _send_two(rules, lambda producer: producer.send("orders", bytes(80), partition=0), 90)
 
 
 def _flushes(rules: Replaced) -> None:
-    """linger.ms is 120. The till sends an order, and calls flush 90 ms later."""
-    _send_two(rules, lambda till: till.flush(), 90)
+    """linger.ms is 120. The shop sends an order, and calls flush 90 ms later."""
+    _send_two(rules, lambda producer: producer.flush(), 90)
 
 
 def _needs_memory(rules: Replaced) -> None:
     """linger.ms is 120. After 90 ms, send blocks, because the open batch has all the memory."""
-    _send_two(rules, lambda till: till.send("orders", bytes(80), partition=1), 90)
+    _send_two(rules, lambda producer: producer.send("orders", bytes(80), partition=1), 90)
 
 
 def _short_linger(rules: Replaced) -> None:
-    """linger.ms is 5. The till sends one order."""
+    """linger.ms is 5. The shop sends one order."""
     _send_two(rules, id, 5, linger_ms=5)
 
 
 def _flushes_early(rules: Replaced) -> None:
-    """linger.ms is 400. The till sends an order, and calls flush 2 ms later."""
-    _send_two(rules, lambda till: till.flush(), 2, linger_ms=400, after_ms=2)
+    """linger.ms is 400. The shop sends an order, and calls flush 2 ms later."""
+    _send_two(rules, lambda producer: producer.flush(), 2, linger_ms=400, after_ms=2)
 
 
 RULE = RuleJudge(

@@ -96,9 +96,9 @@ EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal
 def _fetch(rules: Replaced, size_bytes: int, *, is_closed: bool = False, **configs: Any) -> Shop:
     """The log has an order of this size. Poll for it, for at most 300 ms."""
     shop = Shop(rules, configs={"segment.ms": 1})
-    till = shop.sim.producer(client_id="till")
+    producer = shop.sim.producer(client_id="shop")
     for value in [bytes(size_bytes), b"jam"][: 1 + is_closed]:
-        till.send("orders", value).result()
+        producer.send("orders", value).result()
     billing = shop.sim.consumer(client_id="billing", fetch_max_wait_ms=200, **configs)
     billing.assign([("orders", 0)])
     billing.seek(("orders", 0), 0)
@@ -134,6 +134,11 @@ def _any_size(rules: Replaced) -> None:
     _require_prompt(_fetch(rules, 10))
 
 
+def _exactly(rules: Replaced) -> None:
+    """fetch.min.bytes is 1,000, and the log has exactly 1,000 bytes."""
+    _require_prompt(_fetch(rules, 930, fetch_min_bytes=1_000))  # a batch adds 70 bytes
+
+
 def _too_little(rules: Replaced) -> None:
     """billing wants few, large responses: fetch.min.bytes is 1,000. An order has 800 bytes."""
     shop = _fetch(rules, 800, fetch_min_bytes=1_000)
@@ -153,6 +158,6 @@ def _full_response(rules: Replaced) -> None:
 
 RULE = RuleJudge(
     "answers_fetch",
-    (_idle, _enough, _any_size, _too_little, _closed_segment, _full_response),
+    (_idle, _enough, _any_size, _exactly, _too_little, _closed_segment, _full_response),
     "A fetch waited only when waiting could help.",
 )

@@ -121,7 +121,7 @@ EXERCISES: dict[str, Judge] = {"06.1": committed, "06.2": settings, "06.3": lose
 
 
 def _leader_dies(rules: Replaced) -> None:
-    """Broker 2 is in sync, but gets cut off from the leader. The till sends an order. Then the
+    """Broker 2 is in sync, but gets cut off from the leader. The shop sends an order. Then the
     leader is killed."""
     cafe = Cafe(rules)
     cafe.order()
@@ -132,7 +132,7 @@ def _leader_dies(rules: Replaced) -> None:
 
 
 def _follower_dies(rules: Replaced) -> None:
-    """Broker 3 is killed, and leaves the ISR. The till sends an order."""
+    """Broker 3 is killed, and leaves the ISR. The shop sends an order."""
     cafe = Cafe(rules)
     cafe.hosts[3].kill()
     cafe.order()
@@ -146,7 +146,7 @@ def _two_are_enough(rules: Replaced) -> None:
 
 
 def _one_is_enough(rules: Replaced) -> None:
-    """min.insync.replicas is 1. Both followers are killed, and the till sends an order."""
+    """min.insync.replicas is 1. Both followers are killed, and the shop sends an order."""
     cafe = Cafe(rules)
     cafe.hosts[2].kill()
     cafe.hosts[3].kill()
@@ -155,23 +155,23 @@ def _one_is_enough(rules: Replaced) -> None:
 
 def _leader_is_alone(rules: Replaced) -> None:
     """min.insync.replicas is 2, and both followers are cut off until they leave the ISR. An order
-    is written with acks=1, and the kitchen polls. Then the leader is killed."""
+    is written with acks=1, and billing polls. Then the leader is killed."""
     cafe = Cafe(rules, {"min.insync.replicas": 2})
     cafe.order()
     cafe.cut(1, 2, 3)
     cafe.sim.producer(client_id="app", acks=1).send("orders", b"order 1").result()
-    kitchen = cafe.sim.consumer(client_id="kitchen")
-    kitchen.assign([("orders", 0)])
-    kitchen.seek(("orders", 0), 1)
-    if kitchen.poll(4_000):
-        cafe.orders.append((1, f"order 1 was read by the kitchen at {seconds(cafe.sim.now)}"))
+    billing = cafe.sim.consumer(client_id="billing")
+    billing.assign([("orders", 0)])
+    billing.seek(("orders", 0), 1)
+    if billing.poll(4_000):
+        cafe.orders.append((1, f"order 1 was read by billing at {seconds(cafe.sim.now)}"))
     cafe.hosts[1].kill()
     cafe.await_leader()
 
 
 def _follower_joins(rules: Replaced) -> None:
     """Broker 2 catches up. The controller adds it to the ISR, but the leader does not get the
-    response. Broker 2 is cut off again, the till sends an order, and the leader is killed."""
+    response. Broker 2 is cut off again, the shop sends an order, and the leader is killed."""
     cafe = Cafe(rules)
     cafe.cut(1, 2)
     cafe.order()

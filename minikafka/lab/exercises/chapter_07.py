@@ -144,11 +144,12 @@ EXERCISES: dict[str, Judge] = {"07.1": votes, "07.2": split_vote, "07.3": two_ch
 def _winners(cafe: Cafe) -> list[tuple[int, str]]:
     """The term and the winner of each election so far."""
     roles = cafe.trace.of("quorum_role")
-    return [(each.what["epoch"], each.node) for each in roles if each.what["role"] == "Leader"]
+    leaders = [each for each in roles if each.what["role"] == "Leader"]
+    return [(each.what["epoch"], each.node.replace("broker-", "node ")) for each in leaders]
 
 
 def _two_candidates(rules: Replaced) -> None:
-    """The cluster starts. Controllers 1 and 2 cannot reach each other, and both ask 3 to vote."""
+    """The cluster starts. Nodes 1 and 2 cannot reach each other, and both ask 3 to vote."""
 
     def count_leaders(cafe: Cafe) -> None:
         for (term, one), (other_term, other) in pairwise(_winners(cafe)):
@@ -187,11 +188,11 @@ def _require_menu(cafe: Cafe, promise: str, stale: str) -> None:
 
 
 def _shorter_log(rules: Replaced) -> None:
-    """Controller 3 is cut off from the leader, misses a new topic, and becomes a candidate. In this
+    """Node 3 is cut off from the leader, misses a new topic, and becomes a candidate. In this
     story, every pre-vote is granted."""
     cafe = _without_pre_votes(rules)
     cafe.cut(1, 3)
-    _require_menu(cafe, _create_menu(cafe, 1), "broker-3")
+    _require_menu(cafe, _create_menu(cafe, 1), "node 3")
 
 
 def _older_log(rules: Replaced) -> None:
@@ -207,7 +208,7 @@ def _older_log(rules: Replaced) -> None:
     promise = _create_menu(cafe, leader)
     cafe.hosts[leader].kill()
     cafe.sim.heal()
-    _require_menu(cafe, promise, "broker-1")
+    _require_menu(cafe, promise, "node 1")
 
 
 RULE = RuleJudge(

@@ -6,25 +6,28 @@
 A *story* is a short simulation in which one part of a rule matters. It raises `Harm` when a promise
 is broken: something is lost, or something does not happen. It never looks at the rule's answers, so
 any rule that keeps the promises passes. The simplest stories come first, and the learner sees the
-first harm, with the story's docstring and a widget at that moment.
+first harm, with the story's docstring, the call that has caused it, and a widget at that moment.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import partial, wraps
 from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
+from minikafka.lab.exercises.loops import EndlessLoop, limited
 from minikafka.lab.exercises.verdict import MAX_EVENTS, Verdict, accepted, not_yet
 from minikafka.node import MS
-from minikafka.ruleset import RuleError
-from minikafka.simulator.budget import OverBudget, counted
+from minikafka.ruleset import RuleError, RuleSet
+from minikafka.simulator.budget import OverBudget, budget, counted
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.decisions import parameters_of
 from minikafka.viz.replay import LINK
 from minikafka.wire.errors import KafkaError
 
@@ -40,6 +43,50 @@ class Harm(Exception):
         self.draw = draw
 
 
+class Calls:
+    """A learner's answers in one story. After a harm, they show which call has caused it."""
+
+    def __init__(self, name: str, rule: Callable[..., Any]) -> None:
+        self.name, self.usual = name, getattr(RuleSet, name)
+        self.answers: list[Any] = []
+        self.unusual: list[tuple[int, str]] = []
+        """The number and the text of each call in which the usual rule would answer otherwise."""
+
+        @wraps(rule)
+        def recorded(*values: Any, **named: Any) -> Any:
+            given = dict(zip(parameters_of(name), values, strict=False)) | named
+            usual = self.usual(**given)
+            call = f"{name}({', '.join(f'{each}={value!r}' for each, value in given.items())})"
+            try:
+                with limited(rule):
+                    answer = rule(*values, **named)
+            except EndlessLoop as loop:
+                raise EndlessLoop(f"{loop}, when it is called as {call}") from None
+            if answer != usual:
+                self.unusual.append((len(self.answers), f"{call} returned {answer!r}"))
+            self.answers.append(answer)
+            return answer
+
+        self.rule = counted(recorded)  # a node may spin within one event
+
+    def culprit(self, story: Callable[[Replaced], None]) -> str:
+        """A line with the first call after which even the usual rule cannot prevent the harm."""
+
+        def is_too_late(call: tuple[int, str]) -> bool:
+            answers = iter(self.answers[: call[0] + 1])
+            try:
+                with budget(MAX_EVENTS):
+                    story({self.name: lambda *values: next(answers, self.usual(*values))})
+            except (Harm, OverBudget, RuleError, KafkaError, AssertionError):
+                return True
+            return False
+
+        if not self.unusual:
+            return ""
+        at = bisect_left(self.unusual, True, hi=len(self.unusual) - 1, key=is_too_late)
+        return f"\nThe call that did it: {self.unusual[at][1]}."
+
+
 @dataclass(frozen=True, slots=True)
 class RuleJudge:
     """The judge for one rule. `promise` says what an accepted rule has achieved."""
@@ -53,17 +100,19 @@ class RuleJudge:
             return not_yet(f"pass the function itself, as in rule={self.name}, not {rule!r}.")
         for story in self.stories:
             told = "The story: " + " ".join((story.__doc__ or story.__name__).split())
+            calls = Calls(self.name, rule)
             try:
-                story({self.name: counted(rule)})  # a node may spin within one event
+                story({self.name: calls.rule})
             except OverBudget:
                 spins = f"your rule makes the cluster spin: {MAX_EVENTS:,} events were not enough"
                 return not_yet(f"{spins}. Does it make a node try again almost at once?\n{told}")
             except Harm as harm:
-                return Verdict(False, f"{harm}.\n{told}", harm.draw)
+                return Verdict(False, f"{harm}.\n{told}{calls.culprit(story)}", harm.draw)
             except RuleError as error:
                 return not_yet(f"{error}.".replace("the rule", "your rule", 1) + f"\n{told}")
             except (KafkaError, AssertionError) as error:  # nodes check their own invariants
-                return not_yet(f"with your rule, the story cannot go on: {error}.\n{told}")
+                why = f"with your rule, the story cannot go on: {error}"
+                return not_yet(f"{why}.\n{told}{calls.culprit(story)}")
         return accepted(f"your rule did no harm in {len(self.stories)} stories. {self.promise}")
 
 
@@ -112,6 +161,7 @@ class Cafe:
         self.sim = Simulator(7, network=LINK, rules=rules)
         assert self.sim.trace is not None
         self.trace, self.hosts = self.sim.trace, {}
+        self._view = "auto" if controllers else "raft"
         self.orders: list[tuple[int, str]] = []
         """For each order that must survive, its offset and the reason."""
         self.sim.call_later(self.PATIENCE_MS, self._require_start)
@@ -119,7 +169,7 @@ class Cafe:
         hosts = self.sim.cluster(3, controllers, replica_lag_time_max_ms=2_000)
         self.hosts = dict(enumerate(hosts, 1))
         self.sim.admin().create_topics([NewTopic("orders", 1, 3, configs=topic)])
-        self.till = self.sim.producer(client_id="till", linger_ms=0)
+        self.producer = self.sim.producer(client_id="shop", linger_ms=0)
 
     def harm(self, sentence: str) -> Harm:
         """A harm that the theatre shows at the current moment."""
@@ -128,12 +178,13 @@ class Cafe:
     def _draw(self, at_ms: int) -> object:
         if self.hosts:
             with suppress(RuleError, AssertionError):  # a rule may answer differently in a replay
-                return viz.Theatre(self.sim, at_ms=at_ms, title=TITLE)
-        return viz.Theatre(self.trace, at_ms=at_ms, title=TITLE)
+                return viz.Theatre(self.sim, at_ms=at_ms, view=self._view, title=TITLE)
+        return viz.Theatre(self.trace, at_ms=at_ms, view=self._view, title=TITLE)
 
     def _require_start(self) -> None:
         if not self.hosts:
-            raise self.harm(f"after {seconds(self.sim.now)}, the cluster has still not started")
+            waited = f"after {seconds(self.sim.now)}, the cluster has still not started"
+            raise self.harm(f"{waited}, because the controllers have no leader")
 
     def cut(self, node: int, *others: int) -> None:
         for other in others:
@@ -142,14 +193,14 @@ class Cafe:
     def order(self, *, may_wait: bool = False) -> None:
         """Send an order with acks=all. Unless it `may_wait`, it must be acknowledged."""
         sent, name = self.sim.now, f"order {len(self.orders)}"
-        future = self.till.send("orders", name.encode())
+        future = self.producer.send("orders", name.encode())
         self.sim.run_until(future.done, 400 if may_wait else self.PATIENCE_MS)
         if future.done() and not future.error():
             why = f"{name} was acknowledged at {seconds(self.sim.now)}"
             self.orders.append((future.result().offset, why))
         elif not may_wait:
             when = f"was sent at {seconds(sent)}, and at {seconds(self.sim.now)}"
-            raise self.harm(f"{name} {when} the till is still waiting")
+            raise self.harm(f"{name} {when} the shop is still waiting")
 
     def await_leader(self) -> None:
         """Give the controller time to choose a leader, which must then have every order."""
