@@ -228,7 +228,7 @@ _EXHIBITS = [
     ),
     Exhibit(
         "the last replica standing",
-        "KIP-966, Kafka 4.0",
+        "KIP-966, the default since Kafka 4.1",
         "Only the last member of the ISR could become the leader again. If it had lost unflushed "
         "records in a power failure, the other replicas deleted their copies too.",
         {"eligible_replicas": nobody_is_eligible},

@@ -20,8 +20,8 @@ def completes_join(
 ) -> bool:
     """Whether a classic group stops waiting, and begins a generation with those who have joined.
 
-    In a rebalance, every member must give up its partitions and join again. The group waits for
-    all, but only until the rebalance timeout. Then it `is_overdue`, and goes on without the others.
+    In a rebalance, every member must join again. The group waits for all, but only until the
+    rebalance timeout. Then it `is_overdue`, and expels the others, except static members.
 
     >>> completes_join(member_count=3, joined_count=2, expects_others=False, is_overdue=False)
     False
@@ -65,7 +65,8 @@ def commit_error(
     """Why the coordinator refuses an offset commit, as the name of an error; None accepts it.
 
     The commit names the `generation` that its sender knows, or -1. If the sender is not a member,
-    it has no `current_generation`. It may then commit only while the group is empty.
+    it has no `current_generation`. It may then commit only while the group is empty. (A commit in a
+    transaction is exempt if it names neither a member nor a generation.)
 
     >>> commit_error("Stable", generation=7, current_generation=None, owned_since=[])
     'UNKNOWN_MEMBER_ID'

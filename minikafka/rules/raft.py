@@ -8,6 +8,9 @@ has every committed record.
 A log is described by the pair (epoch of its last record, end offset). Pairs compare as Raft needs:
 the later epoch is ahead, and within one epoch the longer log is. Sections (§) are those of the
 paper by Ongaro and Ousterhout.
+
+Differs: with five voters or more, `resigns_in_ms` can resign earlier than Kafka. Kafka restarts one
+timer whenever a majority has fetched, and the rule looks at each voter's last fetch.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ def rolls(
     """Whether a batch goes into a new segment. The active one has `size_bytes`, and is not empty.
 
     `age_ms` is how much later this batch is than the segment's first, by their timestamps. A
-    follower that copies the batches a day later therefore rolls at the same points.
+    follower decides once for each fetched chunk, so its files can differ from the leader's.
 
     >>> rolls(900, 200, age_ms=5, is_index_full=False, segment_bytes=1_000, segment_ms=60_000)
     True
