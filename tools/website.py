@@ -59,19 +59,21 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
 
 
 def places() -> dict[Edition, Place]:
-    """The contents page and the chapters in all languages, each with its neighbours."""
-    order = [Path(file).stem for file in (CONTENTS, *(chapter.file for chapter in IN_READING_ORDER))]
-    pages = [each for each in editions(NOTEBOOKS / "src") if each.script.stem in order]
+    """Every notebook in all its languages. The contents page and the chapters have neighbours."""
+    order = [
+        Path(file).stem for file in (CONTENTS, *(chapter.file for chapter in IN_READING_ORDER))
+    ]
+    pages = editions(NOTEBOOKS / "src")
     links = {page: (f"{page.name}.html", _title(page)) for page in pages}
     found = {}
     for page in pages:
         around = [None, *(links[page.sibling(name)] for name in order), None]
-        i = order.index(page.script.stem)
+        i = order.index(page.script.stem) if page.script.stem in order else None
         others = [each for each in pages if each.script == page.script and each != page]
         found[page] = Place(
             *links[page],
-            before=around[i],
-            after=around[i + 2],
+            before=None if i is None else around[i],
+            after=None if i is None else around[i + 2],
             language=page.language,
             home=links[page.sibling(CONTENTS)][0],
             editions=tuple((each.language, links[each][0]) for each in others),

@@ -102,8 +102,7 @@ CHAPTERS = [
         "08",
         "08_failover.ipynb",
         "Failover: brokers die, records don’t",
-        "A crash, an isolated broker, eligible replicas, and an election that loses a record; "
-        "then racks and a region outage.",
+        "A crash, a repeated order, an election that loses records, and the loss of a region.",
         "say who may lead, what an acknowledgement promises, and what an unclean election costs.",
     ),
     Chapter(

@@ -69,6 +69,7 @@ for order in (b"tea", b"cake", b"soup", b"pie"):
 # A [consumer](glossary.ipynb#consumer) reads records. `group_id` names the reader, and `"earliest"`
 # starts it at the oldest record.
 
+
 # %%
 def read(name):
     consumer = sim.consumer(group_id=name, auto_offset_reset="earliest")

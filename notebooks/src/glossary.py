@@ -18,91 +18,132 @@
 # ### acknowledgement
 #
 # The broker's answer that it has a record. The config `acks` says how many replicas must have it
-# first. *확인 응답 (ack)*
+# first.
+# *확인 응답 (ack)*
 #
 # ### batch
 #
-# Records for one partition that are sent, stored and read together. *배치*
+# Records for one partition that are sent, stored and read together.
+# *배치*
 #
 # ### broker
 #
-# A Kafka server. It stores partitions and answers clients. *브로커*
+# A Kafka server. It stores partitions and answers clients.
+# *브로커*
 #
 # ### candidate
 #
-# A controller that has started an election, and asks the others for their votes. *후보*
+# A controller that has started an election, and asks the others for their votes.
+# *후보*
+#
+# ### checksum
+#
+# A number that is computed from a batch's bytes, so that damage can be detected.
+# *체크섬*
+#
+# ### cleaner
+#
+# The part of a broker that compacts logs.
+# *클리너*
 #
 # ### cluster
 #
-# Brokers and controllers that work together. *클러스터*
+# Brokers and controllers that work together.
+# *클러스터*
 #
 # ### commit
 #
 # The word has three meanings: see [committed record](#committed-record), [committed
-# offset](#committed-offset) and [transaction](#transaction). *커밋*
+# offset](#committed-offset) and [transaction](#transaction).
+# *커밋*
 #
 # ### committed offset
 #
 # A position that a group has stored in Kafka, so that the next reader of the partition continues
-# there. *커밋된 오프셋*
+# there.
+# *커밋된 오프셋*
 #
 # ### committed record
 #
 # A record that enough replicas have, so that readers may see it: all in-sync replicas, or in the
-# metadata log a majority of the controllers. *커밋된 레코드*
+# metadata log a majority of the controllers.
+# *커밋된 레코드*
 #
 # ### compaction
 #
-# Removing records from a log when a later record has the same key. *컴팩션*
+# Removing records from a log when a later record has the same key.
+# *컴팩션*
 #
 # ### consumer
 #
-# A program that reads records. *컨슈머*
+# A program that reads records.
+# *컨슈머*
 #
 # ### controller
 #
 # A server that keeps the cluster's metadata. One of them, the active controller, chooses the
-# leaders of the partitions. *컨트롤러*
+# leaders of the partitions.
+# *컨트롤러*
 #
 # ### coordinator
 #
 # The broker that manages a group's members and stores its committed offsets. Transactions have a
-# coordinator too. *코디네이터*
+# coordinator too.
+# *코디네이터*
+#
+# ### eligible replica
+#
+# A replica that has left the ISR, but still has every committed record, so it may become the
+# leader.
+# *리더 자격 복제본*
 #
 # ### epoch
 #
 # A number that increases at each takeover, so that an outdated sender can be refused. See [leader
 # epoch](#leader-epoch), [producer epoch](#producer-epoch), [term](#term) and
-# [generation](#generation). *에포크*
+# [generation](#generation).
+# *에포크*
 #
 # ### failover
 #
-# Another broker takes over the partitions of one that has failed. *페일오버*
+# Another broker takes over the partitions of one that has failed.
+# *페일오버*
 #
 # ### fencing
 #
-# Shutting out a broker or a producer that counts as dead or has been replaced. *펜싱*
+# Shutting out a broker or a producer that counts as dead or has been replaced.
+# *펜싱*
 #
 # ### fetch
 #
-# A request for the records from a given offset on. Consumers and followers send it. *페치*
+# A request for the records from a given offset on. Consumers and followers send it.
+# *페치*
 #
 # ### follower
 #
-# A replica that copies the leader's log. *팔로워*
+# A replica that copies the leader's log.
+# *팔로워*
+#
+# ### frame
+#
+# One request or response on a connection, with its size in front.
+# *프레임*
 #
 # ### generation
 #
 # A number that increases with each rebalance of a group. The newer group protocol calls it an
-# epoch. *세대*
+# epoch.
+# *세대*
 #
 # ### group
 #
-# Consumers with the same `group.id`. Each partition is read by one of these members. *컨슈머 그룹*
+# Consumers with the same `group.id`. Each partition is read by one of these members.
+# *컨슈머 그룹*
 #
 # ### heartbeat
 #
-# A regular message that says that its sender is alive. *하트비트*
+# A regular message that says that its sender is alive.
+# *하트비트*
 #
 # ### high watermark
 #
@@ -111,76 +152,91 @@
 #
 # ### idempotence
 #
-# The producer numbers its records, so that the broker does not write a repeated batch twice. *멱등성*
+# The producer numbers its records, so that the broker does not write a repeated batch twice.
+# *멱등성*
 #
 # ### index
 #
-# A small file that tells where some offsets or times are in a segment. *인덱스*
+# A small file that tells where some offsets or times are in a segment.
+# *인덱스*
 #
 # ### ISR
 #
-# The in-sync replicas: the leader, and the followers that have recently caught up with it. *동기화된
-# 복제본*
+# The in-sync replicas: the leader, and the followers that have recently caught up with it.
+# *동기화된 복제본*
 #
 # ### key
 #
-# An optional part of a record. By default, records with the same key go to the same partition. *키*
+# An optional part of a record. By default, records with the same key go to the same partition.
+# *키*
 #
 # ### KIP
 #
-# A Kafka Improvement Proposal: the numbered design document of a change to Apache Kafka. *카프카 개선
-# 제안*
+# A Kafka Improvement Proposal: the numbered design document of a change to Apache Kafka.
+# *카프카 개선 제안*
 #
 # ### KRaft
 #
 # Kafka's version of Raft, the algorithm with which the controllers elect a leader and agree on the
-# metadata log. *KRaft*
+# metadata log.
+# *KRaft*
 #
 # ### lag
 #
-# How far a consumer is behind: the high watermark minus its position. *랙*
+# How far a consumer is behind: the high watermark minus its position.
+# *랙*
 #
 # ### leader
 #
-# The replica that takes a partition's writes. Among the controllers, it is the active one. *리더*
+# The replica that takes a partition's writes. Among the controllers, it is the active one.
+# *리더*
 #
 # ### leader epoch
 #
 # A number that increases when a partition gets a new leader. Each batch has the epoch in which it
-# was written. *리더 에포크*
+# was written.
+# *리더 에포크*
 #
 # ### log
 #
-# A sequence of records that grows only at its end. *로그*
+# A sequence of records that grows only at its end.
+# *로그*
 #
 # ### log end offset
 #
-# The offset that the next record will get (LEO). *로그 엔드 오프셋*
+# The offset that the next record will get (LEO).
+# *로그 엔드 오프셋*
 #
 # ### metadata
 #
 # Which brokers, topics and partitions exist, and who leads each partition. The controllers keep it
-# in the metadata log. *메타데이터*
+# in the metadata log.
+# *메타데이터*
 #
 # ### offset
 #
-# A record's number in its partition, counted from 0. *오프셋*
+# A record's number in its partition, counted from 0.
+# *오프셋*
 #
 # ### partition
 #
-# One of a topic's logs. Kafka keeps records in order only within a partition. *파티션*
+# One of a topic's logs. Kafka keeps records in order only within a partition.
+# *파티션*
 #
 # ### position
 #
-# The offset that a consumer will read next. *포지션*
+# The offset that a consumer will read next.
+# *포지션*
 #
 # ### pre-vote
 #
-# A controller's question whether it could win, before it starts an election. *사전 투표*
+# A controller's question whether it could win, before it starts an election.
+# *사전 투표*
 #
 # ### producer
 #
-# A program that writes records. *프로듀서*
+# A program that writes records.
+# *프로듀서*
 #
 # ### producer epoch
 #
@@ -189,23 +245,28 @@
 #
 # ### quorum
 #
-# The controllers that vote. A decision needs a majority of them. *쿼럼*
+# The controllers that vote. A decision needs a majority of them.
+# *쿼럼*
 #
 # ### rack
 #
-# A name for brokers that can fail together, such as those in one data centre. *랙 (서버 랙)*
+# A name for brokers that can fail together, such as those in one data centre.
+# *랙 (서버 랙)*
 #
 # ### rebalance
 #
-# A group shares out its partitions again, usually because a member has joined or left. *리밸런스*
+# A group shares out its partitions again, usually because a member has joined or left.
+# *리밸런스*
 #
 # ### record
 #
-# One entry of a log: a value, a timestamp, and optionally a key and headers. *레코드*
+# One entry of a log: a value, a timestamp, and optionally a key and headers.
+# *레코드*
 #
 # ### replica
 #
-# One broker's copy of a partition. *복제본*
+# One broker's copy of a partition.
+# *복제본*
 #
 # ### retention
 #
@@ -214,35 +275,48 @@
 #
 # ### rule
 #
-# In minikafka, a short function that makes one of Kafka's decisions. You can replace it. *규칙*
+# In minikafka, a short function that makes one of Kafka's decisions. You can replace it.
+# *규칙*
 #
 # ### segment
 #
-# One of the files in which a log is stored. Only the last one is written to. *세그먼트*
+# One of the files in which a log is stored. Only the last one is written to.
+# *세그먼트*
 #
 # ### term
 #
-# The number of an election among the controllers. Kafka's code calls it an epoch. *텀*
+# The number of an election among the controllers. Kafka's code calls it an epoch.
+# *텀*
 #
 # ### tombstone
 #
-# A record with a key and a null value. In a compacted log, it deletes that key. *툼스톤*
+# A record with a key and a null value. In a compacted log, it deletes that key.
+# *툼스톤*
 #
 # ### topic
 #
-# A name to which producers write, such as `orders`. It has one or more partitions. *토픽*
+# A name to which producers write, such as `orders`. It has one or more partitions.
+# *토픽*
 #
 # ### trace
 #
 # In minikafka, the list of everything that has happened in a simulation. The pictures are drawn
-# from it. *트레이스*
+# from it.
+# *트레이스*
 #
 # ### transaction
 #
-# Writes that count together or not at all. A producer commits a transaction, or aborts it. *트랜잭션*
+# Writes that count together or not at all. A producer commits a transaction, or aborts it.
+# *트랜잭션*
+#
+# ### truncation
+#
+# A replica deletes the end of its log, because the leader does not have those records.
+# *로그 절단*
 #
 # ### unclean election
 #
-# Choosing a leader that may lack committed records. Those records are then lost. *언클린 리더 선출*
+# Choosing a leader that may lack committed records. Those records are then lost.
+# *언클린 리더 선출*
 #
 # [Back to the contents](index.ipynb)

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from minikafka.lab.copies import CONTENTS
-from minikafka.lab.course import CHAPTERS, Chapter
+from minikafka.lab.course import CHAPTERS, IN_READING_ORDER, Chapter
 from minikafka.lab.exercises import EXERCISES, RULES
 
 ROOT = Path(__file__).parent.parent.parent
@@ -68,7 +68,8 @@ def test_a_reader_without_a_kernel_sees_every_drawing(path: Path) -> None:
 
 def test_the_list_of_chapters_is_that_of_the_notebooks() -> None:
     files = [f"{path.stem}.ipynb" for path in NOTEBOOKS]
-    assert [chapter.file for chapter in CHAPTERS] == [name for name in files if name != CONTENTS]
+    others = ["glossary.ipynb", "handout.ipynb", CONTENTS, "workshop.ipynb"]
+    assert [*(chapter.file for chapter in CHAPTERS), *others] == files
     assert {name.partition(".")[0] for name in EXERCISES} <= {each.number for each in CHAPTERS}
 
 
@@ -125,9 +126,37 @@ def test_an_answer_is_hidden_until_it_is_asked_for(path: Path) -> None:
 @each_chapter
 def test_a_chapter_leads_to_the_next(chapter: Chapter) -> None:
     *_, last = cells(NOTEBOOKS[0].parent / chapter.file)
-    after = [*CHAPTERS, None][CHAPTERS.index(chapter) + 1]
+    after = [*IN_READING_ORDER, None][IN_READING_ORDER.index(chapter) + 1]
     link = f"[{after.number} · {after.title}]({after.file})" if after else f"({CONTENTS})"
     assert link in source(last).splitlines()[-1]
+
+
+@each_chapter
+def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) -> None:
+    """It needs only chapters that come before it on its path."""
+    timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
+    top = " ".join(" ".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)[:3])).split())
+    found = re.search(r"\*\*You need:\*\*(.*?)\*\*Time:\*\* (\d+) minutes", top)
+    assert found and int(found[2]) == timings.length_of(chapter).minutes
+    earlier = [each.file for each in IN_READING_ORDER[: IN_READING_ORDER.index(chapter)]]
+    assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= set(earlier)
+
+
+def test_each_link_to_the_glossary_finds_its_term() -> None:
+    (glossary,) = map(source, cells(ROOT / "notebooks/glossary.ipynb"))
+    terms = {term.replace(" ", "-") for term in re.findall(r"^### (.+)", glossary, re.MULTILINE)}
+    text = "\n".join(
+        source(cell) for path in ROOT.glob("notebooks/*.ipynb") for cell in cells(path)
+    )
+    linked = re.findall(r"glossary\.ipynb#([^)]+)", text) + re.findall(r"\(#([^)]+)", glossary)
+    assert linked and set(linked) <= terms
+
+
+def test_the_workshop_fits_90_minutes_and_25_screens() -> None:
+    text = "\n".join(map(source, cells(ROOT / "notebooks/workshop.ipynb")))
+    minutes = [*map(int, re.findall(r"Notes: (\d+) minutes", text))]
+    assert sum(minutes) == 90
+    assert len(minutes) == len(re.findall(r"^##? ", text, re.MULTILINE)) <= 25
 
 
 def test_each_cell_of_the_contents_page_runs_alone() -> None:

@@ -115,7 +115,7 @@ class Site:
         tokens = {theme.LIGHT[name]: theme.DARK[name] for name in theme.LIGHT}
         script = "\n".join(
             (HERE / name).read_text(encoding="utf-8")
-            for name in ("editor.js", "live.js", "site.js")
+            for name in ("editor.js", "live.js", "slides.js", "site.js")
         )
         self._script = self.asset(
             "course.js", f"{MOUNT}\nconst DARK = {json.dumps(tokens)};\n{script}"
@@ -230,7 +230,8 @@ class _Page:
         source = f'<pre class="code" tabindex="0"><code>{code(cell.source)}</code></pre>'
         if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
-        return f'<div class="cell" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
+        kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"
+        return f'<div class="{kind}" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
 
     def outputs(self, cell: Cell) -> str:
         words = WORDS[self.place.language]

@@ -1,4 +1,4 @@
-// Start a page's widgets and plots. mount.js, DARK, editor.js and live.js come before this file.
+// Start a page's widgets and plots. mount.js, DARK, editor.js, live.js and slides.js come before this file.
 
 const { words: WORDS, worker: WORKER, plotly: PLOTLY } = JSON.parse(document.body.dataset.settings);
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");
@@ -60,6 +60,7 @@ document.getElementById("projector").onclick = ({ target }) => setProjector(targ
 document.getElementById("clear").onclick = clearProgress;
 
 setProjector(Boolean(load("projector")));
+if (document.querySelector(".notes")) makeSlides();
 if (WORKER) new Chapter(); // first, because it copies the outputs before they are drawn
 drawStored(document).then(widgets => {
   autoplay(document.querySelector(".opening"));

@@ -27,7 +27,7 @@ from minikafka.viz.widgets.log_strip import LogStrip
 from minikafka.viz.widgets.microscope import Microscope
 from minikafka.viz.widgets.theatre import Theatre
 
-ORDERS = "tea cake soup tea pie bun tea rice jam egg ham fig".split()
+ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
 LOG = ("orders", 0)
 
 VALUE_BYTES, RECORD_BYTES = 91, 100
