@@ -77,6 +77,7 @@ def on_site(folder: str, browser: Browser, source: str) -> Iterator[Page]:
 def measure(page: Page) -> float:
     """Fork the original run at eight moments. Returns the longest time until a fork was drawn."""
     theatre, times = page.locator(".mk-theatre", has_text="Measured"), []
+    theatre.get_by_role("button", name="more").click()
     for tenths in range(2, 10):
         theatre.get_by_role("slider").evaluate(SEEK, tenths / 10)
         theatre.get_by_role("button", name="Choose broker 3").click()

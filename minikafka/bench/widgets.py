@@ -83,6 +83,7 @@ def measure(
     with chromium() as browser, tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "widget.html")
         for row, widget in _widgets(events):
+            widget.more = True
             file.write_text(page(widget), encoding="utf-8")
             row |= _measured(browser, file, plays_ms, rounds)
             yield {"widget": type(widget).__name__, **row}
@@ -110,7 +111,7 @@ def a_microscope() -> Microscope:
 def releases(rounds: int = ROUNDS, knobs: Sequence[str] = KNOBS) -> Iterator[dict[str, Any]]:
     """Time the redraw after a slider release, alternating between a page and JupyterLab."""
     view = a_microscope()
-    source = "from minikafka.bench.widgets import a_microscope\na_microscope()"
+    source = "from minikafka.bench.widgets import a_microscope as m\nv = m(); v.more = True; v"
     with chromium() as browser, tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "widget.html")
         file.write_text(page(view), encoding="utf-8")

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from inspect import getdoc
-from typing import Any
+from typing import Any, cast
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
@@ -61,14 +61,13 @@ def _add_filling(scene: Scene, trace: Trace) -> None:
                 unsent.setdefault((key, what["records"]), []).append((opened.pop(key), time))
         elif isinstance(body := getattr(what, "body", None), ProduceRequest):
             for topic, data in ((t, each) for t in body.topic_data for each in t.partition_data):
-                key, records = f"{node} {topic.name}-{data.index}", data.records or b""
+                key, records = f"{node} {topic.name}-{data.index}", cast(bytes, data.records or b"")
                 size = sum(header.record_count for _, header in batches(records))
                 if waiting := unsent.get((key, size)):
                     since, until = waiting.pop(0)
-                    times = [record.timestamp for record in records_in(records)]
-                    added = (min(until, since + max(0, ms - times[0]) * 1_000) for ms in times)
-                    counts = {at: count for count, at in enumerate(sorted(added), 1)} | {until: 0}
-                    scene.filling.setdefault(key, []).extend(map(list, counts.items()))
+                    us = sorted(record.timestamp * 1_000 for record in records_in(records))
+                    rows = [[min(until, since + at - us[0]), n] for n, at in enumerate(us, 1)]
+                    scene.filling.setdefault(key, []).extend([*rows, [until, 0]])
     for rows in scene.filling.values():
         rows.sort(key=lambda row: row[0])
 

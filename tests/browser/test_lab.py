@@ -126,10 +126,15 @@ RAN = """() => {
 
 @pytest.fixture
 def strip(session: Session) -> Any:
-    """The log strip, on the screen."""
+    return log_strip(session)
+
+
+def log_strip(session: Session) -> Any:
+    """The log strip behind the first view of offsets, on the screen."""
     strip = session.page.locator(".mk-strip")
     if not strip.count():  # JupyterLab draws only the cells near the screen
-        session.page.evaluate(SHOW, "LogStrip(")
+        session.page.evaluate(SHOW, "Offsets(")
+        session.page.locator(".mk-first .mk-more").click(timeout=20_000)
     strip.wait_for(timeout=20_000)
     strip.scroll_into_view_if_needed()
     strip.locator(".mk-picture text").first.wait_for(timeout=20_000)
@@ -194,8 +199,8 @@ def test_a_cell_is_run_and_left_from_its_widget(session: Session, strip: Any) ->
     before = session.page.evaluate(times)
     session.page.keyboard.press("Control+Enter")
     wait_until(lambda: (session.page.evaluate(times) or 0) > before)
-    strip.locator(".mk-picture text").first.wait_for(timeout=20_000)
-    strip.locator(".mk-step").click()
+    session.page.locator(".mk-first").wait_for(timeout=20_000)
+    log_strip(session).locator(".mk-step").click()
     session.page.keyboard.press("Escape")
     session.page.keyboard.press("b")
     assert session.page.evaluate(count) == cells + 1
@@ -207,14 +212,17 @@ def test_a_reader_breaks_a_cluster_and_the_run_forks(session: Session) -> None:
     """In the theatre: click a broker, press kill; the kernel plays the run again."""
     session.page.evaluate(SHOW, "Theatre(")
     theatre = session.page.locator(".mk-theatre")
-    theatre.get_by_role("button", name="Choose broker 3").wait_for(timeout=60_000)
+    theatre.get_by_text("Click a broker to break it.").wait_for(timeout=60_000)
     theatre.locator(".mk-picture").get_by_text("broker 3", exact=True).click()
     theatre.get_by_role("button", name="kill", exact=True).click()
-    theatre.get_by_role("button", name="Fork 2: kill broker 3").wait_for(timeout=60_000)
-    theatre.get_by_text("No leader for orders-").wait_for()
+    theatre.get_by_text("Press play to see what happens.").wait_for(timeout=60_000)
+    theatre.get_by_text("4.000 s · broker 3 is killed").wait_for()
+    theatre.get_by_role("button", name="more").click()
+    theatre.get_by_role("button", name="Fork 2: kill broker 3").wait_for()
+    theatre.get_by_text("No leader for the orders.").wait_for()
     assert theatre.locator(".mk-clock").inner_text() == "4.000 s"
     theatre.press("z")
-    theatre.get_by_text("No leader for orders-").wait_for(state="detached")
+    theatre.get_by_text("No leader for the orders.").wait_for(state="detached")
 
 
 def test_light_and_dark_follow_jupyterlab(session: Session, strip: Any) -> None:
@@ -256,9 +264,9 @@ def test_a_prediction_is_kept_compared_and_seen_in_the_progress(
     before = json.loads(progress_file.read_text())
     page.evaluate(SHOW, "The answer comes from")
     wait_until(lambda: not in_sight(page, ".mk-progress"))
-    progress_file.write_text(json.dumps({**before, "exercises": ["00.2"]}))
+    progress_file.write_text(json.dumps({**before, "exercises": ["00.1"]}))
     page.evaluate(SHOW, "Progress()")
-    page.get_by_title("exercise 00.2: accepted").wait_for(timeout=20_000)
+    page.get_by_title("exercise 00.1: accepted").wait_for(timeout=20_000)
     page.locator(".mk-progress").get_by_role("link", name="The whole game in 15 minutes").click()
     page.get_by_role("heading", name="Why a log?").wait_for(timeout=60_000)
     tabs = page.locator(".lm-DockPanel-tabBar .lm-TabBar-tabLabel").all_text_contents()

@@ -44,7 +44,8 @@ def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     """The output folder of `make site`. For the sample, the other pages are empty files."""
     folder = tmp_path_factory.mktemp("site")
     selected = [item for item in request.session.items if item.path == request.path]
-    only = None if any(item.get_closest_marker("soak") for item in selected) else SAMPLE
+    is_soak = any(item.get_closest_marker("soak") for item in selected)
+    only = None if is_soak else [*SAMPLE, "glossary.html"]  # the chapters link to its terms
     build = f"import website; exit(website.main(['--folder', {str(folder)!r}], {only}))"
     done = subprocess.run(
         [sys.executable, "-c", build], cwd=ROOT / "tools", capture_output=True, text=True
@@ -112,6 +113,8 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
     assert_linked(folder, name, page.evaluate(TARGETS))
 
     page.evaluate("document.querySelectorAll('details').forEach(node => { node.open = true; })")
+    for more in page.locator(".mk-microscope .mk-more").all():  # it opens without a track
+        more.click()
     page.evaluate(TWO_FRAMES)
     for strip in page.locator(PLAYED).all():
         strip.press("End")
@@ -251,17 +254,17 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     visit = Visit(browser, server, PAGES[1], reduced_motion="reduce")
     page = visit.page
     page.set_default_timeout(300_000)
-    logs = page.locator(".cell", has_text="picture(sim.trace)").locator(".outputs")
+    logs = page.locator(".cell", has_text="shop.send(").locator(".outputs")
     native = logs.inner_text()
     page.get_by_role("button", name="Run this chapter here").click()
     page.wait_for_selector("[data-kernel=ready], [data-kernel=failed]")
     assert page.locator("pre.error").all_inner_texts() == []
     assert page.locator("#status").inner_text().startswith("Ready.")
     assert logs.inner_text() == native
-    skipped = page.locator("[data-status=skipped]").all_inner_texts()
-    assert len(skipped) == 2 and all("0:0 bob tea" in text for text in skipped)
+    assert not page.locator("[data-status=skipped]").count()
 
     theatre = page.locator(".mk-theatre")
+    theatre.get_by_role("button", name="more").click()
     theatre.get_by_role("button", name="Choose broker 2").click()
     theatre.get_by_role("button", name="kill", exact=True).click()
     theatre.get_by_role("button", name="Fork 2: kill broker 2").wait_for(state="attached")
@@ -289,8 +292,9 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert "3 partitions" in run(f"{sliders}LiveChart({draw}, n=IntSlider(3))")
     printed = run('print("<b>text</b>")\n1 / 0')
     assert "<b>text</b>" in printed and "ZeroDivisionError" in printed
-    assert run("Pipelines().svg()").startswith("'<svg")
-    assert run("on_socket") == "" and cell.get_attribute("data-status") == "skipped"
+    assert run("from minikafka.viz import Pipelines\nPipelines().svg()").startswith("'<svg")
+    for code in ("with mk.local_broker() as real: on_socket = 1", "on_socket"):
+        assert run(code) == "" and cell.get_attribute("data-status") == "skipped"
     assert "NameError" in run("misspelt")
     assert_accessible(page)
 
@@ -303,7 +307,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     page.get_by_role("button", name="Run this chapter here").click()
     assert editor.input_value() == "while True: pass"
     cell.get_by_role("button", name="Restore the original").click()
-    assert editor.input_value().startswith("log_end, position, lag = ...")
+    assert "log_end, position, lag = ..." in editor.input_value()
     visit.go("index.html")
     assert page.locator(".mk-progress").get_attribute("data-accepted") == "00.1 06.1"
     page.once("dialog", lambda dialog: dialog.accept())

@@ -73,6 +73,8 @@ class Notebook(Session):
 
     def kill_the_broker(self) -> None:
         theatre = self.page.locator(".mk-theatre").first
+        if theatre.locator(".mk-more").inner_text().startswith("more"):
+            theatre.locator(".mk-more").click()
         theatre.get_by_role("button", name="Choose broker 1").click()
         theatre.get_by_role("button", name="kill", exact=True).click()
 
@@ -126,6 +128,8 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         page.get_by_text("Run this cell to add, kill or slow down members.").wait_for()
         for kind in PLAYERS:
             widget = page.locator(f".{kind}")
+            if kind == "mk-microscope":  # it opens without a track
+                widget.get_by_role("button", name="more").click()
             widget.press("Home")
             widget.get_by_role("button", name="Play", exact=True).click()
             expect(widget.locator(".mk-track input")).not_to_have_value("0", timeout=WAIT_MS)
@@ -134,7 +138,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
 
         # Running the cells makes them live again, and saves the answer that was given meanwhile.
         notebook.command("notebook:run-all-cells")
-        theatre.get_by_role("button", name="Choose broker 1").wait_for()
+        theatre.get_by_text("Click a broker to break it.").wait_for()
         notebook.shows(".mk-ended", 0)
         wait_until(lambda: progress.exists() and "left" in progress.read_text())
         notebook.command("docmanager:save")

@@ -21,7 +21,6 @@ from .conftest import told
 from .opened import Opened
 
 SCRIPTS = Path(__file__).parents[2] / "notebooks/src"
-QUESTIONS = ("Prediction", "Outcome", "Progress")
 SHOWS_A_WIDGET = re.compile(
     r"(?m)^[^#\n]*\b(Theatre|TwoTheatres|LogStrip|Microscope|SegmentBrowser|WireExplorer|GroupView"
     r"|Compaction|Pipelines|SpaceTime|EventTime|ClusterWatch|Offsets|Batching|Election|theatre)\("
@@ -64,7 +63,7 @@ def sentences_of(opened: Opened) -> list[str]:
     """The sentence of each step."""
     step = """async widget => {
       const found = [], press = key => widget.dispatchEvent(new KeyboardEvent("keydown", { key }));
-      for (press("Home"); found.length < 60; press("PageDown")) {
+      for (press("Home"); found.length < 200; press("PageDown")) {
         await new Promise(requestAnimationFrame);
         found.push(widget.querySelector(".mk-now").textContent);
       }
@@ -80,7 +79,7 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
     made: list[Any] = []
     names: dict[str, Any] = {"display": lambda *_: None}
     patch.setenv("MINIKAFKA_PROGRESS", "")
-    patch.setattr("logging.disable", lambda level: None)
+    patch.setattr("logging.disable", lambda level=0: None)
     patch.setattr("ipywidgets.Widget._widget_construction_callback", made.append)
     patch.setattr(viz.Microscope, "store", lambda self: None)  # slow, and not measured
     for number, cell in enumerate(cells):  # all of them, because the last ones stop servers
@@ -88,7 +87,7 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
         patch.setitem(linecache.cache, file, (len(cell), None, cell.splitlines(True), file))
         exec(compile(cell, file, "exec"), names)
         widgets, made[:] = [each for each in made if isinstance(each, Widget)], []
-        yield from (each for each in widgets if type(each).__name__ not in QUESTIONS)
+        yield from (each for each in widgets if each.files != "course")  # not questions
 
 
 @pytest.mark.sample(where=lambda chapter: chapter[:2] in ("00", "10"))
@@ -147,7 +146,7 @@ def test_the_opening_counts_orders_in_plain_words(browser: Any, tmp_path: Path) 
     opened.page.locator(".mk-picture").get_by_text("broker 1", exact=True).click()
     assert opened.page.get_by_role("button", name="kill", exact=True).is_visible()
     assert opened.page.get_by_role("button", name="undo", exact=True).is_visible()
-    words += words_of(opened) + " ".join(sentences_of(opened))
+    words += words_of(opened) + " ".join(sentences_of(opened)) + theatre.text()
     jargon = "orders-0|position|lag|producer|consumer|record|batch|epoch|ack|commit|fetch|broker-"
     assert not re.findall(f"(?i){jargon}", words)
     opened.close()

@@ -1,4 +1,4 @@
-"""The shared frame: the chapters' widgets fit a screen, sections fold, and pictures turn dark."""
+"""The shared frame: widgets fit a screen after "more", sections fold, and pictures turn dark."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka import viz
 from minikafka.viz import plots, theme
 from minikafka.viz.engine import run
+from minikafka.viz.microscope import Arrivals
 
 from .conftest import long, told
 from .opened import Opened
@@ -21,6 +22,11 @@ from .test_theme import GROUNDS
 
 SCRIPTS = Path(__file__).parents[2] / "notebooks/src"
 KINDS = ("LogStrip", "SpaceTime", "Microscope", "WireExplorer", "SegmentBrowser", "Pipelines")
+CHAPTERS = sorted(
+    path.name[:2]
+    for path in SCRIPTS.glob("[0-9]*.py")
+    if any(f"{kind}(" in path.read_text(encoding="utf-8") for kind in KINDS)
+)
 # A laptop (or a full HD projector at 150 %), a 1280 px projector at 150 %, and the projector size.
 SCREENS = ((1280, "", 600), (853, "", 600), (1920, "projector", 600 * 1.45))
 HEIGHT = """() => {
@@ -40,7 +46,7 @@ def widgets_of(chapter: str) -> list[Any]:
     names: dict[str, Any] = {}
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("MINIKAFKA_PROGRESS", "")
-        patch.setattr("logging.disable", lambda level: None)
+        patch.setattr("logging.disable", lambda level=0: None)
         patch.setattr("ipywidgets.Widget._widget_construction_callback", made.append)
         exec("".join(cells[: last + 1]), names)
     if "stack" in names:
@@ -59,8 +65,8 @@ def assert_fits(opened: Opened) -> None:
     opened.close()
 
 
-@pytest.mark.sample(where=lambda chapter: chapter == "00")
-@pytest.mark.parametrize("chapter", ["00", "01", "02", "03", "04", "05", "20"])
+@pytest.mark.sample(where=lambda chapter: chapter == "02")
+@pytest.mark.parametrize("chapter", CHAPTERS)
 def test_picture_and_play_bar_fit_a_screen(
     browser: Any, chapter: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -107,7 +113,10 @@ def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
 
 
 def test_three_sliders_are_shown_and_look_for_follows_them(browser: Any, tmp_path: Path) -> None:
-    (view,) = widgets_of("05")
+    arrivals, sides = Arrivals(per_ms=0.5, record_bytes=400), (1, 5_000)
+    a, b = ({"fetch_min_bytes": size} for size in sides)
+    view = viz.Microscope(a, b, arrivals=arrivals, linger_ms=0, fetch_max_wait_ms=50)
+    view.store()
     opened = Opened.of(browser, view, tmp_path)
     sliders, looks = opened.page.locator("[data-knob]:visible"), opened.page.locator(".mk-look")
     names = [slider.get_attribute("aria-label") for slider in sliders.all()]
@@ -125,7 +134,7 @@ def test_an_unknown_slider_is_refused() -> None:
 
 def test_look_for_states_facts_of_the_run() -> None:
     assert "audit ends with a lag of 6." in [look[1] for look in viz.LogStrip(told()).look_for]
-    far = widgets_of("04")[-1]
+    far = viz.Microscope({"linger_ms": 20}, {"linger_ms": 0})
     assert run("microscope", "looksOf", story=far.story)[-1][1] == "B is faster."
     search = widgets_of("02")[0]
     for offset, words in [(0, "file 1 of 4"), (9_999, "finds no record"), (1234, "file 3 of 4")]:

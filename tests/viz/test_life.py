@@ -114,8 +114,7 @@ def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.Monkey
     assert variables["bytes_to_find"](variables["broker"], "meter-0", 1234) == 215
 
 
-@pytest.mark.sample(where=lambda chapter: chapter.startswith("00"))
-@pytest.mark.parametrize("chapter", ["00_the_whole_game", "01_the_log"])
+@pytest.mark.parametrize("chapter", ["01_the_log"])
 def test_without_confluent_kafka_a_chapter_says_so_and_continues(
     chapter: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

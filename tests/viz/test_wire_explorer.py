@@ -213,6 +213,7 @@ def opened(
     opened.on("console", lambda m: m.type == "error" and wrong.append(m.text))
     opened.on("request", lambda r: r.url.startswith("http") and wrong.append(r.url))
     opened.goto(path.as_uri())
+    opened.locator(".mk-more").evaluate("node => node.click()")
     opened.locator(".mk-byte").first.wait_for()
     yield opened
     opened.close()

@@ -9,7 +9,8 @@ const brokersText = names => `${names.length > 1 ? "Brokers" : "Broker"} ${listO
 // The call-outs, most urgent first: { at, first, rest }, where `at` is the number's position.
 function whatMatters(state, layout) {
   const found = [];
-  const add = (at, [urgency, , first, rest]) => found.push({ urgency, at, first: layout.named(first), rest: layout.named(rest) });
+  const said = text => layout.named(layout.isPlain ? inPlainWords(text, layout.noun) : text);
+  const add = (at, [urgency, , first, rest]) => found.push({ urgency, at, first: said(first), rest: said(rest) });
   if (layout.hasQuorum) for (const look of quorumLooks(state)) {
     const { x, y, r } = layout.rings[look[1]];
     add([Math.max(9, x - r - 9), y - r - 5], look);
@@ -123,5 +124,6 @@ function describeTheatre(state, view = "") {
   const nodes = state.nodes.map(each => `${inWordsOf(each.name)} ${{ [DOWN]: "is down", [PAUSED]: "is paused" }[each.life] ?? roles[isPlain ? "" : each.role] ?? "is up"}`);
   const partitions = state.partitions.map(each => each.isLed ? `broker ${idOf(each.leader)} leads ${each.name} ${isPlain ? "up to offset" : "with LEO"} ${each.replicas[each.leader].end}` : `${each.name} has no leader`);
   const programs = Object.keys(state.scene.programs).map(name => `program ${name}: ${programAt(state, name).state}`);
-  return namer(state.scene, view)(`${clockText(state.time)}: ${[...nodes, ...view === "raft" ? [] : partitions, ...programs].join("; ")}.`);
+  const words = `${clockText(state.time)}: ${[...nodes, ...view === "raft" ? [] : partitions, ...programs].join("; ")}.`;
+  return namer(state.scene, view)(isPlain ? inPlainWords(words, nounOf(state.scene)) : words);
 }

@@ -32,7 +32,7 @@ function stepsOf(scenes, { view, partitions }, followsRecords, drawn = view === 
   });
 }
 
-const PLAIN_WORDS = [[/ in epoch \d+| in a Produce request/, ""], [/ leads orders-0.*/, " is the leader"], [/^topic orders is created.*/, "The brokers are ready for orders"],
+const PLAIN_WORDS = [[/ in epoch \d+| in a Produce request/, ""], [/ leads orders-0( up to offset \d+)?/, " is the leader"], [/ from producers, and hands them to consumers/, " and hands them on"], [/orders-0 has no/, "there is no"], [/^topic orders is created.*/, "The brokers are ready for orders"],
   [/^Consumers may read it now: (.*) (is|are) committed/, "Every copy has $1 now"],
   [/gets the acknowledgement for (.*)/, "hears that the brokers have $1"], [/appends (.*?)( to its log)?$/, "stores $1"], [/has fetched/, "has copied"], [/fetches again, which /, ""],
   [/is out of sync/g, "has fallen behind"], [/is in sync again/g, "has a full copy again"], [/acknowledged |orders-0: | of orders-0/g, ""], [/orders-0/g, "the orders"], [/record/g, "order"]];
@@ -74,5 +74,5 @@ function* wayOf(scene, view, [time, base, end, epoch], request, leader, copies) 
   const moves = { plain: "Consumers may read it now", raft: `The commit point moves to ${high}` }[view] ?? `The high watermark moves to ${high}`;
   if (high) yield step(committed, "commit", `${moves}: ${what} ${isOne ? "is" : "are"} committed`, view === "raft" ? "committed_offset" : "high_watermark", high);
   const [acknowledged] = firstRow(leader.acknowledged, time, until, row => row[1] === end) ?? [];
-  if (acknowledged) yield step(acknowledged, "write", `${request?.[2] ?? "The producer"} gets the acknowledgement for ${what}`, "acknowledges");
+  if (acknowledged) yield step(acknowledged, "write", `${request?.[2] ?? (scene.producers.length === 1 ? scene.producers[0] : "The producer")} gets the acknowledgement for ${what}`, "acknowledges");
 }
