@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import pytest
@@ -63,10 +64,49 @@ def backwards(producer: Producer, values: list[bytes]) -> None:
             pass
 
 
+def retries_and_flushes(producer: Producer, values: list[bytes], *, is_fussy: bool = False) -> None:
+    """The model answer of earlier versions. If it `is_fussy`, it retries only timeouts."""
+    for value in values:
+        while True:
+            try:
+                producer.send("log", value)
+                break
+            except KafkaError as error:
+                if is_fussy and not error.retriable:
+                    raise
+    producer.flush()
+
+
+def forgets_the_last(producer: Producer, values: list[bytes]) -> None:
+    futures = []
+    for value in values:
+        try:
+            futures.append(producer.send("log", value))
+        except KafkaError:
+            futures[-1].result()
+            futures.append(producer.send("log", value))
+
+
+def one_by_one(producer: Producer, values: list[bytes]) -> None:
+    for value in values:
+        producer.send("log", value).result()
+
+
 @pytest.mark.parametrize(
     ("answer", "hint"),
-    [(gives_up, "are missing"), (repeats, "more than once"), (backwards, "wrong order")],
+    [
+        (gives_up, "are missing"),
+        (repeats, "more than once"),
+        (backwards, "wrong order"),
+        (retries_and_flushes, "too large, and send_all tries again for ever"),
+        (partial(retries_and_flushes, is_fussy=True), "missing, but send_all raised no error"),
+        (forgets_the_last, "3 of 3 lines are missing"),
+    ],
 )
 def test_back_pressure(answer: Any, hint: str) -> None:
     verdict = check("04.3", answer)
     assert not verdict.is_accepted and hint in verdict.why
+
+
+def test_a_slow_but_safe_answer_is_accepted() -> None:
+    assert check("04.3", one_by_one).is_accepted
