@@ -13,24 +13,18 @@
 # %% [markdown]
 # # 01 · The log: topics, partitions, offsets, ordering
 #
-# Kafka keeps records in order, but only within a partition. This chapter shows what goes wrong when
-# a program expects more, and how a key finds its partition.
+# **You need:** chapter [00](00_the_whole_game.ipynb). **Time:** 40 minutes.
 #
-# **After this chapter you can**
+# Kafka keeps records in order, but not all of them. This chapter shows what goes wrong when a
+# program expects more.
 #
-# - say which records stay in order, and show a run that proves it,
-# - choose a key that keeps related records in order,
-# - compute a key's partition by hand, and name a client that computes it differently,
-# - predict what happens to keys when a topic grows.
-#
-# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
-# choose **Run ▸ Run All Above Selected Cell** first.
-
-# %% [markdown]
 # ## One log, one order
 #
-# A *log* is a list that grows at one end. A *topic* consists of one or more logs, called its
-# *partitions*. We write eight letters to a topic with one partition, and read them back.
+# A topic consists of one or more logs, its [partitions](glossary.ipynb#partition). Several
+# partitions let several brokers and consumers share the work.
+#
+# `create_topics` makes a topic, by default with one partition. `flush` waits for all records that
+# were sent, and `assign` tells a consumer which partitions to read.
 
 # %%
 import minikafka as mk
@@ -38,8 +32,8 @@ from minikafka.lab import predict, reveal, show_rule
 from minikafka.viz import LogStrip
 
 sim = mk.Simulator(seed=11)
-broker = sim.broker()
-admin, producer = sim.admin(), sim.producer(client_id="writer")
+sim.broker()
+admin, producer = sim.admin(), sim.producer(client_id="shop")
 
 
 def read(topic: str, partitions: int) -> list:
@@ -59,13 +53,12 @@ producer.flush()
 "".join(record.value.decode() for record in read("one", 1))
 
 # %% [markdown]
-# Every reader gets this order, every time. Each record has a fixed position, its *offset*: `a` is
-# at offset 0 and `h` at offset 7. Nothing can be inserted between them.
+# Every reader gets this order, every time.
 #
 # ## Two logs, no order between them
 #
-# The next topic has two partitions. We still write the letters in alphabetical order, but we
-# alternate between the partitions: `a` goes to 0, `b` to 1, `c` to 0, and so on.
+# The next topic has two partitions. We write the same letters to them in turn: `a` to 0, `b` to 1,
+# `c` to 0, and so on.
 
 # %%
 predict(
@@ -85,43 +78,25 @@ reveal("01.a", letters)
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# `acegbdfh`. Each partition is in order: `aceg` and `bdfh`. This consumer fetches both partitions.
-# It returns the first one's records, then the second's. A consumer with other limits or a
-# slower network would mix them differently.
+# `acegbdfh`. Each partition is in order: `aceg` and `bdfh`. This consumer returns one after the
+# other. Another consumer could mix them differently.
 # </details>
 #
 # **Kafka guarantees order only within a partition.**
 
 # %%
-LogStrip(
-    sim.trace,
-    topics=["two"],
-    title="Which of these came first?",
-    settings="Topic two; writer sends a to h, to 0 and 1 in turn",
-    look_for=[
-        ("two-0 open", "two-0 holds a, c, e and g", "at offsets 0 to 3."),
-        ("two-1 open", "two-1 holds b, d, f and h", "at the same offsets."),
-    ],
-    caption="seed 11",
-)
+LogStrip(sim.trace, topics=["two"], title="Each partition counts its own offsets")
 
 # %% [markdown]
-# Step through the run. Offset 2 is `e` in `two-0` and `f` in `two-1`, because each partition counts
-# its own offsets. Timestamps do not help: the clocks of two machines rarely agree.
-#
-# | term | meaning | in Python |
-# |---|---|---|
-# | topic | a name for one or more logs | `mk.NewTopic("orders", partitions=2)` |
-# | partition | one of these logs, numbered from 0 | `record.partition` |
-# | offset | a record's position in its partition, counted from 0 | `record.offset` |
-# | batch | records that are sent, stored and read together | |
-# | key | optional bytes that say which records belong together | `record.key` |
+# Offset 2 is `e` in partition 0 (`two-0`), and `f` in partition 1. Nothing says which came first.
+# Timestamps do not help, because the clocks of two machines rarely agree.
 #
 # ## The cost of reordering
 #
-# Money moves into and out of a bank account. The balance is never negative: after each transfer in
-# turn, it is 100, 30, 80, 20, 50 and 10. Every transfer has a number, and the developer uses it as
-# the key.
+# A record can have a [key](glossary.ipynb#key). Records with the same key go to the same partition.
+#
+# Six transfers change a bank account. Its balance is never negative: 100, 30, 80, 20, 50 and 10.
+# The developer uses each transfer's number as the key.
 
 # %%
 moves = [100, -70, 50, -60, 30, -40]
@@ -140,28 +115,25 @@ def balances(topic: str, keys: list[bytes]) -> list[int]:
     return seen
 
 
-by_move = balances("by-move", [b"move-%d" % number for number in range(1000, 1006)])
-by_move
+balances("by-move", [b"move-%d" % number for number in range(1000, 1006)])
 
 # %% [markdown]
-# The final balance of 10 is correct. But along the way, the account seemed to be overdrawn by 130.
-# A program that acts on each record would have blocked the card and sent a warning letter. Later
-# records cannot undo that.
+# The final balance is correct. But along the way, the account seemed to be overdrawn by 130. A
+# program that acts on each record would have blocked the card.
 #
 # **Give the same key to records that must stay in order.** Here, the right key is the account:
 
 # %%
-by_account = balances("by-account", [b"account-7"] * 6)
-by_account
+balances("by-account", [b"account-7"] * 6)
 
 # %% [markdown]
 # ## From a key to a partition
 #
-# How does a key always reach the same partition? The producer *hashes* it: murmur2 computes a
-# 32-bit number from the key's bytes. The broker is not involved.
+# The producer *hashes* the key: the function murmur2 computes a 32-bit number from its bytes. The
+# broker is not involved.
 #
-# minikafka makes each decision in a short function, called a *rule*. This is the code that the
-# producer runs:
+# minikafka makes each of Kafka's decisions in a short function, called a
+# [rule](glossary.ipynb#rule). This is the code that the producer runs:
 
 # %%
 show_rule("partition_of_key")
@@ -169,65 +141,20 @@ show_rule("partition_of_key")
 # %%
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 
-names = [b"bob", b"carol", b"alice", b"frank"]
-for name in names:
-    hashed = murmur2(name)
-    positive = hashed & 0x7FFF_FFFF
-    print(f"{name.decode():6} {hashed:08x} -> {positive:10} % 2 = {positive % 2}")
+customers = [b"bob", b"carol", b"alice", b"frank", b"erin", b"heidi"]
+ours = [partition_of_key(name, 3) for name in customers]
+print("hash of bob:", murmur2(b"bob"))
+print("partitions: ", ours)
 
 # %% [markdown]
-# Customers share partitions: a partition holds many keys, but each key has only one partition, so
-# one key's load cannot be spread. If one customer places half of all orders, one partition gets at
-# least half of them, however many partitions there are.
-
-# %%
-import plotly.graph_objects as go
-
-from minikafka.viz.plots import Chart
-from minikafka.viz.theme import LIGHT
-
-many = [b"customer-%d" % n for n in range(1_000)]
-uniform = [partition_of_key(name, 6) for name in many]
-skewed = uniform + [partition_of_key(b"star", 6)] * len(many)
-Chart(
-    [
-        go.Bar(name=name, x=list(range(6)), y=[where.count(p) for p in range(6)],
-               marker={"color": LIGHT["write"], "pattern": {"shape": shape}})
-        for name, where, shape in (("1,000 customers, one order each", uniform, ""),
-                                   ("plus one customer with 1,000 orders", skewed, "/"))
-    ],
-    layout={"title": "How evenly does a hash spread keys?", "barmode": "group",
-            "xaxis": {"title": "partition", "dtick": 1}, "yaxis": {"title": "records"},
-            "height": 320, "legend": {"orientation": "h", "y": 1.12}},
-)  # fmt: skip
-
-# %% [markdown]
-# A record without a key can go to any partition. But the producer does not switch partitions for
-# each record. It stays with one for `batch.size` bytes (16 KiB by default, 1,000 bytes here), and
-# then picks one at random. This is called *sticky* partitioning. A full batch is a little smaller
-# than `batch.size`, so a partition usually gets two batches in a row. Over time, the records are
-# still spread evenly, and they need fewer requests. Here are 40 clicks of 100 bytes each:
-
-# %%
-admin.create_topics([mk.NewTopic("clicks", partitions=3)])
-clicker = sim.producer(client_id="clicker", batch_size=1_000, linger_ms=50)
-for n in range(40):
-    clicker.send("clicks", b"%0100d" % n)
-    sim.run(1)
-clicker.flush()
-batches = [(e.what["partition"], e.what["last_offset"] - e.what["base_offset"] + 1)
-           for e in sim.trace.of("append") if e.what["topic"] == "clicks"]  # fmt: skip
-batches  # (partition, records)
-
-# %% [markdown]
-# Eight records fill a batch. The batches with one record had just been opened when a full batch was
-# sent to the same broker, so they went with it. `flush` sent the last five records.
+# A partition holds many keys, but each key has only one partition. If one customer places half of
+# all orders, one partition gets at least half of them. Records without a key can go anywhere: the
+# producer stays with one partition for about 16 KiB, and then picks again.
 #
 # ## A client that disagrees
 #
-# The producer alone chooses the partition. What happens when a program in another language writes
-# to the same topic? We try librdkafka, the C library behind many non-Java clients, with three
-# partitions and six customers.
+# Many clients in other languages use the C library librdkafka. We let it write to a topic with
+# three partitions.
 
 # %%
 predict(
@@ -238,61 +165,23 @@ predict(
 )
 
 # %%
-from minikafka.lab.librdkafka import has_librdkafka
+from minikafka.lab.using import librdkafka_partitions
 
-guests = [b"bob", b"carol", b"alice", b"frank", b"erin", b"heidi"]
-
-
-def places(address: str, **configs: str) -> list[int]:
-    """Which partitions librdkafka chooses for the customers."""
-    import confluent_kafka
-
-    found = {}
-    client = confluent_kafka.Producer({"bootstrap.servers": address, "log_level": 0, **configs})
-    for guest in guests:
-        client.produce(
-            "orders",
-            b"tea",
-            key=guest,
-            on_delivery=lambda _, m: found.update({m.key(): m.partition()}),
-        )
-    client.flush(10)
-    return [found[guest] for guest in guests]
-
-
-# %%
-ours = [partition_of_key(guest, 3) for guest in guests]
-if has_librdkafka(otherwise="It uses the result of an earlier run."):
-    with mk.local_broker() as real:
-        with mk.Admin(real.address) as real_admin:
-            real_admin.create_topics([mk.NewTopic("orders", partitions=3)])
-        theirs = places(real.address)
-        agreed = places(real.address, partitioner="murmur2_random")
-else:
-    theirs, agreed = [2, 2, 2, 2, 0, 2], ours
+theirs = librdkafka_partitions(customers, 3) or [2, 2, 2, 2, 0, 2]  # if it is not installed
 same = sum(a == b for a, b in zip(ours, theirs, strict=True))
 reveal("01.b", {6: "all six", 0: "none"}.get(same, "some, by chance"))
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# Some, by chance: only carol goes to the same partition. librdkafka hashes with CRC32
-# (`consistent_random`), while Kafka's Java client and ours use murmur2. If a Java program and a C
-# program write to one topic, they split most customers' orders over two partitions. Neither reports
-# an error.
+# Some, by chance: only carol. librdkafka hashes with CRC32, while Kafka's Java client and ours use
+# murmur2. Together they split most customers' orders over two partitions, and report no error.
+# Give librdkafka the config `partitioner=murmur2_random`, and they agree.
 # </details>
 #
-# The `partitioner=murmur2_random` config makes them agree. These are the partitions chosen by our
-# producer, by librdkafka with its defaults, and by librdkafka with this config:
-
-# %% jupyter={"outputs_hidden": true}
-ours, theirs, agreed
-
-# %% [markdown]
 # ## Adding partitions later
 #
-# Business is good, and two partitions are no longer enough. You can add partitions to a topic while
-# it is in use. You can never remove them.
+# You can add partitions to a topic while it is in use. You can never remove them.
 
 # %%
 predict(
@@ -303,6 +192,7 @@ predict(
 )
 
 # %%
+many = [b"customer-%d" % n for n in range(1_000)]
 moved = sum(partition_of_key(key, 2) != partition_of_key(key, 3) for key in many)
 reveal("01.c", f"about {moved // 10 * 10}")
 
@@ -312,89 +202,61 @@ reveal("01.c", f"about {moved // 10 * 10}")
 # About 650. Two out of three keys move, because dividing by 3 gives them a different remainder.
 # </details>
 #
-# **Existing records stay where they are.** A key that moves therefore has its old
-# records in one partition and its new records in another, and Kafka guarantees no order between
-# them. In the next cell, carol orders a cake, the topic grows, and she cancels the order.
+# **Existing records stay where they are.** A key that moves has its old records in one partition,
+# and its new records in another. Here, carol orders a cake, the topic grows, and she cancels.
 
 # %%
 admin.create_topics([mk.NewTopic("orders", partitions=2)])
-first = producer.send("orders", b"a cake", key=b"carol").result()
-for _ in range(5):
-    producer.send("orders", b"tea", key=b"bob")
-producer.flush()
+producer.send("orders", b"a cake", key=b"carol").result()
 admin.create_partitions({"orders": 3})
-while len(producer.partitions_for("orders")) < 3:  # metadata is refreshed every five minutes
-    sim.run(60_000)
-second = producer.send("orders", b"no cake", key=b"carol").result()
-(first.partition, first.offset), (second.partition, second.offset)
+sim.run(360_000)  # six minutes pass: a producer looks for new partitions every five
+producer.send("orders", b"no cake", key=b"carol").result()
+[(record.partition, record.value) for record in read("orders", 3)]
 
 # %% [markdown]
-# Two consumers share the work. One reads partitions 0 and 1, but it is busy and polls late. The
-# other reads only partition 2.
-
-# %%
-busy = sim.consumer(client_id="busy", auto_offset_reset="earliest", max_poll_records=1)
-idle = sim.consumer(client_id="idle", auto_offset_reset="earliest")
-busy.assign([("orders", 0), ("orders", 1)])
-idle.assign([("orders", 2)])
-received = [(r.key.decode(), r.value.decode()) for r in idle.poll(timeout_ms=1_000)]
-while records := busy.poll(timeout_ms=1_000):
-    received += [(r.key.decode(), r.value.decode()) for r in records if r.key == b"carol"]
-received
-
-# %%
-LogStrip(
-    sim.trace,
-    topics=["orders"],
-    title="What happens to a key when its topic grows?",
-    settings="Topic orders, two partitions, then three; carol’s key moves from 0 to 2",
-    look_for=[
-        ("orders-0 open", "carol’s order stays in orders-0,", "at offset 0."),
-        ("orders-2 open", "Her cancellation goes to orders-2.", "It is read first."),
-    ],
-    caption="seed 11",
-)
-
-# %% [markdown]
-# The kitchen gets the cancellation first, and then bakes the cake. There are three common remedies:
+# If the reader of partition 0 is behind, the kitchen gets the cancellation first, and then bakes
+# the cake. There are three common remedies:
 #
-# - Create enough partitions from the start. A few dozen cost little.
+# - Create enough partitions from the start: at least one for each consumer that will share the work
+#   at the busiest time. A few dozen cost little.
 # - Add partitions only to topics whose records can be processed in any order.
 # - Create a new, larger topic, and switch to it at a planned time.
 #
-# [Chapter 02](02_segments_and_indexes.ipynb) looks at the files in which a log is stored.
+# ## Try it: your own simulation
 #
-# ## Try it: sliders for your own simulation
-#
-# `LiveChart` calls a function whenever an ipywidgets control changes, and shows the plotly figure
-# that it returns. An unused partition has no line. How many customers does it take to use eight?
-# Copy the cell and change it. The sliders need Jupyter; on the website, edit their first numbers
-# and run the cell.
+# Copy this cell and change it. `LiveChart` calls a function whenever a slider moves. (On the
+# website, edit the sliders' first numbers instead.) Each line is a partition that gets orders. How
+# many customers does it take to use eight partitions?
 
 # %%
-import plotly.graph_objects as go
 from ipywidgets import IntSlider
+from plotly.graph_objects import Figure
 
 from minikafka.lab.live import LiveChart
 
 
-def offsets(partitions: int, customers: int) -> go.Figure:
+def offsets(partitions: int, customers: int) -> Figure:
     sim = mk.Simulator(seed=1)
     sim.broker()
     sim.admin().create_topics([mk.NewTopic("orders", partitions)])
-    till, pick, sent = sim.producer(), sim.random_for("customers").randrange, []
-    for _ in range(100):
-        sent.append(till.send("orders", b"tea", key=b"customer-%d" % pick(customers)))
-    written, lines = [future.result() for future in sent], []
+    shop = sim.producer()
+    sent = [shop.send("orders", b"tea", key=b"customer-%d" % (n % customers)) for n in range(100)]
+    written, lines = [each.result() for each in sent], []
     for p in range(partitions):
         here = {n: each.offset for n, each in enumerate(written) if each.partition == p}
-        lines.append(go.Scatter(x=[*here], y=[*here.values()], name=f"orders-{p}", marker_symbol=p,
-                                mode="lines+markers"))  # fmt: skip
+        lines.append({"x": [*here], "y": [*here.values()], "name": f"orders-{p}",
+                      "mode": "lines+markers", "marker": {"symbol": p}})  # fmt: skip
     title = f"Offsets of 100 orders (partitions: {partitions}, customers: {customers})"
-    return go.Figure(lines, {"title": title, "xaxis_title": "order", "yaxis_title": "offset"})
+    return Figure(lines, {"title": title, "xaxis_title": "order", "yaxis_title": "offset"})
 
 
 LiveChart(offsets, partitions=IntSlider(3, min=1, max=8), customers=IntSlider(5, min=1, max=50))
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# 18, with these names. A hash spreads many keys evenly, but a few keys often collide.
+# </details>
 
 # %% [markdown]
 # ## Exercises
@@ -402,8 +264,7 @@ LiveChart(offsets, partitions=IntSlider(3, min=1, max=8), customers=IntSlider(5,
 # The exercises need only this cell, even after a kernel restart.
 
 # %%
-import minikafka as mk
-from minikafka.engine.producer.partitioner import murmur2
+from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.lab import check
 
 # %% [markdown]
@@ -428,8 +289,8 @@ check("01.1", partition_for)
 #     return (murmur2(key) & 0x7FFFFFFF) % partitions
 # ```
 #
-# Kafka clears the sign bit instead of taking the absolute value. The absolute value of the smallest
-# 32-bit number does not fit into 32 bits, so Java would return a negative partition.
+# Kafka clears the sign bit instead of taking the absolute value. A record without a key has no
+# hash, so the producer never asks this function about it.
 # </details>
 #
 # ### 2 · In order, but spread out
@@ -440,9 +301,9 @@ check("01.1", partition_for)
 
 
 # %%
-def send(producer: mk.Producer, event: dict[str, str]) -> None:
+def send(producer, event: dict[str, str]):
     """Send one event to "trips"; its `what` is the value."""
-    producer.send("trips", event["what"].encode())
+    return producer.send("trips", event["what"].encode())
 
 
 check("01.2", send)
@@ -451,11 +312,12 @@ check("01.2", send)
 # <details><summary>Answer</summary>
 #
 # ```python
-# def send(producer: mk.Producer, event: dict[str, str]) -> None:
-#     producer.send("trips", event["what"].encode(), key=event["taxi"].encode())
+# def send(producer, event: dict[str, str]):
+#     return producer.send("trips", event["what"].encode(), key=event["taxi"].encode())
 # ```
 #
 # With the trip as the key, the start and end of a trip stay in order, but a taxi's trips do not.
+# Return what `send` returns: its `result()` raises an error if the event was not stored.
 # </details>
 #
 # ### 3 · Grow without moving
@@ -466,9 +328,6 @@ check("01.2", send)
 
 
 # %%
-from minikafka.engine.producer.partitioner import partition_of_key
-
-
 def place(number: int) -> int:
     """The partition of customer `number`, whose key is b"customer-<number>"."""
     return partition_of_key(b"customer-%d" % number, 8)
@@ -491,19 +350,8 @@ check("01.3", place)
 # %% [markdown]
 # ## What real Kafka does differently
 #
-# - **The hash is the same.** A test checks that keys go where Kafka's Java client sends them.
-# - **Partitions are spread over several brokers**, so that clients can read and write in parallel.
-#   In this chapter, one broker hosts them all.
-# - **A slow broker gets fewer keyless records.** Both Kafka's producer and ours prefer partitions
-#   with few waiting batches. You cannot see that with one broker.
-# - **Consumers are slow to see new partitions**: it can take five minutes (`metadata.max.age.ms`).
-#   With the default `auto.offset.reset=latest`, a consumer starts at the end of the new partition
-#   and misses its first records.
-# - **Retries can break the order within a partition**, if a batch fails and the next one succeeds.
-#   An idempotent producer, the default in Kafka and here, prevents that: it numbers its batches,
-#   and the broker accepts them only in order.
-# - **A custom partitioner is a class in Java** (`partitioner.class`). Here it is a function:
-#   `Producer(partitioner=…)` calls it with the topic, key, value and partitions.
+# - **Partitions are spread over several brokers.** In this chapter, one broker has them all.
+# - **A custom partitioner is a class in Java** (`partitioner.class`). Here it is a function.
 #
 # ## Summary
 #
@@ -511,4 +359,4 @@ check("01.3", place)
 # same key. The producer computes the partition from the key's hash. If you add partitions, keys
 # move but old records stay. Check that all your clients use the same hash.
 #
-# **Next:** [02 · Segments and indexes: what is on the disk](02_segments_and_indexes.ipynb)
+# **Next:** [09 · Groups: who reads what](09_groups.ipynb)

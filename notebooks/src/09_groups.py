@@ -13,33 +13,27 @@
 # %% [markdown]
 # # 09 · Groups: who reads what
 #
-# A shop gets more orders than one consumer can bill, so several form a *group* and share the
-# topic's partitions. In this chapter, members join, crash and become slow.
+# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 60
+# minutes.
 #
-# **After this chapter you can**
-#
-# - say what happens when a member joins, crashes or polls too late,
-# - compare the three rebalance protocols,
-# - commit offsets so that no record is skipped,
-# - say when more members stop helping.
-#
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
+# A shop gets more orders than one consumer can bill. So several consumers form a
+# [group](glossary.ipynb#group), and these *members* share the topic's partitions.
 
 # %%
 from minikafka.viz import GroupView
 
-GroupView([(4_500, "join", "B"), (12_500, "leave", "A")], members=1, partitions=4, seconds=20,
-          protocols=["cooperative"], at_ms=8_000, title="B joins, and later A leaves")  # fmt: skip
+GroupView([], partitions=4, seconds=10, protocols=["eager"], title="A and B share four partitions")
 
 # %% [markdown]
-# Time runs from left to right. Each partition has a row, and a bar shows the member that owns it.
-# **A partition has at most one owner in a group**, so its records are processed in order. Press
-# play, or click **add a member**.
+# Each partition has a row, and a bar shows its owner. **A partition has at most one owner in a
+# group**, so its records are processed in order. A diamond is a
+# [heartbeat](glossary.ipynb#heartbeat): a member says that it is alive. Each division of the
+# partitions is a [generation](glossary.ipynb#generation).
 #
 # ## Share a topic
 #
-# Consumers with the same `group_id` are the *members* of one group.
+# Consumers with the same `group_id` are one group. They call `subscribe` instead of `assign`, and
+# the group chooses their partitions.
 
 # %%
 import minikafka as mk
@@ -61,13 +55,13 @@ for group, consumer in zip(groups, consumers, strict=True):
     print(f"a member of {group:7} reads", [each.partition for each in consumer.assignment()])
 
 # %% [markdown]
-# `audit` is another group, so it reads all orders too. For each group, one broker keeps the list of
-# members: the *coordinator*.
+# `audit` is another group, so it reads everything too. One broker, the
+# [coordinator](glossary.ipynb#coordinator), keeps a group's list of members.
 #
 # ## A member joins
 #
-# When the membership changes, the group reassigns the partitions. This is a *rebalance*. We begin
-# with Kafka's default protocol, which is called *eager*.
+# When a member joins or leaves, the group shares out the partitions again. This is a
+# [rebalance](glossary.ipynb#rebalance). Kafka's default protocol for it is called *eager*.
 
 # %%
 predict(
@@ -77,34 +71,21 @@ predict(
 )
 
 # %%
-join = GroupView(
-    [(2_500, "join", "C")], protocols=["eager"], seconds=6, at_ms=2_600, title="C joins"
-)
+join = GroupView([(2_500, "join", "C")], protocols=["eager"], seconds=6, title="C joins")
 reveal("09.a", join.costs["eager"].revoked)
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# All six. The members do not know the new assignment yet, and no partition may have two owners, so
-# they give up everything first, even the partitions that they will get back.
+# All six. No partition may have two owners, so they give up (*revoke*) everything first, even the
+# partitions that they will get back.
 # </details>
 
 # %%
 join
 
 # %% [markdown]
-# Step through it with the arrow keys:
-#
-# 1. C sends a `JoinGroup` request and waits.
-# 2. A and B send a *heartbeat* every second. The next response tells them about the rebalance.
-# 3. They give up (*revoke*) their partitions and send `JoinGroup` too.
-# 4. When this rule agrees, a new *generation* of the group begins:
-
-# %%
-show_rule("completes_join")
-
-# %% [markdown]
-# One member then computes the assignment, and the coordinator distributes it:
+# This rule divides the partitions:
 
 # %%
 show_rule("range_assignment")
@@ -112,7 +93,7 @@ show_rule("range_assignment")
 # %% [markdown]
 # ## A member crashes
 #
-# `close()` tells the coordinator that a member is leaving. A killed process cannot call it.
+# A member leaves with `close()`. A killed process cannot call it.
 
 # %%
 predict(
@@ -128,71 +109,52 @@ reveal("09.b", "at once" if crash.costs["eager"].unread_s < 3 else "after severa
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
 #
-# After more than 6 seconds. A closed connection does not prove that B is dead: it may reconnect.
-# The coordinator waits until B has been silent for `session.timeout.ms`. That is 6 seconds here,
-# and 45 by default.
+# After more than 6 seconds. B might reconnect, so the coordinator waits until it has been silent
+# for `session.timeout.ms`: 6 seconds here, and 45 by default.
 # </details>
 
 # %%
 crash
 
 # %% [markdown]
-# Meanwhile, the *lag* of B's partitions grows: the number of unfinished records. The number at the
-# top right adds up the time that each partition had no live owner.
+# *Unread* adds up the time that each partition had no live owner.
 #
 # ## Three protocols
 #
-# A restarted process joins as a new member. That rebalance waits for *all* members, including the
-# dead one. With the eager protocol, the whole group stops reading.
+# A restarted process joins as a new member. That rebalance waits for the dead member too, and with
+# the eager protocol nobody reads meanwhile. Two newer protocols revoke only the partitions that
+# move. (A [KIP](glossary.ipynb#KIP) is a numbered proposal to change Kafka.)
 #
-# | protocol | consumer config | members revoke | a rebalance waits for |
-# |---|---|---|---|
-# | eager | the default | all partitions | all members |
-# | cooperative | the `cooperative-sticky` assignor | those that move | all members |
-# | KIP-848 | `group.protocol=consumer` | those that move | the old owner of each partition |
+# | protocol | consumer config | a rebalance waits for |
+# |---|---|---|
+# | cooperative | the `CooperativeStickyAssignor` | all members, twice: to revoke, then to assign |
+# | KIP-848 | `group.protocol=consumer` | only a partition's old owner |
 
 # %%
 restart = [(2_000, "kill", "B"), (2_500, "join", "D")]
 GroupView(restart, members=3, seconds=12, title="B is killed, and D replaces it")
 
 # %% [markdown]
-# With both newer protocols, A and C keep reading, but B's partitions wait until its session ends.
-# *Static membership* avoids that: a process that restarts with the same `group.instance.id` gets
-# its partitions back at once. (With KIP-848, its predecessor must have called `close()`.)
+# With both, only B's partitions wait.
 #
-# With KIP-848, the coordinator computes the assignment, and sends each member its changes in a
-# heartbeat response. It wins when one member is busy, because only that member's partitions wait:
-
-# %%
-GroupView([(1_000, "slow", "B"), (3_000, "join", "D")], members=3, seconds=12,
-          configs={"max_poll_interval_ms": 30_000}, title="D joins while B is busy")  # fmt: skip
-
-# %% [markdown]
 # ## A member polls too slowly
 #
-# A consumer sends heartbeats in the background, even if your program hangs, so there is a second
-# limit: the program has to call `poll` at least every `max.poll.interval.ms` (5 seconds here).
-#
-# Now B's database becomes slow, and each record takes 1.5 seconds. A poll returns up to 5 records.
+# Heartbeats continue even if your program hangs. So it must also call `poll` at least every
+# `max.poll.interval.ms` (5 seconds here). Now B needs 1.5 seconds per record, and a poll returns 5.
 
 # %%
-slow = GroupView([(2_000, "slow", "B")], protocols=["cooperative"], at_ms=9_000, title="B is slow")
-slow
-
-# %%
-print("records processed again:", slow.costs["cooperative"].repeated)
+GroupView([(2_000, "slow", "B")], protocols=["eager"], at_ms=9_000, title="B is slow")
 
 # %% [markdown]
-# Five records take 7.5 seconds. After 5 seconds, B's consumer leaves the group, and A takes over.
-# B's program finishes its records, which A processes too. Then B rejoins, and the cycle repeats.
+# After 5 seconds, B's consumer leaves the group. B's program finishes its records, which A
+# processes too. Then B rejoins, and the cycle repeats.
 #
 # ## Commits: at most once, or at least once
 #
-# How does the next owner know where to continue? A member *commits* the offset of the next record
-# to read, and the coordinator stores it for the group. The next owner starts there.
+# Where does the next owner continue? A member *commits* the offset of the next record to read, and
+# the coordinator stores this [committed offset](glossary.ipynb#committed-offset) for the group.
 #
-# A program can commit before or after it processes the records from a poll. Here there are orders 0
-# to 9, and a poll returns five. The first member crashes after it has billed order 7.
+# There are orders 0 to 9, and a poll returns five. The first member crashes after billing order 7.
 
 # %%
 predict(
@@ -268,28 +230,28 @@ reveal("09.d", next((count for count in lags if lags[count] < 40), "no number is
 # <details><summary>The answer, and why</summary>
 #
 # No number is enough. Three partitions can have three owners, which together bill 60 orders per
-# second. Any additional members are idle.
+# second. More members are idle, so leave room to grow when you create a topic.
 # </details>
 
-# %%
-for count, lag in lags.items():
-    print(f"group of {count}: lag {lag:3} after 5 s", "#" * (lag // 10))
-views[5]
-
 # %% [markdown]
-# Try `"partitions": 5`. Leave room to grow, because adding partitions moves keys ([chapter
-# 01](01_the_log.ipynb)).
-#
 # ## Playground
 #
-# Click a bar to choose a member and a time, then change the group. **Try these challenges:**
+# Press **more**, and click a bar to choose a member and a time. Can you
 #
-# 1. Stop all partitions of the eager group at the same time, for 3 seconds or more.
-# 2. Get a record processed twice without killing a member.
-# 3. Add members until one of them has no partition.
+# 1. stop all partitions at once, for 3 seconds or more?
+# 2. get a record processed twice without killing a member?
+# 3. leave a member without a partition?
 
 # %%
-GroupView([], members=3, title="Change the group")
+GroupView([], members=3, protocols=["eager"], title="Change the group")
+
+# %% [markdown]
+# <details><summary>Answers</summary>
+#
+# 1. Kill B, and add a member right afterwards. Everybody waits until B's session ends.
+# 2. Make B slow. It loses its partitions before it commits.
+# 3. Add four members: seven cannot share six partitions.
+# </details>
 
 # %% [markdown]
 # ## Exercises
@@ -297,6 +259,7 @@ GroupView([], members=3, title="Change the group")
 # The exercises need only this cell, even after a kernel restart.
 
 # %%
+import minikafka as mk
 from minikafka.lab import check, show_rule
 from minikafka.viz import GroupView
 
@@ -304,8 +267,8 @@ from minikafka.viz import GroupView
 # ### 1 · Write the rule: expel a member
 #
 # The coordinator asks this rule after each heartbeat, and again when the returned time has passed.
-# A member that `is_waiting` for a rebalance sends no heartbeats. The check runs the engine with
-# your rule, and shows you any harm that it does.
+# `silence_ms` is the time since the last heartbeat. A member that `is_waiting` for a rebalance
+# sends none. The check runs a group with your rule.
 
 
 # %%
@@ -323,7 +286,8 @@ show_rule("expels_in_ms", folded=True)
 # ### 2 · Repeat at most one order
 #
 # `handle` gets the records from each poll. Change it so that a crash never skips an order and
-# repeats at most one. `consumer.commit({(topic, partition): offset})` commits a given offset.
+# repeats at most one. `consumer.commit({(topic, partition): offset})` commits a given offset. It
+# raises `mk.CommitFailed` if the group has expelled this member.
 
 
 # %%
@@ -342,17 +306,19 @@ check("09.2", handle)
 # def handle(consumer, records, bill):
 #     for record in records:
 #         bill(record)
-#         consumer.commit({(record.topic, record.partition): record.offset + 1})
+#         try:
+#             consumer.commit({(record.topic, record.partition): record.offset + 1})
+#         except mk.CommitFailed:
+#             return  # the next owner bills the rest, and the next poll joins again
 # ```
 #
-# The committed offset points to the *next* record. This costs one request per record.
+# This costs one request per record. Any other error ends the program, and skips nothing.
 # </details>
 #
 # ### 3 · Keep the slow member in the group
 #
 # B needs 1.5 seconds per record. Change the configs so that B stays in the group. A program that
-# hangs must still be detected within 5 seconds. To see your answer in action, run `GroupView([(0,
-# "slow", "B")], configs=configs, protocols=["cooperative"])`.
+# hangs must still be detected within 5 seconds.
 
 # %%
 configs = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll_records": 5}
@@ -366,13 +332,13 @@ check("09.3", configs)
 # configs = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll_records": 3}
 # ```
 #
-# Three records take 4.5 seconds. B is still slow, and its lag grows, but no work is done twice.
+# Three records take 4.5 seconds. At work, leave a wider margin: one slower record expels B again.
 # </details>
 #
 # ### 4 · Deploy a new version
 #
 # Replace A and B with two new members. The partitions must go unread for less than 10 seconds in
-# total. Change the group in the picture, then run the check.
+# total. Press **more**, change the group, and run the check.
 
 # %%
 deploy = GroupView([], protocols=["cooperative"], seconds=20, title="Replace A and B")
@@ -389,31 +355,18 @@ check("09.4", deploy)
 # deploy = GroupView(acts, protocols=["cooperative"], seconds=20)
 # ```
 #
-# Have the old members leave instead of killing them. In a program, that means calling `close()`.
+# Let the old members leave, with `close()`, instead of killing them.
 # </details>
 
 # %% [markdown]
 # ## What real Kafka does differently
 #
-# The protocols are the same. The pictures use smaller limits, so that a run fits on the screen.
-#
-# | config | in the pictures | default |
-# |---|---|---|
-# | `heartbeat.interval.ms` | 1 s | 3 s; with KIP-848, 5 s |
-# | `session.timeout.ms` | 6 s | 45 s |
-# | `max.poll.interval.ms` | 5 s | 5 minutes |
-# | `max.poll.records` | 5 | 500 |
-# | `group.consumer.assignment.interval.ms` | 0 | 1 s |
-#
-# With KIP-848, the first two are broker configs, and their names begin with `group.consumer.`. Real
-# programs often load state for each partition that they get, so a revoked partition costs them more
-# than it does here.
+# By default, a member sends a heartbeat every 3 seconds, and has 5 minutes for a poll of up to 500
+# records.
 #
 # ## Summary
 #
-# A group gives each partition to one member, so the number of partitions limits how many members
-# can work. Heartbeats show that a process is alive, and polls show that its program is making
-# progress. If either stops, another member continues at the committed offset. Commit after the
-# work, and expect to see some records twice.
+# Each partition has one owner. If its heartbeats or polls stop, another member continues at the
+# committed offset. Commit after the work, and expect duplicates.
 #
-# **Next:** [10 · Compaction: a log that remembers keys](10_compaction.ipynb)
+# **Next:** [04 · The producer: how a request is made](04_the_producer.ipynb)
