@@ -23,8 +23,8 @@
 # - compare settings over many seeds,
 # - explain bugs that Apache Kafka once had.
 #
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [06](06_replication.ipynb), [07](07_who_leads.ipynb) and
+# [08](08_failover.ipynb). **Time:** 30 minutes.
 #
 # ## A story
 #
@@ -40,8 +40,8 @@ from minikafka.lab import museum, predict, reveal, search, show_rule, sweep
 def shop(sim: mk.Simulator, acks="all", linger_ms=0):
     sim.cluster(brokers=3, controllers=1, min_insync_replicas=2)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
-    till = sim.producer(client_id="till", acks=acks, linger_ms=linger_ms)
-    sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+    producer = sim.producer(client_id="shop", acks=acks, linger_ms=linger_ms)
+    sim.arrivals(0.01, lambda: producer.send("orders", b"tea"))
     sim.run(4_000)
 
 
@@ -186,9 +186,9 @@ check("11.1", settings)
 #
 # ### 2 · Write a schedule
 #
-# The museum's shop has two brokers, and broker 1 leads. Its till repeats a request after one second
-# without a response. The brokers ignore sequence numbers. Make them write a record twice, with at
-# most two acts between 1 s and 5 s.
+# The museum's shop has two brokers, and broker 1 leads. Its producer repeats a request after one
+# second without a response. The brokers ignore sequence numbers. Make them write a record twice,
+# with at most two acts between 1 s and 5 s.
 
 # %%
 acts = ["2 s: pause controller-3"]
@@ -202,7 +202,7 @@ check("11.2", acts)
 # acts = ["2 s: pause broker-2"]
 # ```
 #
-# The leader appends a batch and waits for its follower. The till gives up, and sends the batch
+# The leader appends a batch and waits for its follower. The shop gives up, and sends the batch
 # again.
 # </details>
 #

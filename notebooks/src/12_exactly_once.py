@@ -23,8 +23,8 @@
 # - explain markers, the last stable offset and fencing,
 # - say what *exactly once* does not cover.
 #
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [06](06_replication.ipynb) and [09](09_groups.ipynb).
+# **Time:** 55 minutes.
 #
 # ## A program loses records
 #
@@ -64,9 +64,9 @@ def shop(sim):
     sim.broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
                transaction_state_log_num_partitions=1)  # fmt: skip
     sim.admin().create_topics([mk.NewTopic("orders"), mk.NewTopic("invoices")])
-    with sim.producer(client_id="till") as till:
+    with sim.producer(client_id="shop") as producer:
         for order in ORDERS:
-            till.send("orders", order.encode())
+            producer.send("orders", order.encode())
     return sim
 
 
@@ -264,7 +264,7 @@ show_rule("raises_epoch")
 
 # %% [markdown]
 # Two programs that run side by side need different ids, so there the group does the fencing. It
-# refuses the offsets of a member that it has expelled, and that member has to abort (KIP-447).
+# refuses the offsets of a member that it has expelled, and that member has to abort.
 # Here `a` is paused within a transaction, `b` takes over, and then `a` wakes up.
 
 

@@ -13,8 +13,20 @@
 # %% [markdown]
 # # 13 · Connect: any system to any system
 #
-# [Chapter 00](00_the_whole_game.ipynb) drew pipelines from a shop's systems to one log. In this
-# chapter you build them, with real databases. Then you kill the worker, and finally a whole region.
+# A shop has systems that produce data (*sources*), and systems that need it (*targets*). You could
+# connect each pair with its own program, a *pipeline*. Or you connect each system to one log.
+
+# %%
+from minikafka.viz import Pipelines
+
+Pipelines(caption="A simplified model, not Kafka")
+
+# %% [markdown]
+# Break `search`, and press play. Its pipelines fill up, until the sources wait or lose records.
+# With the log, only `search` falls behind.
+#
+# In this chapter you build such connections, with real databases. Then you kill the worker, and
+# finally a whole region.
 #
 # **After this chapter you can**
 #
@@ -30,8 +42,8 @@
 # | worker | the process that runs connectors, and stores their offsets in Kafka | `Worker` |
 # | mirror | a source connector that reads another cluster | `MirrorSourceConnector` |
 #
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [09](09_groups.ipynb) and [12](12_exactly_once.ipynb).
+# **Time:** 50 minutes.
 #
 # ## A row travels
 #
@@ -280,7 +292,7 @@ def regions(latency_ms, sync_s):
 
 
 # %% [markdown]
-# The till sends about 50 orders a second, and billing commits after every poll. After the 400th
+# The shop sends about 50 orders a second, and billing commits after every poll. After the 400th
 # order, the east fails, and billing starts again in the west.
 
 
@@ -303,9 +315,9 @@ def bill(sim, cluster, topic):
 # %%
 def outage(latency_ms=100, sync_s=5):
     sim = regions(latency_ms, sync_s)
-    in_east, till = bill(sim, "east", "orders"), sim.producer(cluster="east", linger_ms=0)
+    in_east, shop = bill(sim, "east", "orders"), sim.producer(cluster="east", linger_ms=0)
     for number in range(400):
-        till.send("orders", str(number).encode()).result()  # acknowledged, with acks=all
+        shop.send("orders", str(number).encode()).result()  # acknowledged, with acks=all
         sim.run(20)
     sim.cluster_hosts("east")[0].crash()
     sim.cut("mirror", "east-broker-1")
@@ -437,11 +449,12 @@ check("13.3", cancel)
 # ```python
 # def cancel(db, id):
 #     with db:  # one transaction
-#         db.execute("DELETE FROM orders WHERE id = ?", [id])
-#         db.execute("INSERT INTO outbox (id, item) VALUES (?, NULL)", [id])
+#         if db.execute("DELETE FROM orders WHERE id = ?", [id]).rowcount:
+#             db.execute("INSERT INTO outbox (id, item) VALUES (?, NULL)", [id])
 # ```
 #
-# With two commits, the outbox has the same fault as a separate write to Kafka.
+# With two commits, the outbox has the same fault as a separate write to Kafka. `rowcount` keeps a
+# repeated call from publishing a second event.
 # </details>
 
 # %% [markdown]
@@ -452,8 +465,8 @@ check("13.3", cancel)
 #   product too.
 # - **Its worker stores offsets every 60 seconds** by default, so a crash repeats more. Ours stores
 #   them every second, and whenever a task is idle.
-# - **A source can write its records and offsets in one transaction** (KIP-618), if the connector
-#   supports that. minikafka's worker cannot.
+# - **A source can write its records and offsets in one transaction**, if the connector supports
+#   that. minikafka's worker cannot.
 # - **MirrorMaker 2 copies group offsets into the other cluster's groups only on request**
 #   (`sync.group.offsets.enabled`), and by default every 60 seconds. Its translation is
 #   approximate, so a group may read more records twice.

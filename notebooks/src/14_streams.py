@@ -24,8 +24,8 @@
 # - join a stream with a table,
 # - say when a record is too late for its window.
 #
-# The cells build on each other. On the website, **Run this chapter here** runs them all. To start
-# further down in JupyterLab, select a cell and choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [10](10_compaction.ipynb) and [12](12_exactly_once.ipynb).
+# **Time:** 40 minutes.
 #
 # ## A table is a stream
 #
@@ -205,6 +205,15 @@ windows = TimeWindows(size_ms=10_000, grace_ms=3_000)
 EventTime(records, windows, selected=2)
 
 # %% [markdown]
+# <details><summary>Answers</summary>
+#
+# - c is too late if it arrives after e, at 17 s. e moves stream time to 14 s, and the first window
+#   closes at 10 s plus 3 s of grace.
+# - If c arrives just after e, 5 s of grace save it, and f too. The first window's count is then
+#   final only when g arrives, at 23 s instead of 17 s.
+# - All eight. If a claims 33 s or more, it closes the first three windows at once.
+# </details>
+#
 # This is the same input in a topology. `suppress` holds back each count until its window closes.
 
 # %%
@@ -246,7 +255,8 @@ from minikafka.lab import check
 #
 # An order's key is its number, and its value looks like `{"customer": "kim", "won": 5}`. Return a
 # table of each customer's total. You need `group_by`, and `aggregate(initializer, aggregator)`.
-# The aggregator takes the key, the order and the total so far.
+# The aggregator takes the key, the order and the total so far. A record's value can be `None`;
+# `filter` takes a function of the key and the value, as `group_by` does.
 
 
 # %%
@@ -261,6 +271,7 @@ check("14.1", spending)
 #
 # ```python
 # def spending(orders):
+#     orders = orders.filter(lambda number, order: order is not None)
 #     by_customer = orders.group_by(lambda number, order: order["customer"])
 #     return by_customer.aggregate(lambda: 0, lambda key, order, total: total + order["won"])
 # ```

@@ -25,8 +25,8 @@
 # - say how a hostile connection affects other clients,
 # - watch a real cluster, read its alarms, and find its weak topics before they fail.
 #
-# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
-# choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [02](02_segments_and_indexes.ipynb), [04](04_the_producer.ipynb) and
+# [06](06_replication.ipynb). **Time:** 55 minutes.
 
 # %% [markdown]
 # ## Where a config comes from

@@ -30,8 +30,8 @@
 # | Who can listen? | encryption | TLS, which Kafka calls SSL | `security_protocol` |
 # | What may you do? | authorization | access control lists (ACLs) | `Admin.create_acls` |
 #
-# The cells build on each other. To begin further down, or after a kernel restart, select a cell and
-# choose **Run ▸ Run All Above Selected Cell** first.
+# **You need:** chapters [01](01_the_log.ipynb) and [03](03_the_wire.ipynb).
+# **Time:** 50 minutes.
 
 # %% [markdown]
 # ## A password on the wire
@@ -102,9 +102,9 @@ def overheard(client: str) -> bytes:
     return b"".join(joined(encode_request(request)) for request in requests(client))
 
 
-till = sim.producer(client_id="till", **login("alice", "green-tea"))
-till.send("orders", b"two teas").result()
-reveal("21.plain", "as she typed it" if b"green-tea" in overheard("till") else "hidden")
+shop = sim.producer(client_id="shop", **login("alice", "green-tea"))
+shop.send("orders", b"two teas").result()
+reveal("21.plain", "as she typed it" if b"green-tea" in overheard("shop") else "hidden")
 
 # %% [markdown]
 # <details><summary>The answer, and why</summary>
@@ -117,7 +117,7 @@ reveal("21.plain", "as she typed it" if b"green-tea" in overheard("till") else "
 # accept other requests.
 
 # %%
-[request.body.NAME for request in requests("till")][:4]
+[request.body.NAME for request in requests("shop")][:4]
 
 # %% [markdown]
 # Here is the third request. Point at `auth_bytes`, and read the letters of its bytes.
@@ -126,7 +126,7 @@ reveal("21.plain", "as she typed it" if b"green-tea" in overheard("till") else "
 from minikafka.viz import WireExplorer
 
 WireExplorer(
-    requests("till")[2],
+    requests("shop")[2],
     title="Where is the password?",
     settings="`sasl.mechanism` = PLAIN",
     caption="seed 21",
@@ -137,7 +137,7 @@ WireExplorer(
 # does not change what is sent.
 
 # %%
-requests("till")[2].body
+requests("shop")[2].body
 
 # %% [markdown]
 # ## SCRAM: prove it, but do not say it
@@ -239,7 +239,7 @@ guesses
 # inside it. The broker needs a *certificate*: a statement that a key belongs to a host name, signed
 # by an *authority* that the client trusts. Here, the package trustme plays the authority.
 #
-# The simulator has no TLS, so this function starts a real broker. `Capture` from chapter 03 sits
+# The simulator has no TLS, so this function starts a real broker. A `Capture` sits
 # between the client and the broker, and keeps every byte.
 
 

@@ -19,8 +19,8 @@ SCHEDULES = (
 def bakery(sim: Simulator, acks: int | str, min_isr: int, idempotence: bool) -> None:
     sim.cluster(brokers=2, controllers=1, min_insync_replicas=min_isr)
     sim.admin().create_topics([NewTopic("orders", replication_factor=2)])
-    till = sim.producer(acks=acks, enable_idempotence=idempotence, request_timeout_ms=1_000)
-    sim.arrivals(0.01, lambda: till.send("orders", b"bun"))
+    shop = sim.producer(acks=acks, enable_idempotence=idempotence, request_timeout_ms=1_000)
+    sim.arrivals(0.01, lambda: shop.send("orders", b"bun"))
     sim.run(5_000)
 
 
@@ -29,7 +29,7 @@ def safe_settings(settings: dict[str, Any]) -> Verdict:
     from minikafka.lab.searching import judge
 
     if str(settings.get("acks")) == "0":
-        return not_yet("with acks=0 nothing is acknowledged, so the till cannot notice a loss.")
+        return not_yet("with acks=0 nothing is acknowledged, so the shop cannot notice a loss.")
     for acts in SCHEDULES:
         if found := judge(bakery, settings, acts=acts):
             return not_yet(repr(found))
@@ -57,7 +57,7 @@ def own_promise(story: Any) -> Verdict:
         return not_yet(f"your story fails with our rules too. {found.harm}")
     found = judge(story, rules={"stays_in_sync": lambda *given: True})
     if found.harm is None:
-        return not_yet("your story passes with the wrong rule. What does the till wait for?")
+        return not_yet("your story passes with the wrong rule. What does the shop wait for?")
     return accepted(f"your story notices the wrong rule. {found.harm}")
 
 
