@@ -72,14 +72,14 @@ CHAPTERS = [
         "04",
         "04_the_producer.ipynb",
         "The producer: how a request is made",
-        "From send to acknowledgement: why a batch closes, how waiting helps, and four limits.",
+        "Why a batch leaves, how waiting helps, and what happens when send fails.",
         "choose linger.ms and batch.size for a goal, and say why send blocks.",
     ),
     Chapter(
         "05",
         "05_the_fetcher.ipynb",
         "The fetcher: how a record is read",
-        "Why a fetch request waits at the broker, what ends the wait, and how poll fits in.",
+        "Where a consumer starts, why a fetch waits at the broker, and how poll fits in.",
         "choose fetch.min.bytes and fetch.max.wait.ms, and explain the risk of an offset reset.",
     ),
     Chapter(

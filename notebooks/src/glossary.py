@@ -129,6 +129,11 @@
 # One request or response on a connection, with its size in front.
 # *프레임*
 #
+# ### future
+#
+# What `send` returns. Its `result()` waits for the acknowledgement, or raises the error.
+# *퓨처*
+#
 # ### generation
 #
 # A number that increases with each rebalance of a group. The newer group protocol calls it an
@@ -186,6 +191,11 @@
 # How far a consumer is behind: the high watermark minus its position.
 # *랙*
 #
+# ### latency
+#
+# How long a record takes. Half of the records stay within p50, and 99 % within p99.
+# *지연 시간*
+#
 # ### leader
 #
 # The replica that takes a partition's writes. Among the controllers, it is the active one.
@@ -206,6 +216,11 @@
 #
 # The offset that the next record will get (LEO).
 # *로그 엔드 오프셋*
+#
+# ### member
+#
+# A consumer in a group.
+# *멤버*
 #
 # ### metadata
 #
@@ -267,6 +282,11 @@
 #
 # One broker's copy of a partition.
 # *복제본*
+#
+# ### request
+#
+# A message from a client to a broker, which sends a response.
+# *요청*
 #
 # ### retention
 #

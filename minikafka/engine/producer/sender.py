@@ -410,7 +410,7 @@ class SenderNode(ClientNode):
         else:
             where = "-".join(map(str, batch.key))
             why = partition.error_message or code.description
-            error = KafkaError(code, f"{where}: {why}")
+            error = KafkaError(code, why if why.startswith(f"{where}: ") else f"{where}: {why}")
             if partition.record_errors and not batch.done:
                 batch.record_errors = _by_record(error, partition.record_errors)
                 why = "not appended, as its batch had invalid records"

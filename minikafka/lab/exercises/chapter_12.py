@@ -145,7 +145,7 @@ def _deleted(rules: Replaced) -> None:
 
 
 def _not_replicated(rules: Replaced) -> None:
-    """One follower is cut off. The till writes offset 0, and C's transaction writes 1."""
+    """One follower is cut off. The shop writes offset 0, and C's transaction writes 1."""
     cafe = Cafe(rules)
     producer = cafe.sim.producer(client_id="C", transactional_id="C")
     auditor = cafe.sim.consumer(isolation_level="read_committed", auto_offset_reset="earliest")
