@@ -231,7 +231,7 @@ class Strip {
       if (this.side(offset + 0.5)) continue;
       if (offset > base) paint.line(x, top, x, bottom, { stroke: "edge", stroke_width: 0.6 });
       const key = hasKeys && records.length ? records[offset - base][0] : null;
-      const value = this.layout.isBrief && this.height > 50 ? records[offset - base]?.[1] ?? null : null, up = value === null ? 0 : key === null ? 8 : 9;
+      const value = this.layout.isBrief && this.height > 50 && scale > 30 ? records[offset - base]?.[1] ?? null : null, up = value === null ? 0 : key === null ? 8 : 9;
       paint.text(x + scale / 2, (key === null ? y : y - 6) - up, `${offset}`, ...value === null ? style : ["ink", 14, { ...style[2], bold: 1 }]);
       if (key !== null)
         drawKey(paint, this.layout.keys, key, x + scale / 2, y + 6 - up, scale - 8, kind !== "committed");
