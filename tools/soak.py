@@ -5,7 +5,7 @@
 
 A *part* is a test file: one in tests/soak, or any other that has tests marked `soak`. Each result
 is stored in build/soak at once, so a run that was interrupted or has failed continues where it
-was. A change of any source file starts the whole run again.
+was. A change of a source file, an installed package or a MINIKAFKA_ variable starts it again.
 
 Two pytest processes run at the same time, with this file as their plug-in:
 
@@ -17,18 +17,21 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import signal
 import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from importlib.metadata import distributions
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 
-SOURCES = "minikafka", "tests", "tools", "notebooks", "docs", "pyproject.toml", "requirements.lock"
+FOLDERS = "minikafka", "tests", "tools", "notebooks", "docs", "figures"
+SOURCES = *FOLDERS, "conftest.py", "README.md", "pyproject.toml"
 LANES = {
     "real": ["-m", "soak and not simulated"],
     "simulated": ["-m", "soak and simulated", "-n", "auto", "--maxschedchunk", "1"],
@@ -62,13 +65,15 @@ def main(arguments: Sequence[str]) -> int:
     unusual = [name for name, code in codes.items() if code not in usual]
     for name in unusual:
         print(f"The {name} tests ended early:", *lines_of(folder / f"{name}.log")[-10:], sep="\n")
-    is_done = all(test in results and results[test].outcome != "failed" for test in tests)
-    return 0 if tests and is_done and not unusual else 1
+    outcomes = {results[test].outcome if test in results else "not run" for test in tests}
+    return 0 if outcomes - {"skipped"} == {"passed"} and not unusual else 1
 
 
 def fingerprint() -> str:
-    """A name for the code as it is now, including changes that are not committed."""
-    digest = hashlib.sha256(sys.version.encode())
+    """A name for the code as it is now, committed or not, and for what it runs with."""
+    packages = sorted(f"{each.name} {each.version}" for each in distributions())
+    variables = sorted(each for each in os.environ.items() if each[0].startswith("MINIKAFKA_"))
+    digest = hashlib.sha256(repr((sys.version, packages, variables)).encode())
     for path in sorted(path for name in SOURCES for path in [Path(name), *Path(name).rglob("*")]):
         if path.is_file() and not any(part.startswith((".", "__pycache__")) for part in path.parts):
             digest.update(path.as_posix().encode() + path.read_bytes())
@@ -137,8 +142,20 @@ class Lane:
         self._is_worker = hasattr(config, "workerinput")
         self._results = stored_results(self._path.parent)
         self._passed = {test for test, each in self._results.items() if each.outcome == "passed"}
+        if self._is_worker:  # one that replaces a dead worker must collect the same tests
+            self._passed = set(config.workerinput["passed"])  # type: ignore[attr-defined]
+        self._uncollected: list[pytest.CollectReport] = []
         self._reports: dict[str, list[pytest.TestReport]] = defaultdict(list)
         self._done = set(self._passed)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node: Any) -> None:
+        node.workerinput["passed"] = [*self._passed]
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        """A file that is skipped or broken as a whole counts as one test, in one of the lanes."""
+        if not report.passed and self._path.name == "real":
+            self._uncollected.append(report)
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
         if item.nodeid.startswith("tests/soak/"):
@@ -146,8 +163,11 @@ class Lane:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        selected = "".join(f"{item.nodeid}\n" for item in items)
+        tests = [item.nodeid for item in items] + [each.nodeid for each in self._uncollected]
+        selected = "".join(f"{test}\n" for test in tests)
         self._path.with_suffix(".selected").write_text(selected, encoding="utf-8")
+        for report in self._uncollected:
+            self._store(report.nodeid, [report])
         items[:] = [item for item in items if item.nodeid not in self._passed]
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -157,10 +177,12 @@ class Lane:
         if report.when in ("teardown", "???"):  # the second is a worker that has died
             self._store(report.nodeid, self._reports.pop(report.nodeid))
 
-    def _store(self, test: str, reports: list[pytest.TestReport]) -> None:
+    def _store(
+        self, test: str, reports: Sequence[pytest.TestReport | pytest.CollectReport]
+    ) -> None:
         outcomes = {each.outcome for each in reports if not hasattr(each, "wasxfail")}
         outcome = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
-        result = Result(test, outcome, sum(each.duration for each in reports))
+        result = Result(test, outcome, sum(getattr(each, "duration", 0) for each in reports))
         self._results[test] = result
         self._done.add(test)
         append(self._path.with_suffix(".results"), [json.dumps(result)])
