@@ -466,7 +466,7 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
         last = {act.program: act.what for act in acts if act.program}
         return {name for name, what in last.items() if what != "mend"}
 
-    @cache  # the shortest schedule has usually been played already
+    @cache  # shrinking may try a schedule again
     @collecting_rarely()
     def harm_of(acts: tuple[Act, ...]) -> Harm | None:
         return replace(trial, acts=acts).play()[1]
@@ -481,7 +481,7 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
     if harm.kind != "stuck":  # without its repairs, any story is stuck
         before = shrink(before, still_harms)
     trial = replace(trial, acts=tuple(before))
-    if found := Finding(trial, harm_of(trial.acts)):
+    if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat
         return found
     raise ValueError(
         f"seed {trial.seed} did harm only once ({harm.words}); a story and its rules must keep no "

@@ -41,7 +41,7 @@ def test_the_losses_of_an_only_replica_are_counted():
     assert losses(trace)[0] == scene(trace).lost != []
 
 
-def test_shrinking_plays_no_schedule_twice(monkeypatch):
+def test_shrinking_plays_only_its_result_twice(monkeypatch):
     played = []
 
     def noted(story, seed, acts, **options):
@@ -50,7 +50,18 @@ def test_shrinking_plays_no_schedule_twice(monkeypatch):
 
     monkeypatch.setattr("minikafka.lab.searching.play", noted)
     found = museum.EXHIBITS["retries without sequence numbers"].search(workers=1)
-    assert found.trial.acts in played and len(played) == len({*played})
+    assert played.pop() == found.trial.acts and len(played) == len({*played})
+
+
+def test_a_harm_that_ends_after_shrinking_is_no_finding():
+    runs = iter([False, True, True])  # without faults, with a seed's faults, with none of them
+
+    def fickle(sim):
+        alone(sim)
+        assert not next(runs, False)
+
+    with pytest.raises(ValueError, match="must keep no state"):
+        search(fickle, seeds=1, workers=1)
 
 
 @pytest.mark.parametrize(("own", "during"), [(500, YOUNG_OBJECTS), (0, 0), (10**7, 10**7)])
