@@ -28,8 +28,9 @@ from __future__ import annotations
 import os
 from bisect import bisect_right
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field
-from itertools import accumulate, pairwise
+from itertools import accumulate, islice, pairwise
 from struct import Struct
 from typing import Any, Protocol
 
@@ -54,7 +55,7 @@ from minikafka.engine.log.names import (
     offset_of,
     parse_partition,
 )
-from minikafka.engine.log.segment import MAX_RELATIVE_OFFSET
+from minikafka.engine.log.segment import MAX_RELATIVE_OFFSET, scan_headers
 from minikafka.record.batch import HEADER_BYTES, BatchHeader, check_crc, read_header
 from minikafka.record.errors import BadMagic, RecordError
 from minikafka.record.records import decode
@@ -387,13 +388,9 @@ class _Reader:
 
     def _fits(self, segment: SegmentFiles, log: ReadableFile) -> bool:
         """Whether all batches in a segment can be read, or all up to the first damage."""
-        position = 0
-        for _ in range(self.batches_left):
-            _, header = _header(log, position, segment.log_bytes)
-            if header is None:
-                return True
-            position += header.size_bytes
-        return position >= segment.log_bytes
+        found = islice(_headers(log, 0, segment.log_bytes), self.batches_left)
+        sizes = [header.size_bytes for _, header in found]
+        return len(sizes) < self.batches_left or sum(sizes) >= segment.log_bytes
 
     def _start(self, segment: SegmentFiles) -> int:
         """The position at which the search starts to read."""
@@ -425,16 +422,12 @@ class _Reader:
         return [] if found == [(0, 0)] and count > 1 else found
 
     def _read_batches(
-        self, segment: SegmentFiles, log: ReadableFile, position: int, end: int | None
+        self, segment: SegmentFiles, log: ReadableFile, begin: int, end: int | None
     ) -> None:
-        """Read and check the batches from `position` on. `end` is the next segment's base."""
-        segment.begin = segment.end = position
+        """Read and check the batches from `begin` on. `end` is the next segment's base."""
+        segment.begin = segment.end = begin
         following = segment.base_offset
-        while position < segment.log_bytes and self.batches_left:
-            reason, header = _header(log, position, segment.log_bytes)
-            if header is None:
-                self._damaged(segment, position, reason)
-                return
+        for position, header in islice(_headers(log, begin, segment.log_bytes), self.batches_left):
             reason = _misplaced(header, segment.base_offset, following, end)
             reason = reason or _wrong_crc(log.read(position, header.size_bytes), header)
             if reason:
@@ -446,8 +439,9 @@ class _Reader:
                     segment.damage.readable = True
             self.batches_left -= 1
             segment.batches.append(header)
-            position += header.size_bytes
-            segment.end = position
+            segment.end = position + header.size_bytes
+        if self.batches_left and segment.end < segment.log_bytes:
+            self._damaged(segment, segment.end, _why_no_batch(log, segment.end, segment.log_bytes))
 
     def _damaged(self, segment: SegmentFiles, position: int, reason: str) -> None:
         if segment.damage is None:
@@ -484,12 +478,8 @@ class _Reader:
         if segment.entries and segment.has_all_entries:
             relative, at = segment.entries[-1]
             position = at if _is_entry_of(log, limit, offset + relative, at) else 0
-        while position < limit:
-            _, header = _header(log, position, limit)
-            if header is None:
-                break
+        for _, header in _headers(log, position, limit):
             offset = header.next_offset
-            position += header.size_bytes
         return offset
 
     # -- the other files ----------------------------------------------------------------------
@@ -535,22 +525,26 @@ class _Reader:
 # -- helpers ------------------------------------------------------------------------------
 
 
-def _header(log: ReadableFile, position: int, size: int) -> tuple[str, BatchHeader | None]:
-    """Return ("", header) for a whole batch at `position`, or else (reason, None)."""
+def _headers(log: ReadableFile, position: int, end: int) -> Iterator[tuple[int, BatchHeader]]:
+    """The log's own scan, which here stops at an invalid header."""
+    with suppress(RecordError):
+        yield from scan_headers(log.read, position, end, HEADER_BYTES)
+
+
+def _why_no_batch(log: ReadableFile, position: int, size: int) -> str:
+    """Explain why the scan has stopped at `position`."""
     left = size - position
     if left < HEADER_BYTES:
-        return f"{left} bytes are left, but a batch header needs {HEADER_BYTES}", None
+        return f"{left} bytes are left, but a batch header needs {HEADER_BYTES}"
     head = log.read(position, HEADER_BYTES)
     try:
         header = read_header(head)
     except BadMagic:
-        return f"no batch begins here: the magic byte is {head[16]}, not 2", None
+        return f"no batch begins here: the magic byte is {head[16]}, not 2"
     except RecordError:
         length = int.from_bytes(head[8:12], "big", signed=True)
-        return f"no batch begins here: its length would be {length}", None
-    if header.size_bytes > left:
-        return f"the header says {header.size_bytes} bytes, but {left} are left", None
-    return "", header
+        return f"no batch begins here: its length would be {length}"
+    return f"the header says {header.size_bytes} bytes, but {left} are left"
 
 
 def _misplaced(header: BatchHeader, base: int, following: int, end: int | None) -> str:
@@ -573,10 +567,8 @@ def _wrong_crc(data: bytes, header: BatchHeader) -> str:
 
 def _is_entry_of(log: ReadableFile, limit: int, offset: int, position: int) -> bool:
     """Whether an index entry points to the batch that may hold `offset`, or to an earlier one."""
-    if not 0 <= position < limit:
-        return False
-    _, header = _header(log, position, limit)
-    return header is not None and header.base_offset <= offset
+    first = next(_headers(log, position, limit), None) if position >= 0 else None
+    return first is not None and first[1].base_offset <= offset
 
 
 def _cut(

@@ -327,21 +327,8 @@ class Segment:
     def headers(
         self, position: int = 0, chunk_bytes: int = HOP_BYTES
     ) -> Iterator[tuple[int, BatchHeader]]:
-        """Yield the position and header of each complete batch from `position` on.
-
-        A partial batch at the end is ignored. Raises CorruptBatch for an invalid header.
-        """
-        end = self.log.size_bytes
-        while position + HEADER_BYTES <= end:
-            chunk = self.log.read(position, chunk_bytes)
-            at = 0
-            while at + HEADER_BYTES <= len(chunk):
-                header = read_header(chunk, at)
-                if position + at + header.size_bytes > end:
-                    return
-                yield position + at, header
-                at += header.size_bytes
-            position += at
+        """The batches from `position` to the end of the file: see `scan_headers`."""
+        return scan_headers(self.log.read, position, self.log.size_bytes, chunk_bytes)
 
     def checked(self) -> Iterator[tuple[int, BatchHeader]]:
         """Like `headers`, but reads every byte and verifies each checksum."""
@@ -551,3 +538,23 @@ class Segment:
         """Close the files."""
         for file in self.files:
             file.close()
+
+
+def scan_headers(
+    read: Callable[[int, int], bytes], position: int, end: int, chunk_bytes: int
+) -> Iterator[tuple[int, BatchHeader]]:
+    """Yield the position and header of each complete batch of a file, from `position` to `end`.
+
+    A partial batch at the end is ignored. Raises CorruptBatch for an invalid header.
+    """
+    while position + HEADER_BYTES <= end:
+        chunk, at = read(position, chunk_bytes), 0
+        while at + HEADER_BYTES <= len(chunk):
+            header = read_header(chunk, at)
+            if position + at + header.size_bytes > end:
+                return
+            yield position + at, header
+            at += header.size_bytes
+        if at == 0:  # the file has been truncated meanwhile
+            return
+        position += at
