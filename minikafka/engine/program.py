@@ -194,7 +194,7 @@ class App:
     def abandon(self) -> None:
         """Drop all references to the runner, because the program will never continue."""
         for client in self._clients:
-            client._disconnect()
+            client._abandon()
         for child in self._children:
             child._abandon()
         del self._runner
@@ -293,6 +293,9 @@ class _Client(Awaited, Facade):
 
     async def _close_after_error(self) -> None:
         await self.close()
+
+    def _abandon(self) -> None:
+        self._disconnect()
 
     def end(self, timeout_ms: float) -> str | None:
         self._app = None  # Python is exiting without its program, so the client has to block

@@ -200,5 +200,5 @@ class Workload:
             case "leave", True:
                 self.consumers.pop(name).close(timeout_ms=2_000)
             case "vanish", True:
-                host: Any = self.consumers.pop(name)._host
+                host: Any = self.consumers.pop(name).host
                 host.kill()

@@ -98,6 +98,11 @@ class Facade:
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.name}{', closed' if self._closed else ''})"
 
+    @property
+    def host(self) -> Host:
+        """What runs this client. In the simulator, `host.kill()` ends it as SIGKILL does."""
+        return self._host
+
     def _require_open(self) -> None:
         if self._is_a_copy:
             raise WorldStopped(f"{self.name} belongs to the parent process: create a new client")
