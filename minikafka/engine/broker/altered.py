@@ -78,7 +78,7 @@ def alter(
                     ErrorCode.INVALID_REQUEST, "Each resource must appear at most once."
                 )
             if kind == LOGGER_RESOURCE and with_loggers:
-                levels |= plan_levels(broker, name, changes)
+                levels |= plan_levels(broker.config.node_id, name, changes)
                 outcomes.append((resource, None))
                 continue
             check_resource(broker, kind, name)
@@ -96,7 +96,7 @@ def alter(
     if validate_only:
         records = []
     else:
-        set_levels(broker, levels)
+        set_levels(broker.loggers, broker.emit, levels)
 
     def build_response(error: KafkaError | None) -> Any:
         return response(

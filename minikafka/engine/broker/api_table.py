@@ -9,7 +9,8 @@ checks that for every request.
 
 A handler is named here, and imported when its first request arrives, so that a broker starts
 quickly. The name is a file in apis/, or a method of `Raft` or `Controller`. apis/raft.py and
-apis/controller.py call those methods.
+apis/controller.py call those methods. A handler that uses only one or two parts of the broker
+`gets` just those.
 
 With an authorizer, a client must have the permissions that a row `needs` (needs.py, access.py).
 
@@ -19,8 +20,8 @@ them.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
 
 from minikafka.engine.broker.needs import (
     CLUSTER,
@@ -54,6 +55,8 @@ class Api(NamedTuple):
     """The permissions that a request requires. Every row must say this."""
     controller_needs: Sequence[Need] = ()
     """These replace `needs` on a controller listener."""
+    gets: Callable[[Any], tuple[object, ...]] | None = None
+    """The parts of the broker that the handler takes. Without this, it takes the whole broker."""
 
 
 RAFT = "Raft.handle"
@@ -73,12 +76,18 @@ OWNER = whole("WRITE", TRANSACTION, "transactional_id")
 READ_TOPICS = each("READ", TOPIC, "topics")
 ALTER_CONFIGS = each("ALTER_CONFIGS", CONFIGURED, "resources")
 
+
+def for_groups(broker: Any) -> tuple[object, ...]:
+    return broker.groups, broker.respond
+
+
 APIS = {
     0: Api("Produce", (3, 13), "k00_produce", needs=[OWNER, each("WRITE", TOPIC, "topic_data")]),
     1: Api("Fetch", (4, 18), "k01_fetch", RAFT,
            needs=[inside("READ", TOPIC), inside("CLUSTER_ACTION", CLUSTER)],
            controller_needs=NODES),
-    2: Api("ListOffsets", (1, 11), "k02_list_offsets", needs=[each("DESCRIBE", TOPIC, "topics")]),
+    2: Api("ListOffsets", (1, 11), "k02_list_offsets", needs=[each("DESCRIBE", TOPIC, "topics")],
+           gets=lambda b: (b.replicas,)),
     3: Api("Metadata", (0, 13), "k03_metadata",
            needs=[inside("DESCRIBE", TOPIC), inside("CREATE", TOPIC, or_cluster="CREATE")]),
     8: Api("OffsetCommit", (2, 10), "k08_offset_commit", needs=[*MEMBERS, READ_TOPICS]),
@@ -86,15 +95,16 @@ APIS = {
            needs=[inside("DESCRIBE", GROUP), inside("DESCRIBE", TOPIC)]),
     10: Api("FindCoordinator", (0, 6), "k10_find_coordinator",
             needs=[inside("DESCRIBE", GROUP), inside("DESCRIBE", TRANSACTION)]),
-    11: Api("JoinGroup", (0, 9), "k11_join_group", needs=MEMBERS),
-    12: Api("Heartbeat", (0, 4), "k12_heartbeat", needs=MEMBERS),
-    13: Api("LeaveGroup", (0, 5), "k13_leave_group", needs=MEMBERS),
-    14: Api("SyncGroup", (0, 5), "k14_sync_group", needs=MEMBERS),
+    11: Api("JoinGroup", (0, 9), "k11_join_group", needs=MEMBERS, gets=for_groups),
+    12: Api("Heartbeat", (0, 4), "k12_heartbeat", needs=MEMBERS, gets=for_groups),
+    13: Api("LeaveGroup", (0, 5), "k13_leave_group", needs=MEMBERS, gets=for_groups),
+    14: Api("SyncGroup", (0, 5), "k14_sync_group", needs=MEMBERS, gets=for_groups),
     15: Api("DescribeGroups", (0, 6), "k15_describe_groups",
             needs=[each("DESCRIBE", GROUP, "groups")]),
     16: Api("ListGroups", (0, 5), "k16_list_groups",
-            needs=[shown("DESCRIBE", GROUP, "groups", or_cluster="DESCRIBE")]),
-    17: Api("SaslHandshake", (0, 1), "k17_sasl_handshake", "k17_sasl_handshake", needs=ANYBODY),
+            needs=[shown("DESCRIBE", GROUP, "groups", or_cluster="DESCRIBE")], gets=for_groups),
+    17: Api("SaslHandshake", (0, 1), "k17_sasl_handshake", "k17_sasl_handshake", needs=ANYBODY,
+            gets=lambda b: (b.authenticator,)),
     18: Api("ApiVersions", (0, 4), "k18_api_versions", "k18_api_versions", needs=ANYBODY),
     19: Api("CreateTopics", (2, 7), "k19_create_topics", SAME, FORWARDED,
             needs=[each("CREATE", TOPIC, "topics", or_cluster="CREATE")]),
@@ -104,13 +114,15 @@ APIS = {
     22: Api("InitProducerId", (0, 5), "k22_init_producer_id",
             needs=[OWNER, inside("WRITE", TOPIC, or_cluster="IDEMPOTENT_WRITE")]),
     23: Api("OffsetForLeaderEpoch", (2, 4), "k23_offset_for_leader_epoch",
-            needs=[each("DESCRIBE", TOPIC, "topics", or_cluster="CLUSTER_ACTION")]),
+            needs=[each("DESCRIBE", TOPIC, "topics", or_cluster="CLUSTER_ACTION")],
+            gets=lambda b: (b.replicas,)),
     24: Api("AddPartitionsToTxn", (0, 5), "k24_add_partitions_to_txn",
             needs=[whole("WRITE", TRANSACTION, "v3_and_below_transactional_id", versions=range(4)),
                    inside("WRITE", TOPIC, versions=range(4)),
                    cluster("CLUSTER_ACTION", versions=range(4, 1 << 15))]),
     25: Api("AddOffsetsToTxn", (0, 4), "k25_add_offsets_to_txn", needs=[OWNER, *MEMBERS]),
-    26: Api("EndTxn", (0, 5), "k26_end_txn", needs=[OWNER]),
+    26: Api("EndTxn", (0, 5), "k26_end_txn", needs=[OWNER],
+            gets=lambda b: (b.transactions, b.respond)),
     27: Api("WriteTxnMarkers", (1, 2), "k27_write_txn_markers",
             needs=[cluster("CLUSTER_ACTION", or_cluster="ALTER")]),
     28: Api("TxnOffsetCommit", (0, 5), "k28_txn_offset_commit",
@@ -121,10 +133,12 @@ APIS = {
     32: Api("DescribeConfigs", (1, 4), "k32_describe_configs", SAME,
             needs=[each("DESCRIBE_CONFIGS", CONFIGURED, "resources")]),
     33: Api("AlterConfigs", (0, 2), "k33_alter_configs", SAME, FORWARDED, needs=[ALTER_CONFIGS]),
-    34: Api("AlterReplicaLogDirs", (1, 2), "k34_alter_replica_log_dirs", needs=ADMINS),
-    35: Api("DescribeLogDirs", (1, 5), "k35_describe_log_dirs", needs=VIEWERS),
+    34: Api("AlterReplicaLogDirs", (1, 2), "k34_alter_replica_log_dirs", needs=ADMINS,
+            gets=lambda b: (b.files, b.replicas)),
+    35: Api("DescribeLogDirs", (1, 5), "k35_describe_log_dirs", needs=VIEWERS,
+            gets=lambda b: (b.files, b.replicas)),
     36: Api("SaslAuthenticate", (0, 2), "k36_sasl_authenticate", "k36_sasl_authenticate",
-            needs=ANYBODY),
+            needs=ANYBODY, gets=lambda b: (b.authenticator,)),
     37: Api("CreatePartitions", (0, 3), "k37_create_partitions", SAME, FORWARDED,
             needs=[each("ALTER", TOPIC, "topics")]),
     38: Api("CreateDelegationToken", (1, 3), TOKENS, TOKENS, needs=[inside("CREATE_TOKENS", USER)]),
@@ -132,7 +146,7 @@ APIS = {
     40: Api("ExpireDelegationToken", (1, 2), TOKENS, TOKENS, needs=ANYBODY),
     41: Api("DescribeDelegationToken", (1, 3), TOKENS, TOKENS, needs=ANYBODY),
     42: Api("DeleteGroups", (0, 2), "k42_delete_groups",
-            needs=[each("DELETE", GROUP, "groups_names")]),
+            needs=[each("DELETE", GROUP, "groups_names")], gets=for_groups),
     43: Api("ElectLeaders", (0, 2), "Controller.elect_leaders", SAME, FORWARDED, needs=ADMINS),
     44: Api("IncrementalAlterConfigs", (0, 1), "k44_incremental_alter_configs", SAME, FORWARDED,
             needs=[ALTER_CONFIGS]),
@@ -143,13 +157,13 @@ APIS = {
     47: Api("OffsetDelete", (0, 0), "k47_offset_delete",
             needs=[whole("DELETE", GROUP, "group_id"), READ_TOPICS]),
     48: Api("DescribeClientQuotas", (0, 1), "k48_describe_client_quotas",
-            needs=[cluster("DESCRIBE_CONFIGS")]),
+            needs=[cluster("DESCRIBE_CONFIGS")], gets=lambda b: (b.image,)),
     49: Api("AlterClientQuotas", (0, 1), "k49_alter_client_quotas", SAME, FORWARDED,
-            needs=[cluster("ALTER_CONFIGS")]),
+            needs=[cluster("ALTER_CONFIGS")], gets=lambda b: (b.controller, b.decide)),
     50: Api("DescribeUserScramCredentials", (0, 0), "k50_describe_user_scram_credentials",
-            needs=VIEWERS),
+            needs=VIEWERS, gets=lambda b: (b.image,)),
     51: Api("AlterUserScramCredentials", (0, 0), "k51_alter_user_scram_credentials",
-            SAME, FORWARDED, needs=ADMINS),
+            SAME, FORWARDED, needs=ADMINS, gets=lambda b: (b.controller, b.decide)),
     52: Api("Vote", (0, 2), None, RAFT, needs=NODES),
     53: Api("BeginQuorumEpoch", (0, 1), None, RAFT, needs=NODES),
     54: Api("EndQuorumEpoch", (0, 1), None, RAFT, needs=NODES),
@@ -160,7 +174,8 @@ APIS = {
     59: Api("FetchSnapshot", (0, 1), None, RAFT, needs=NODES),
     60: Api("DescribeCluster", (0, 2), "k60_describe_cluster", "k60_describe_cluster",
             needs=ANYBODY, controller_needs=ADMINS),
-    61: Api("DescribeProducers", (0, 0), "k61_describe_producers", needs=[READ_TOPICS]),
+    61: Api("DescribeProducers", (0, 0), "k61_describe_producers", needs=[READ_TOPICS],
+            gets=lambda b: (b.replicas,)),
     62: Api("BrokerRegistration", (0, 4), None, "Controller.register_broker", needs=NODES),
     63: Api("BrokerHeartbeat", (0, 2), None, "Controller.heartbeat", needs=NODES),
     64: Api("UnregisterBroker", (0, 0), "Controller.unregister_broker", SAME, FORWARDED,
@@ -168,7 +183,8 @@ APIS = {
     65: Api("DescribeTransactions", (0, 0), "k65_describe_transactions",
             needs=[each("DESCRIBE", TRANSACTION, "transactional_ids")]),
     66: Api("ListTransactions", (0, 2), "k66_list_transactions",
-            needs=[shown("DESCRIBE", TRANSACTION, "transaction_states")]),
+            needs=[shown("DESCRIBE", TRANSACTION, "transaction_states")],
+            gets=lambda b: (b.transactions, b.respond)),
     67: Api("AllocateProducerIds", (0, 0), None, "Controller.allocate_producer_ids", needs=NODES),
     68: Api("ConsumerGroupHeartbeat", (0, 1), "k68_consumer_group_heartbeat",
             needs=[*MEMBERS, whole("DESCRIBE", TOPIC, "subscribed_topic_names")]),
@@ -176,13 +192,14 @@ APIS = {
             needs=[inside("DESCRIBE", TOPIC), each("DESCRIBE", GROUP, "group_ids")]),
     70: Api("ControllerRegistration", (0, 0), None, "Controller.register_controller", needs=NODES),
     71: Api("GetTelemetrySubscriptions", (0, 0), "k71_get_telemetry_subscriptions", is_listed=False,
-            needs=ANYBODY),
-    72: Api("PushTelemetry", (0, 0), "k72_push_telemetry", is_listed=False, needs=ANYBODY),
+            needs=ANYBODY, gets=lambda b: (b.random,)),
+    72: Api("PushTelemetry", (0, 0), "k72_push_telemetry", is_listed=False, needs=ANYBODY,
+            gets=lambda b: ()),
     73: Api("AssignReplicasToDirs", (0, 0), None, "Controller.assign_directories", needs=NODES),
     74: Api("ListConfigResources", (0, 1), "k74_list_config_resources",
-            needs=[cluster("DESCRIBE_CONFIGS")]),
+            needs=[cluster("DESCRIBE_CONFIGS")], gets=lambda b: (b.image, b.config)),
     75: Api("DescribeTopicPartitions", (0, 0), "k75_describe_topic_partitions",
-            needs=[inside("DESCRIBE", TOPIC)]),
+            needs=[inside("DESCRIBE", TOPIC)], gets=lambda b: (b.image, b.access)),
     80: Api("AddRaftVoter", (0, 1), RAFT, RAFT, FORWARDED, needs=ADMINS),
     81: Api("RemoveRaftVoter", (0, 0), RAFT, RAFT, FORWARDED, needs=ADMINS),
     82: Api("UpdateRaftVoter", (0, 0), None, RAFT, needs=NODES),

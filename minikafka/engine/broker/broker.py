@@ -1,7 +1,7 @@
 """One Kafka broker, as a state machine without a clock, a socket or a thread.
 
                            ┌────────────────────── Broker ──────────────────────┐
-      Request ─ receive ──►│ APIS[key] ─► handle(broker, now, request)          │
+      Request ─ receive ──►│ APIS[key] ─► handle(parts…, now, request)          │
                            │    │ responds now             │ or parks           │
       Response ◄─ outbox ──│◄───┘                          ▼                    │
                            │            appends ─► changed ─► purgatory ──┐     │
@@ -59,9 +59,7 @@ from minikafka.engine.log.checkpoint import CLEAN_SHUTDOWN
 from minikafka.engine.log.directory import Intervals, LogDirectory
 from minikafka.engine.log.names import ignores_case, is_reserved
 from minikafka.engine.metadata.cluster import MIN_ISR
-from minikafka.engine.metadata.image import (
-    MetadataImage,
-)
+from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.peers import NO_PEERS, Peers
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.engine.raft.raft import Raft
@@ -83,17 +81,15 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.messages.metadata import MetadataResponseBroker
-from minikafka.wire.messages.metadata_records import (
-    METADATA_VERSION,
-    NodeListener,
-)
+from minikafka.wire.messages.metadata_records import METADATA_VERSION, NodeListener
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.authentication import Authenticator
     from minikafka.files import Files
 
 
-Handler = Callable[["Broker", int, Request], Any]
+Handler = Callable[..., Any]
+"""See apis/__init__.py."""
 
 UNKNOWN_API = Api("", (0, -1), None)
 
@@ -423,7 +419,8 @@ class Broker(Node):
                 return
             message = admitted
         handle = HANDLERS.get(handler) or import_handler(handler)
-        response = handle(self, now, message)
+        gets = api.gets
+        response = handle(self, now, message) if gets is None else handle(*gets(self), now, message)
         if response is not None:
             self.respond(now, message, response)
 

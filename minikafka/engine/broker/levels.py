@@ -9,20 +9,16 @@ own levels, and loses them when it stops. See Kafka's RuntimeLoggerManager.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from minikafka.engine.controller.configs import Change, check_changes
 from minikafka.engine.metadata.image import LOGGER_RESOURCE
-from minikafka.loggers import LOGGERS, ROOT, Level
+from minikafka.loggers import LOGGERS, ROOT, Level, Loggers
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
     Operation,
 )
-
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
 
 def is_for_loggers(body: object) -> bool:
@@ -32,9 +28,8 @@ def is_for_loggers(body: object) -> bool:
     )
 
 
-def check_broker(broker: Broker, name: str) -> None:
+def check_broker(node_id: int, name: str) -> None:
     """Raises KafkaError unless `name` is this broker's id."""
-    node_id = broker.config.node_id
     if name != str(node_id):
         raise KafkaError(
             ErrorCode.INVALID_REQUEST,
@@ -42,17 +37,19 @@ def check_broker(broker: Broker, name: str) -> None:
         )
 
 
-def plan_levels(broker: Broker, name: str, changes: Sequence[Change]) -> dict[str, Level | None]:
+def plan_levels(node_id: int, name: str, changes: Sequence[Change]) -> dict[str, Level | None]:
     """Each logger's new level, or None to inherit the root's. Raises KafkaError."""
-    check_broker(broker, name)
+    check_broker(node_id, name)
     check_changes(changes)
     return {change.name: _level(change) for change in changes}
 
 
-def set_levels(broker: Broker, levels: dict[str, Level | None]) -> None:
+def set_levels(
+    loggers: Loggers, emit: Callable[..., None], levels: dict[str, Level | None]
+) -> None:
     for name, level in levels.items():
-        broker.loggers.set(name, level)
-        broker.emit("level_changed", logger=name, level=broker.loggers.level(name).name)
+        loggers.set(name, level)
+        emit("level_changed", logger=name, level=loggers.level(name).name)
 
 
 def _level(change: Change) -> Level | None:

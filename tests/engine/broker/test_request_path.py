@@ -1,5 +1,6 @@
 """One table lists the APIs, and every request and response passes one function."""
 
+from inspect import signature
 from typing import Any
 
 import pytest
@@ -29,6 +30,19 @@ def test_each_row_matches_its_message_and_names_handlers_that_exist() -> None:
             assert name is not None and callable(import_handler(name))
             if name.startswith("Controller."):
                 assert hasattr(Controller, name.removeprefix("Controller."))
+
+
+def test_a_handler_gets_the_parts_that_it_names() -> None:
+    """mypy cannot check this, because the handlers are imported by name."""
+    broker = mk.Simulator(1).broker().node
+    for api in APIS.values():
+        for name in {api.on_broker, api.on_controller} - {None, SAME}:
+            names = list(signature(import_handler(str(name))).parameters)
+            parts = names[: names.index("now")]
+            if api.gets is None:
+                assert parts in (["broker"], ["self"]), name
+            else:
+                assert list(api.gets(broker)) == [getattr(broker, part) for part in parts], name
 
 
 def ask(node: Any, now: int, port: int, body: Any) -> Any:

@@ -1,6 +1,19 @@
-"""The request handlers. api_table.py says which one serves each API.
+"""The request handlers. api_table.py says which one serves each API, and what it gets.
 
-Every file has a function `handle(broker, now, request)`, which reads the request, calls the state
-machine, and returns the response. It returns None if it has called `broker.respond` itself, or has
-parked the request.
+      handle(groups, respond, now, request)    the parts that its row `gets` from the broker
+      handle(broker, now, request)             a row without `gets`
+
+Every file has such a function, which reads the request, calls the state machine, and returns the
+response. It returns None if it has called `respond` or `decide`, or has parked the request.
 """
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from minikafka.node import Request
+from minikafka.wire.errors import KafkaError
+
+Respond = Callable[[int, Request, Any], None]
+"""`Broker.respond`."""
+Decide = Callable[[int, Request, Sequence[Any], Callable[[KafkaError | None], Any]], None]
+"""`Broker.decide`."""

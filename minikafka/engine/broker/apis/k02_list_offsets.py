@@ -26,11 +26,11 @@ Not done: tiered storage.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.delayed_fetch import READ_COMMITTED
 from minikafka.engine.log.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
 from minikafka.engine.replica.cluster import NO_EPOCH
+from minikafka.engine.replica.manager import ReplicaManager
 from minikafka.engine.replica.partition import Partition
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -46,9 +46,6 @@ from minikafka.wire.messages.list_offsets import (
     ListOffsetsResponse,
     ListOffsetsTopicResponse,
 )
-
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
 SINCE_VERSION = {
     LATEST: 0,
@@ -69,7 +66,7 @@ CONSUMER = -1
 """The replica id of a consumer. Other ids (such as -2, for debugging) see uncommitted records."""
 
 
-def handle(broker: Broker, now: int, request: Request) -> ListOffsetsResponse:
+def handle(replicas: ReplicaManager, now: int, request: Request) -> ListOffsetsResponse:
     body: ListOffsetsRequest = request.body
     counts = Counter(
         (topic.name, requested.partition_index)
@@ -85,7 +82,7 @@ def handle(broker: Broker, now: int, request: Request) -> ListOffsetsResponse:
                 if counts[topic.name, index] > 1:
                     raise KafkaError(ErrorCode.INVALID_REQUEST, f"duplicate {topic.name}-{index}")
                 check_timestamp(requested.timestamp, request.version)
-                partition = broker.replicas.partition(topic.name, index)
+                partition = replicas.partition(topic.name, index)
                 partition.check_leader_epoch(requested.current_leader_epoch)
                 partition.check_leads()
                 found = find(

@@ -22,7 +22,7 @@ from minikafka.wire.messages.offset_commit import (
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
-    from minikafka.engine.metadata.image import TopicImage
+    from minikafka.engine.metadata.image import MetadataImage, TopicImage
 
 TOPIC_ID_VERSION = 10
 MEMBER_EPOCH_VERSION = 9
@@ -46,7 +46,7 @@ def handle(broker: Broker, now: int, request: Request) -> OffsetCommitResponse |
             entry = OffsetCommitResponsePartition(index)
             entries.append(entry)
             try:
-                image = existing(broker, key, index)
+                image = existing(broker.image, key, index)
             except KafkaError as error:
                 entry.error_code = error.code
                 continue
@@ -80,9 +80,8 @@ def java_length(text: str) -> int:
     return len(text.encode("utf-16-le")) // 2
 
 
-def existing(broker: Broker, topic: str | bytes, index: int) -> TopicImage:
+def existing(image: MetadataImage, topic: str | bytes, index: int) -> TopicImage:
     """The topic with this name or id, if it has this partition. Raises KafkaError."""
-    image = broker.image
     if isinstance(topic, str):
         found = image.topics.get(topic)
     else:

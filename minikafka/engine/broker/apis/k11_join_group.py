@@ -9,22 +9,19 @@ The response is sent when all members have joined or the rebalance times out: se
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.apis import Respond
 from minikafka.engine.group.classic import Client
+from minikafka.engine.group.coordinator import GroupCoordinator
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupResponse
-
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
 MEMBER_ID_FIRST_VERSION = 4
 NULL_PROTOCOL_VERSION = 7
 SKIP_ASSIGNMENT_VERSION = 9
 
 
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(groups: GroupCoordinator, respond: Respond, now: int, request: Request) -> None:
     body: JoinGroupRequest = request.body
     joins_twice = request.version >= MEMBER_ID_FIRST_VERSION
     can_skip_assignment = request.version >= SKIP_ASSIGNMENT_VERSION
@@ -35,11 +32,9 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             result = JoinGroupResponse(error_code=result.code, member_id=body.member_id)
         if result.protocol_name == "" and request.version >= NULL_PROTOCOL_VERSION:
             result.protocol_name = None
-        broker.respond(now, request, result)
+        respond(now, request, result)
 
-    broker.groups.execute(
-        now, body.group_id, lambda shard: shard.join(body, client, now, reply), reply
-    )
+    groups.execute(now, body.group_id, lambda shard: shard.join(body, client, now, reply), reply)
 
 
 def host_of(request: Request) -> str:

@@ -5,8 +5,8 @@ Versions: 0 to 5. KIPs: KIP-345 (several members, from 3), KIP-800 (a reason, fr
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.apis import Respond
+from minikafka.engine.group.coordinator import GroupCoordinator
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.leave_group import (
@@ -16,13 +16,10 @@ from minikafka.wire.messages.leave_group import (
     MemberResponse,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 MANY_MEMBERS_VERSION = 3
 
 
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(groups: GroupCoordinator, respond: Respond, now: int, request: Request) -> None:
     body: LeaveGroupRequest = request.body
     leaving = body.members
     if request.version < MANY_MEMBERS_VERSION:
@@ -31,11 +28,11 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     def reply(now: int, result: list[ErrorCode] | KafkaError) -> None:
         if isinstance(result, KafkaError):
             if result.code is not ErrorCode.UNKNOWN_MEMBER_ID:
-                broker.respond(now, request, LeaveGroupResponse(error_code=result.code))
+                respond(now, request, LeaveGroupResponse(error_code=result.code))
                 return
             result = [result.code] * len(leaving)  # there is no such group
         if request.version < MANY_MEMBERS_VERSION:
-            broker.respond(now, request, LeaveGroupResponse(error_code=result[0]))
+            respond(now, request, LeaveGroupResponse(error_code=result[0]))
             return
         members = [
             MemberResponse(
@@ -43,9 +40,9 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             )
             for each, code in zip(leaving, result, strict=True)
         ]
-        broker.respond(now, request, LeaveGroupResponse(members=members))
+        respond(now, request, LeaveGroupResponse(members=members))
 
-    broker.groups.execute(
+    groups.execute(
         now,
         body.group_id,
         lambda shard: shard.member_group(body.group_id).leave(leaving, now),

@@ -7,19 +7,18 @@ The response is sent when the leader's assignments are in the log.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.apis import Respond
+from minikafka.engine.group.coordinator import GroupCoordinator
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupResponse
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 PROTOCOL_VERSION = 5
 
 
-def handle(broker: Broker, now: int, request: Request) -> SyncGroupResponse | None:
+def handle(
+    groups: GroupCoordinator, respond: Respond, now: int, request: Request
+) -> SyncGroupResponse | None:
     body: SyncGroupRequest = request.body
     if request.version >= PROTOCOL_VERSION and None in (body.protocol_type, body.protocol_name):
         return SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
@@ -27,9 +26,9 @@ def handle(broker: Broker, now: int, request: Request) -> SyncGroupResponse | No
     def reply(now: int, result: SyncGroupResponse | KafkaError) -> None:
         if isinstance(result, KafkaError):
             result = SyncGroupResponse(error_code=result.code)
-        broker.respond(now, request, result)
+        respond(now, request, result)
 
-    broker.groups.execute(
+    groups.execute(
         now,
         body.group_id,
         lambda shard: shard.member_group(body.group_id).sync(body, now, reply),

@@ -9,17 +9,15 @@ fails.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
+from minikafka.engine.broker.apis import Respond
+from minikafka.engine.group.coordinator import GroupCoordinator
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(groups: GroupCoordinator, respond: Respond, now: int, request: Request) -> None:
     body: ListGroupsRequest = request.body
     states = {each.strip().lower() for each in body.states_filter}
     types = {each.strip().lower() for each in body.types_filter}
@@ -36,8 +34,8 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 if (not states or group.group_state.lower() in states)
                 and (not types or group.group_type in types)
             ]
-        broker.respond(now, request, response)
+        respond(now, request, response)
 
-    broker.groups.execute_all(
-        now, list(broker.groups.shards), lambda shard, _: shard.listed(), reply, lambda shard: True
+    groups.execute_all(
+        now, list(groups.shards), lambda shard, _: shard.listed(), reply, lambda shard: True
     )

@@ -9,8 +9,7 @@ largest epoch that does not exceed the requested one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.replica.manager import ReplicaManager
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.offset_for_leader_epoch import (
@@ -21,27 +20,26 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
     OffsetForLeaderTopicResult,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> OffsetForLeaderEpochResponse:
+def handle(replicas: ReplicaManager, now: int, request: Request) -> OffsetForLeaderEpochResponse:
     body: OffsetForLeaderEpochRequest = request.body
     return OffsetForLeaderEpochResponse(
         topics=[
             OffsetForLeaderTopicResult(
                 topic.topic,
-                [epoch_end(broker, topic.topic, requested) for requested in topic.partitions],
+                [epoch_end(replicas, topic.topic, requested) for requested in topic.partitions],
             )
             for topic in body.topics
         ]
     )
 
 
-def epoch_end(broker: Broker, topic: str, requested: OffsetForLeaderPartition) -> EpochEndOffset:
+def epoch_end(
+    replicas: ReplicaManager, topic: str, requested: OffsetForLeaderPartition
+) -> EpochEndOffset:
     index = requested.partition
     try:
-        partition = broker.replicas.partition(topic, index)
+        partition = replicas.partition(topic, index)
         partition.check_leader_epoch(requested.current_leader_epoch)
         partition.check_leads()
     except KafkaError as error:

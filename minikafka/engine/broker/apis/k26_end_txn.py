@@ -8,21 +8,21 @@ records a little later.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from minikafka.engine.transaction.coordinator import error_for
+from minikafka.engine.broker.apis import Respond
+from minikafka.engine.transaction.coordinator import TransactionCoordinator, error_for
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
-
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
 FENCED_VERSION = 2
 NEW_EPOCH_VERSION = 5
 
 
-def handle(broker: Broker, now: int, request: Request) -> EndTxnResponse | None:
+def handle(
+    transactions: TransactionCoordinator, respond: Respond, now: int, request: Request
+) -> EndTxnResponse | None:
     body: EndTxnRequest = request.body
     if not body.transactional_id:
         return EndTxnResponse(error_code=ErrorCode.INVALID_REQUEST)
@@ -34,9 +34,9 @@ def handle(broker: Broker, now: int, request: Request) -> EndTxnResponse | None:
         response = EndTxnResponse(error_code=error_for(result, request.version >= FENCED_VERSION))
         if not response.error_code:
             response.producer_id, response.producer_epoch = result
-        broker.respond(now, request, response)
+        respond(now, request, response)
 
-    broker.transactions.execute(
+    transactions.execute(
         now, body.transactional_id, lambda shard: shard.end(*producer, event, version, now), reply
     )
     return None

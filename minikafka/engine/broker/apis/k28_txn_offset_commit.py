@@ -41,7 +41,7 @@ def handle(broker: Broker, now: int, request: Request) -> TxnOffsetCommitRespons
             index, metadata = each.partition_index, each.committed_metadata or ""
             entries.append(entry := TxnOffsetCommitResponsePartition(index))
             try:
-                topic_id = existing(broker, topic.name, index).topic_id
+                topic_id = existing(broker.image, topic.name, index).topic_id
                 if java_length(metadata) > broker.config.offset_metadata_max_bytes:
                     raise KafkaError(ErrorCode.OFFSET_METADATA_TOO_LARGE)
             except KafkaError as error:

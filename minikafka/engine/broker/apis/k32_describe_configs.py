@@ -73,7 +73,7 @@ def described(
 
 def levels(broker: Broker, name: str) -> list[DescribeConfigsResourceResult]:
     """The loggers of broker `name`, with their levels. Raises KafkaError."""
-    check_broker(broker, name)
+    check_broker(broker.config.node_id, name)
     return [
         DescribeConfigsResourceResult(name=logger, value=level.name, config_source=LOGGER_SOURCE)
         for logger, level in broker.loggers

@@ -9,8 +9,8 @@ Not done: multiple log directories, so no replica ever moves.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.replica.manager import ReplicaManager
+from minikafka.files import Files
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_replica_log_dirs import (
@@ -20,17 +20,16 @@ from minikafka.wire.messages.alter_replica_log_dirs import (
     AlterReplicaLogDirTopicResult,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> AlterReplicaLogDirsResponse:
+def handle(
+    files: Files, replicas: ReplicaManager, now: int, request: Request
+) -> AlterReplicaLogDirsResponse:
     body: AlterReplicaLogDirsRequest = request.body
     results: dict[str, list[AlterReplicaLogDirPartitionResult]] = {}
     for each in body.dirs:
         for topic in each.topics:
             for index in topic.partitions:
-                code = move_error(broker, topic.name, index, each.path)
+                code = move_error(files, replicas, topic.name, index, each.path)
                 results.setdefault(topic.name, []).append(
                     AlterReplicaLogDirPartitionResult(index, code)
                 )
@@ -39,12 +38,12 @@ def handle(broker: Broker, now: int, request: Request) -> AlterReplicaLogDirsRes
     )
 
 
-def move_error(broker: Broker, topic: str, index: int, path: str) -> int:
+def move_error(files: Files, replicas: ReplicaManager, topic: str, index: int, path: str) -> int:
     """The error code for moving one replica to `path`."""
-    if path != broker.files.root:
+    if path != files.root:
         return ErrorCode.LOG_DIR_NOT_FOUND
     try:
-        broker.replicas.partition(topic, index)
+        replicas.partition(topic, index)
     except KafkaError as error:
         return error.code
     return ErrorCode.NONE

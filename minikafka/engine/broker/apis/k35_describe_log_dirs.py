@@ -5,9 +5,9 @@ Versions: 1 to 5. KIPs: KIP-113, KIP-784, KIP-827 (the volume's size).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.replica.manager import ReplicaManager
 from minikafka.engine.replica.partition import Partition
+from minikafka.files import Files
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.describe_log_dirs import (
@@ -18,25 +18,24 @@ from minikafka.wire.messages.describe_log_dirs import (
     DescribeLogDirsTopic,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> DescribeLogDirsResponse:
+def handle(
+    files: Files, replicas: ReplicaManager, now: int, request: Request
+) -> DescribeLogDirsResponse:
     body: DescribeLogDirsRequest = request.body
     topics: dict[str, DescribeLogDirsTopic] = {}
-    for partition in requested_partitions(broker, body):
+    for partition in requested_partitions(replicas, body):
         topic = topics.setdefault(partition.topic, DescribeLogDirsTopic(partition.topic))
         topic.partitions.append(DescribeLogDirsPartition(partition.index, partition.log.size_bytes))
     try:
-        total_bytes, usable_bytes = broker.files.space()
+        total_bytes, usable_bytes = files.space()
     except OSError:  # the directory is gone: report that, and keep running
-        gone = DescribeLogDirsResult(ErrorCode.UNKNOWN_SERVER_ERROR, broker.files.root)
+        gone = DescribeLogDirsResult(ErrorCode.UNKNOWN_SERVER_ERROR, files.root)
         return DescribeLogDirsResponse(results=[gone])
     return DescribeLogDirsResponse(
         results=[
             DescribeLogDirsResult(
-                log_dir=broker.files.root,
+                log_dir=files.root,
                 topics=[*topics.values()],
                 total_bytes=total_bytes,
                 usable_bytes=usable_bytes,
@@ -45,12 +44,12 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeLogDirsRespons
     )
 
 
-def requested_partitions(broker: Broker, body: DescribeLogDirsRequest) -> list[Partition]:
+def requested_partitions(replicas: ReplicaManager, body: DescribeLogDirsRequest) -> list[Partition]:
     """The requested partitions that this broker has. A null topic list means all."""
     if body.topics is None:
-        return list(broker.replicas)
+        return list(replicas)
     requested = dict.fromkeys(
         (each.topic, index) for each in body.topics for index in each.partitions
     )
-    found = [broker.replicas.find(topic, index) for topic, index in requested]
+    found = [replicas.find(topic, index) for topic, index in requested]
     return [partition for partition in found if partition is not None]

@@ -5,18 +5,16 @@ Versions: 0 to 2. KIPs: KIP-152.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.authentication import Authenticator
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> SaslAuthenticateResponse | None:
-    if broker.authenticator is None or request.channel.is_authenticated:
+def handle(
+    authenticator: Authenticator | None, now: int, request: Request
+) -> SaslAuthenticateResponse | None:
+    if authenticator is None or request.channel.is_authenticated:
         why = "this connection needs no authentication, or has completed it"
         return SaslAuthenticateResponse(ErrorCode.ILLEGAL_SASL_STATE, why)
-    return broker.authenticator.authenticate(now, request)
+    return authenticator.authenticate(now, request)

@@ -5,8 +5,8 @@ Versions: 0 to 2. KIPs: KIP-229.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.apis import Respond
+from minikafka.engine.group.coordinator import GroupCoordinator
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.delete_groups import (
@@ -15,22 +15,17 @@ from minikafka.wire.messages.delete_groups import (
     DeleteGroupsResponse,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(groups: GroupCoordinator, respond: Respond, now: int, request: Request) -> None:
     body: DeleteGroupsRequest = request.body
-    groups = list(dict.fromkeys(body.groups_names))
+    group_ids = list(dict.fromkeys(body.groups_names))
 
     def reply(now: int, results: list[ErrorCode | KafkaError]) -> None:
         codes = [each.code if isinstance(each, KafkaError) else each for each in results]
         deleted = [
             DeletableGroupResult(group_id=group_id, error_code=code)
-            for group_id, code in zip(groups, codes, strict=True)
+            for group_id, code in zip(group_ids, codes, strict=True)
         ]
-        broker.respond(now, request, DeleteGroupsResponse(results=deleted))
+        respond(now, request, DeleteGroupsResponse(results=deleted))
 
-    broker.groups.execute_all(
-        now, groups, lambda shard, group_id: shard.delete(group_id, now), reply
-    )
+    groups.execute_all(now, group_ids, lambda shard, group_id: shard.delete(group_id, now), reply)

@@ -31,7 +31,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
             entry = OffsetDeleteResponsePartition(partition_index=each.partition_index)
             topic_entry.partitions.append(entry)
             try:
-                existing(broker, topic.name, each.partition_index)
+                existing(broker.image, topic.name, each.partition_index)
                 pending[topic.name, each.partition_index] = entry
             except KafkaError as error:
                 entry.error_code = error.code

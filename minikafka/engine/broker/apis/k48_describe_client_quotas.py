@@ -8,10 +8,8 @@ returned if it matches all listed types and, with `strict`, has no others.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from minikafka.engine.controller.quotas import CLIENT_ID, IP, USER
-from minikafka.engine.metadata.image import QuotaEntity
+from minikafka.engine.metadata.image import MetadataImage, QuotaEntity
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.describe_client_quotas import (
@@ -23,14 +21,11 @@ from minikafka.wire.messages.describe_client_quotas import (
     ValueData,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 EXACT, DEFAULT, ANY = 0, 1, 2
 """Match types."""
 
 
-def handle(broker: Broker, now: int, request: Request) -> DescribeClientQuotasResponse:
+def handle(image: MetadataImage, now: int, request: Request) -> DescribeClientQuotasResponse:
     body: DescribeClientQuotasRequest = request.body
     try:
         check(body.components)
@@ -43,7 +38,7 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeClientQuotasRe
             entity=[EntityData(*named) for named in entity],
             values=[ValueData(key, value) for key, value in sorted(quotas.items())],
         )
-        for entity, quotas in broker.image.quotas.items()
+        for entity, quotas in image.quotas.items()
         if matches(entity, body.components, body.strict)
     ]
     return DescribeClientQuotasResponse(error_message="", entries=entries)

@@ -6,8 +6,10 @@ Versions: 0 to 1. KIPs: KIP-546.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from minikafka.engine.broker.apis import Decide
+from minikafka.engine.controller.controller import Controller
 from minikafka.engine.controller.quotas import plan_quotas
 from minikafka.engine.metadata.image import quota_entity
 from minikafka.node import Request
@@ -20,11 +22,8 @@ from minikafka.wire.messages.alter_client_quotas import (
     EntryResult,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(controller: Controller, decide: Decide, now: int, request: Request) -> None:
     body: AlterClientQuotasRequest = request.body
     entities = [entity_of(entry) for entry in body.entries]
     counts = Counter(entities)
@@ -38,9 +37,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 raise KafkaError(
                     ErrorCode.INVALID_REQUEST, f"Ignoring duplicate entity {dict(entity)}"
                 )
-            records += plan_quotas(
-                entity, broker.controller.image.quotas.get(entity, {}), entry.ops
-            )
+            records += plan_quotas(entity, controller.image.quotas.get(entity, {}), entry.ops)
         except KafkaError as error:
             result.error_code, result.error_message = error.code, error.message
         results[entity] = result
@@ -51,7 +48,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 result.error_code, result.error_message = error.code, error.message
         return AlterClientQuotasResponse(entries=list(results.values()))
 
-    broker.decide(now, request, [] if body.validate_only else records, build_response)
+    decide(now, request, [] if body.validate_only else records, build_response)
 
 
 def entity_of(entry: EntryData) -> Any:

@@ -6,8 +6,8 @@ Version: 0. KIPs: KIP-554.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
 
+from minikafka.engine.metadata.image import MetadataImage
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.describe_user_scram_credentials import (
@@ -17,13 +17,12 @@ from minikafka.wire.messages.describe_user_scram_credentials import (
 )
 from minikafka.wire.messages.metadata_records import UserScramCredentialRecord
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> DescribeUserScramCredentialsResponse:
+def handle(
+    image: MetadataImage, now: int, request: Request
+) -> DescribeUserScramCredentialsResponse:
     known: dict[str, list[CredentialInfo]] = {}
-    for each in broker.image.security.values():
+    for each in image.security.values():
         if type(each) is UserScramCredentialRecord:
             known.setdefault(each.name, []).append(CredentialInfo(each.mechanism, each.iterations))
     results = []

@@ -9,8 +9,10 @@ change one credential per user.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from minikafka.engine.broker.apis import Decide
+from minikafka.engine.controller.controller import Controller
 from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.security.scram import MAX_ITERATIONS, MECHANISMS, MIN_ITERATIONS, credential
 from minikafka.node import Request
@@ -23,13 +25,10 @@ from minikafka.wire.messages.alter_user_scram_credentials import (
 )
 from minikafka.wire.messages.metadata_records import RemoveUserScramCredentialRecord
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 NAMES = {number: name for name, number in MECHANISMS.items()}
 
 
-def handle(broker: Broker, now: int, request: Request) -> None:
+def handle(controller: Controller, decide: Decide, now: int, request: Request) -> None:
     changes = [*request.body.deletions, *request.body.upsertions]
     counts = Counter(change.name for change in changes)
     errors: dict[str, KafkaError] = {}
@@ -38,7 +37,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
         try:
             if counts[change.name] > 1:
                 raise KafkaError(ErrorCode.DUPLICATE_RESOURCE, "the request names this user twice")
-            records.append(plan(change, broker.controller.image))
+            records.append(plan(change, controller.image))
         except KafkaError as error:
             errors[change.name] = error
 
@@ -49,7 +48,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 result.error_code, result.error_message = error.code, error.message
         return AlterUserScramCredentialsResponse(results=results)
 
-    broker.decide(now, request, records, build_response)
+    decide(now, request, records, build_response)
 
 
 def plan(change: ScramCredentialDeletion | ScramCredentialUpsertion, image: MetadataImage) -> Any:

@@ -5,8 +5,7 @@ Versions: 0. KIPs: KIP-664 (to find hanging transactions).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.replica.manager import ReplicaManager
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.describe_producers import (
@@ -18,18 +17,15 @@ from minikafka.wire.messages.describe_producers import (
 )
 from minikafka.wire.topics import check_topic_name
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> DescribeProducersResponse:
+def handle(replicas: ReplicaManager, now: int, request: Request) -> DescribeProducersResponse:
     body: DescribeProducersRequest = request.body
     return DescribeProducersResponse(
         topics=[
             TopicResponse(
                 topic.name,
                 [
-                    described(broker, topic.name, index)
+                    described(replicas, topic.name, index)
                     for index in dict.fromkeys(topic.partition_indexes)
                 ],
             )
@@ -38,10 +34,10 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeProducersRespo
     )
 
 
-def described(broker: Broker, topic: str, index: int) -> PartitionResponse:
+def described(replicas: ReplicaManager, topic: str, index: int) -> PartitionResponse:
     try:
         check_topic_name(topic)
-        partition = broker.replicas.partition(topic, index)
+        partition = replicas.partition(topic, index)
     except KafkaError as error:
         return PartitionResponse(index, error.code, error.message)
     return PartitionResponse(

@@ -8,9 +8,10 @@ Differs: in a pattern, named classes such as `[[:punct:]]` match only characters
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
+from minikafka.engine.broker.apis import Respond
 from minikafka.engine.group.regex import ALPHABET, Regex
+from minikafka.engine.transaction.coordinator import TransactionCoordinator
 from minikafka.engine.transaction.records import STATES
 from minikafka.node import MS, Request
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -20,13 +21,12 @@ from minikafka.wire.messages.list_transactions import (
     TransactionState,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> ListTransactionsResponse | None:
+def handle(
+    transactions: TransactionCoordinator, respond: Respond, now: int, request: Request
+) -> ListTransactionsResponse | None:
     body: ListTransactionsRequest = request.body
-    shards = broker.transactions.shards.values()
+    shards = transactions.shards.values()
     if not all(shard.is_loaded for shard in shards):
         return ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     states, producer_ids = set(body.state_filters), set(body.producer_id_filters)
@@ -52,7 +52,7 @@ def handle(broker: Broker, now: int, request: Request) -> ListTransactionsRespon
     def select() -> Iterator[None]:
         names = yield from regex.select(found)
         response.transaction_states = [found[name] for name in names]
-        broker.respond(now, request, response)
+        respond(now, request, response)
 
-    broker.transactions.run_in_slices(select(), now)
+    transactions.run_in_slices(select(), now)
     return None

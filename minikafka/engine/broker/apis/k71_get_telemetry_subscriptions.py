@@ -10,7 +10,7 @@ Not done: rejecting a client that asks or pushes again before its interval has p
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from random import Random
 from zlib import crc32
 
 from minikafka.node import Request
@@ -21,20 +21,17 @@ from minikafka.wire.messages.get_telemetry_subscriptions import (
 )
 from minikafka.wire.types import ZERO_UUID, random_uuid
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 PUSH_INTERVAL_MS = 300_000
 MAX_BYTES = 1_048_576
 """Kafka's `telemetry.max.bytes`."""
 ACCEPTED = [Compression.ZSTD, Compression.LZ4, Compression.GZIP, Compression.SNAPPY]
 
 
-def handle(broker: Broker, now: int, request: Request) -> GetTelemetrySubscriptionsResponse:
+def handle(random: Random, now: int, request: Request) -> GetTelemetrySubscriptionsResponse:
     body: GetTelemetrySubscriptionsRequest = request.body
     client = body.client_instance_id
     if client == ZERO_UUID:
-        client = random_uuid(broker.random)
+        client = random_uuid(random)
     return GetTelemetrySubscriptionsResponse(
         client_instance_id=client,
         subscription_id=subscription_id(client),

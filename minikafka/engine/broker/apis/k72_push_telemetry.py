@@ -7,8 +7,6 @@ Not done: reading the metrics. They are validated as in Kafka without a plug-in,
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from minikafka.engine.broker.apis.k71_get_telemetry_subscriptions import MAX_BYTES, subscription_id
 from minikafka.node import Request
 from minikafka.record.compression import Compression
@@ -16,11 +14,8 @@ from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.push_telemetry import PushTelemetryRequest, PushTelemetryResponse
 from minikafka.wire.types import ZERO_UUID
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
-
-def handle(broker: Broker, now: int, request: Request) -> PushTelemetryResponse:
+def handle(now: int, request: Request) -> PushTelemetryResponse:
     return PushTelemetryResponse(error_code=error_of(request.body))
 
 

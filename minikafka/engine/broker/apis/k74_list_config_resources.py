@@ -7,13 +7,13 @@ Not done: client metrics. Their list is always empty.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.metadata.image import (
     BROKER_RESOURCE,
     GROUP_RESOURCE,
     LOGGER_RESOURCE,
     TOPIC_RESOURCE,
+    MetadataImage,
 )
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
@@ -23,14 +23,13 @@ from minikafka.wire.messages.list_config_resources import (
     ListConfigResourcesResponse,
 )
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 CLIENT_METRICS = 16
 KNOWN = {TOPIC_RESOURCE, BROKER_RESOURCE, LOGGER_RESOURCE, CLIENT_METRICS, GROUP_RESOURCE}
 
 
-def handle(broker: Broker, now: int, request: Request) -> ListConfigResourcesResponse:
+def handle(
+    image: MetadataImage, config: BrokerConfig, now: int, request: Request
+) -> ListConfigResourcesResponse:
     body: ListConfigResourcesRequest = request.body
     if request.version == 0:
         return ListConfigResourcesResponse()
@@ -40,13 +39,13 @@ def handle(broker: Broker, now: int, request: Request) -> ListConfigResourcesRes
     found = []
     for kind in (LOGGER_RESOURCE, BROKER_RESOURCE):
         if kind in wanted:
-            found.append(ConfigResource(str(broker.config.node_id), kind))
+            found.append(ConfigResource(str(config.node_id), kind))
     if TOPIC_RESOURCE in wanted:
-        found += [ConfigResource(name, TOPIC_RESOURCE) for name in broker.image.topics]
+        found += [ConfigResource(name, TOPIC_RESOURCE) for name in image.topics]
     if GROUP_RESOURCE in wanted:  # only groups with overrides
         found += [
             ConfigResource(name, kind)
-            for (kind, name), configs in broker.image.configs.items()
+            for (kind, name), configs in image.configs.items()
             if kind == GROUP_RESOURCE and configs
         ]
     return ListConfigResourcesResponse(config_resources=found)

@@ -9,8 +9,7 @@ topic list means all topics.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.access import Access
 from minikafka.engine.broker.needs import TOPIC
 from minikafka.engine.controller.controller import INTERNAL_TOPICS
 from minikafka.engine.metadata.image import MetadataImage, PartitionImage, TopicImage
@@ -26,14 +25,13 @@ from minikafka.wire.messages.describe_topic_partitions import (
 )
 from minikafka.wire.topics import check_topic_name
 
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
-
 LARGEST_PAGE = 2000
 """Kafka's max.request.partition.size.limit."""
 
 
-def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartitionsResponse:
+def handle(
+    image: MetadataImage, access: Access, now: int, request: Request
+) -> DescribeTopicPartitionsResponse:
     body: DescribeTopicPartitionsRequest = request.body
     cursor = body.cursor or Cursor()
     names = {topic.name for topic in body.topics}
@@ -43,22 +41,22 @@ def handle(broker: Broker, now: int, request: Request) -> DescribeTopicPartition
             for topic in body.topics
         ]
         return DescribeTopicPartitionsResponse(topics=refused)
-    access, describe = broker.access, Operation.DESCRIBE
+    describe = Operation.DESCRIBE
     denied = [name for name in sorted(names) if access.denial(request, describe, TOPIC, name)]
-    names = {n for n in names or broker.image.topics if access.allows(request, describe, TOPIC, n)}
+    names = {n for n in names or image.topics if access.allows(request, describe, TOPIC, n)}
     remaining = max(1, min(body.response_partition_limit, LARGEST_PAGE))
     response = DescribeTopicPartitionsResponse()
     for name in sorted(name for name in names if name >= cursor.topic_name):
         if remaining == 0:
             response.next_cursor = Cursor(name, 0)
             break
-        topic = broker.image.topics.get(name)
+        topic = image.topics.get(name)
         if topic is None:
             response.topics.append(missing(name, why_missing(name)))
             continue
         first = cursor.partition_index if name == cursor.topic_name else 0
         page = sorted(index for index in topic.partitions if index >= first)[:remaining]
-        response.topics.append(described(broker.image, topic, page))
+        response.topics.append(described(image, topic, page))
         remaining -= len(page)
         if page and page[-1] < max(topic.partitions):
             response.next_cursor = Cursor(name, page[-1] + 1)
