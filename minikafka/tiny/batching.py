@@ -11,6 +11,7 @@ A batch leaves its queue only when it is acknowledged. If no response comes, the
 know whether the batch was written, and sends it again. With `acks=all`, each batch carries the
 producer's id and a sequence number, so the leader recognizes such a retry.
 
+Differs: a batch takes the record that crosses `batch.size`. Kafka's producer opens a new batch.
 Not done: `buffer.memory` and compression (engine/producer/accumulator.py).
 Not done: several topics, several requests in flight, `acks=0`, and a result for each record
 (engine/producer/sender.py). An error that no retry can mend ends the client.
@@ -22,7 +23,7 @@ from functools import partial
 
 from minikafka.node import MS, NEVER, World, duration_us
 from minikafka.record.builder import BatchBuilder
-from minikafka.tiny.tasks import NOBODY, Condition, Handler, Tasks, checked
+from minikafka.tiny.tasks import ALL, NOBODY, Condition, Handler, Tasks, checked
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages import metadata
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
@@ -110,13 +111,13 @@ class Producer(Client):
     """Writes to one topic. The configs have Kafka's names and defaults; `acks=-1` means all."""
 
     client_id: str = "producer"
-    acks: int = -1
+    acks: int = ALL
     linger_ms: int = 5
     batch_size: int = 16_384
     max_request_size: int = 1 << 20
 
     def __post_init__(self) -> None:
-        if self.acks not in (1, -1):
+        if self.acks not in (1, ALL):
             raise ValueError(f"acks must be 1, or -1 for all, not {self.acks!r}")
         self.queues: dict[int, deque[Batch]] = defaultdict(deque)
         self.sequences: dict[int, int] = defaultdict(int)  # the next one of each partition
@@ -128,13 +129,14 @@ class Producer(Client):
         self.block(lambda: self.leaders)
         with self.host.entered() as now:
             queue = self.queues[index := self.partition_for(key)]
-            if not queue or queue[-1].is_closed:
-                queue.append(Batch())
-                queue[-1].index, queue[-1].opened_at = index, now
+            batch = queue[-1] if queue and not queue[-1].is_closed else Batch()
+            batch.append(now // MS, key, value)  # if this raises, no empty batch is queued
+            if batch.count == 1:
+                batch.index, batch.opened_at = index, now
+                queue.append(batch)
                 self.emit("batch_opened", index)
-            queue[-1].append(now // MS, key, value)
-            if queue[-1].estimated_size_bytes >= self.batch_size:
-                self.close_batch(queue[-1], "full")
+            if batch.estimated_size_bytes >= self.batch_size:
+                self.close_batch(batch, "full")
 
     def flush(self) -> None:
         """Wait until every record is acknowledged."""
@@ -177,7 +179,7 @@ class Producer(Client):
         node, timeout_ms = self.node, self.request_timeout_ms
         while first_ready_at() > node.now:
             await node.wait_for_change(first_ready_at, (first_ready_at() - node.now) / MS)
-        if self.acks == -1 and self.producer_id < 0:
+        if self.acks == ALL and self.producer_id < 0:
             given = await node.ask(self.brokers[broker], InitProducerIdRequest(None))
             self.producer_id = given.producer_id if self.producer_id < 0 else self.producer_id
             return

@@ -18,10 +18,13 @@ committed at once. The later files are *parts* that plug in:
                                           Failover])      failover.py: dead leaders are replaced
 
 Not done: transactions (engine/transaction/), security (engine/security/), and topic configs and
-all other administration (engine/broker/apis/). CreateTopics refuses configs.
+all other administration (engine/broker/apis/). CreateTopics refuses configs, assignments and
+`validate_only`.
 Not done: the offset for a time (engine/broker/apis/k02_list_offsets.py), and placing replicas only
 on live brokers (engine/controller/placement.py).
 Differs: a fetch that has reached the end of a closed segment still waits for its `min_bytes`.
+Differs: Metadata also lists dead brokers. A batch with an old `producer_epoch` is called out of
+order. A failed write with `acks=0` does not close its connection, so its producer notices nothing.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ from typing import Any
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import BatchHeader, read_header, stamp
 from minikafka.tiny.segments import Config, Log, batch_of, checked_batch
-from minikafka.tiny.tasks import Handler, Server
+from minikafka.tiny.tasks import ALL, TIMEOUT_MS, Handler, Server, why_unknown
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import create_topics, fetch, list_offsets, metadata, produce
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
@@ -41,8 +44,6 @@ from minikafka.wire.topics import check_topic_name, partitions_of, with_partitio
 
 INTERNAL = METADATA, OFFSETS = "__cluster_metadata", "__consumer_offsets"
 """The brokers write these two logs themselves, and apply each entry when it is committed."""
-ALL = -1  # `acks=all`
-TIMEOUT_MS = 2_000
 
 
 @dataclass(frozen=True)
@@ -169,6 +170,8 @@ class Broker(Server):
 
     def led(self, topic: str, index: int) -> Partition:
         """The partition, if this broker leads it. Otherwise the client must look for its leader."""
+        if topic != METADATA and self.may_serve() and index not in self.topics.get(topic, {}):
+            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         partition = self.partitions.get((topic, index))
         if partition is None or not partition.is_leader or not self.may_serve(topic):
             raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -233,15 +236,15 @@ class Broker(Server):
         return metadata.MetadataResponse(brokers=brokers, controller_id=self.node_id, topics=topics)
 
     async def describe(self, name: str, may_create: bool) -> metadata.MetadataResponseTopic:
-        error = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if name not in (*self.topics, *INTERNAL) and may_create:
-            refusal = await self.create_topic(name)
-            error = refusal if refusal is ErrorCode.INVALID_TOPIC_EXCEPTION else error
-        found = [  # each without an error code (0), and without its leader epoch (-1)
+            await self.create_topic(name)
+        error = ErrorCode.NONE if name in self.topics else why_unknown(name)
+        topic = metadata.MetadataResponseTopic(error, name, is_internal=name in INTERNAL)
+        topic.partitions = [  # each without an error code (0), and without its leader epoch (-1)
             metadata.MetadataResponsePartition(0, it.index, it.leader, -1, it.replicas, it.isr)
             for it in self.topics.get(name, {}).values()
         ]
-        return metadata.MetadataResponseTopic(0 if found else error, name, partitions=found)
+        return topic
 
     async def handle_create_topics(self, request: create_topics.CreateTopicsRequest) -> object:
         results = []

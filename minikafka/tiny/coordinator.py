@@ -90,7 +90,7 @@ class Group:
         await self.broker.wait(is_complete, timeout_ms)
         self.members = {name: each for name, each in self.members.items() if each.has_joined}
         for member in self.members.values():
-            member.has_joined = False
+            member.has_joined, member.heard_at = False, self.broker.now
         self.generation += 1
         self.state = COMPLETING if self.members else "Empty"
 

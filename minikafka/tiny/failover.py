@@ -16,7 +16,7 @@ If the whole ISR is dead, the partition waits for one of them. Any other replica
 A broker that restarts applies the metadata log from its beginning, and must not act on old roles.
 So it takes no role until it reads that the controller has heard of this very start: `is_ready`.
 
-Differs: a broker whose heartbeats have had no answer for 9 s may have been replaced, so it stops
+Differs: a broker whose heartbeats have had no answer for 7 s may soon be replaced, so it stops
 serving: `serves_until`. Kafka's goes on, and its clients compare leader epochs instead (KIP-320).
 
 Not done: replicas that have lost records in a crash (KIP-966, engine/controller/elections.py). Here
@@ -31,8 +31,9 @@ from typing import Any
 from minikafka.node import MS
 from minikafka.tiny.broker import Broker, State
 from minikafka.tiny.partitions import ask_controller, wait_until_settled
+from minikafka.tiny.raft import Raft
 from minikafka.tiny.tasks import NOBODY
-from minikafka.wire.errors import KafkaError
+from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
 
 
@@ -59,7 +60,7 @@ class Failover:
         interval_ms = min(2_000, timeout_ms / 4)
         while True:
             with suppress(KafkaError):
-                until = self.broker.now + timeout_ms * MS
+                until = self.broker.now + round((timeout_ms - interval_ms) * MS)
                 await ask_controller(self.broker, request, interval_ms)
                 self.broker.serves_until = until
                 await self.broker.sleep(interval_ms)
@@ -67,9 +68,13 @@ class Failover:
 
     # --- as the controller ---
     async def handle_heartbeat(self, request: BrokerHeartbeatRequest) -> object:
-        name, incarnation = request.broker_id, request.broker_epoch
+        name, incarnation, own = request.broker_id, request.broker_epoch, self.broker.metadata
         self.heard_at[name] = self.broker.now
         await wait_until_settled(self.broker)
+        # The answer lets the sender serve for 7 s, and a new controller waits 9 s. So one that has
+        # been replaced must stop answering within 2 s, which is before it resigns.
+        if isinstance(own, Raft) and not own.hears_majority(own.timeout_ms // 3):
+            raise KafkaError(ErrorCode.NOT_CONTROLLER)
         if self.alive.get(name) != incarnation:
             await self.decide(self.alive | {name: incarnation}, returned=name)
         return BrokerHeartbeatResponse()

@@ -30,8 +30,8 @@ from typing import Any
 
 from minikafka.node import MS
 from minikafka.record.batch import batches
-from minikafka.tiny.broker import METADATA, TIMEOUT_MS, Broker, Partition, State
-from minikafka.tiny.tasks import NOBODY, checked
+from minikafka.tiny.broker import METADATA, Broker, Partition, State
+from minikafka.tiny.tasks import ALL, NOBODY, TIMEOUT_MS, checked
 from minikafka.wire import schema, types
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import EpochEndOffset, FetchPartition, FetchRequest
@@ -57,6 +57,7 @@ class Replica(Partition):
         """Each state has its own task, which ends when the next state comes."""
         broker, before, self.state = self.broker, self.state, state
         self.joining: set[int] = set()  # followers that are proposed for the ISR
+        self.min_isr = 1 if state.topic == METADATA else broker.config.min_insync_replicas
         if self.reign != (state.leader, state.leader_epoch):
             self.reign, self.epoch_start = (state.leader, state.leader_epoch), self.log.end_offset
             others = [each for each in state.replicas if each != broker.node_id]
@@ -73,6 +74,12 @@ class Replica(Partition):
             broker.spawn(self.lead(state) if self.is_leader else self.follow(state))
 
     # --- as the leader ---
+    async def write(self, batch: bytearray, acks: int, timeout_ms: int) -> int:
+        """Refuse what cannot be committed. Otherwise each retry would leave a copy in the log."""
+        if acks == ALL and len(self.state.isr) < min(self.min_isr, len(self.state.replicas)):
+            raise KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS)
+        return await super().write(batch, acks, timeout_ms)
+
     def read(self, asked: FetchPartition, reader: int, max_bytes: int) -> dict[str, Any]:
         """A follower's offset counts only if its records below it are the same as this log's."""
         if follower := self.followers.get(reader):
@@ -96,8 +103,7 @@ class Replica(Partition):
     def advance(self) -> None:
         ends = {name: each.end_offset for name, each in self.followers.items()}
         old, end, isr = self.high_watermark, self.log.end_offset, self.state.isr
-        min_isr = 1 if self.state.topic == METADATA else self.broker.config.min_insync_replicas
-        self.commit(self.rules.high_watermark(old, end, ends, isr, self.joining, min_isr))
+        self.commit(self.rules.high_watermark(old, end, ends, isr, self.joining, self.min_isr))
 
     def belongs_in_isr(self, replica: int) -> bool:
         if (follower := self.followers.get(replica)) is None:
@@ -205,9 +211,7 @@ async def wait_until_settled(broker: Broker) -> None:
     The caller must plan and store that one without an `await` in between.
     Raises KafkaError if this broker is not the controller, or if it cannot commit.
     """
-    own = broker.metadata
-    await broker.wait(
-        lambda: not own.is_leader or own.high_watermark == own.log.end_offset, TIMEOUT_MS
-    )
-    if not own.is_leader or own.high_watermark < own.log.end_offset:
+    own, log = broker.metadata, broker.metadata.log
+    await broker.wait(lambda: not own.is_leader or own.high_watermark == log.end_offset, TIMEOUT_MS)
+    if not own.is_leader or own.high_watermark < log.end_offset:
         raise KafkaError(ErrorCode.NOT_CONTROLLER)

@@ -80,15 +80,17 @@ class Raft(Replica):
         limit_ms = self.rules.max_silence_ms(self.timeout_ms, False)  # it may be alive
         return self.state.leader != NOBODY and silence_ms < limit_ms
 
+    def hears_majority(self, timeout_ms: int) -> bool:
+        """As the leader: whether a majority has fetched within one and a half times this."""
+        silences = [(self.broker.now - each.fetched_at) / MS for each in self.followers.values()]
+        return self.rules.resigns_in_ms([0, *silences], timeout_ms) > 0
+
     async def run(self) -> None:
         """Look at random intervals, so that two voters rarely stand for election at once."""
         while True:
             await self.broker.sleep(self.broker.random.uniform(50, 400))
-            now = self.broker.now
-            if self.is_leader:
-                silences = [(now - each.fetched_at) / MS for each in self.followers.values()]
-                if not self.rules.resigns_in_ms([0, *silences], self.timeout_ms):
-                    self.enter("Resigned", self.epoch)
+            if self.is_leader and not self.hears_majority(self.timeout_ms):
+                self.enter("Resigned", self.epoch)
             elif not self.hears_leader():
                 await self.campaign()
 

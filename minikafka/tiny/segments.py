@@ -124,7 +124,8 @@ class Log:
         """
         if not (known := self.producers.get(new.producer_id)):
             return -1, 0, None
-        offsets = {(old.producer_epoch, old.base_sequence): old.base_offset for old in known}
+        alike = [old for old in known if old.record_count == new.record_count]
+        offsets = {(old.producer_epoch, old.base_sequence): old.base_offset for old in alike}
         offset = offsets.get((new.producer_epoch, new.base_sequence))
         return known[-1].producer_epoch, (known[-1].last_sequence + 1) % 2**31, offset
 

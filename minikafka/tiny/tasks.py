@@ -28,7 +28,7 @@ from typing import Any
 from minikafka.node import MS, NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersion, ApiVersionsRequest, ApiVersionsResponse
-from minikafka.wire.topics import partitions_of, with_partitions
+from minikafka.wire.topics import check_topic_name, partitions_of, with_partitions
 
 VERSIONS = {
     "Produce": (3, 9), "Fetch": (4, 12), "ListOffsets": (1, 5), "InitProducerId": (0, 2),
@@ -41,6 +41,10 @@ versions add what this Kafka lacks, such as topic ids. Other requests have only 
 
 NOBODY = -1
 """In place of a broker's id."""
+ALL = -1
+"""The value of `acks=all`."""
+TIMEOUT_MS = 2_000
+"""How long a broker waits until a write of its own is committed."""
 
 Condition = Callable[[], object]
 Handler = Callable[..., Awaitable[Any]]
@@ -170,6 +174,15 @@ class Server(Tasks):
     def endpoint_of(self, node_id: int) -> tuple[int, str, int]:
         host, _, port = self.addresses[node_id].rpartition(":")
         return node_id, host, int(port)
+
+
+def why_unknown(topic: str) -> ErrorCode:
+    """The error for a topic that does not exist."""
+    try:
+        check_topic_name(topic)
+    except KafkaError as error:
+        return error.code
+    return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
 def checked(result: Any) -> Any:

@@ -6,6 +6,11 @@ from functools import partial
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.record.builder import BatchBuilder
+from minikafka.tiny.tasks import Tasks
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.topics import partitions_of, with_partitions
 
 QUICK = {"broker_session_timeout_ms": 1_500, "replica_lag_time_max_ms": 2_000}
 MEMBER = {
@@ -27,6 +32,50 @@ def shop(sim, acks="all", copies=3):
     till = sim.producer(acks=acks, request_timeout_ms=1_000)
     sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
     sim.run(8_000)
+
+
+def roaming_reader(sim):
+    """A leader that is also the controller loses its peers, but clients still reach it.
+
+    A client writes to every broker, and takes its position to each, as with old metadata. If a
+    replaced leader calls that position out of range, a consumer skips or repeats records.
+    """
+    # As with the defaults, the controller resigns before either timeout is over.
+    hosts = start(sim, 3, broker_session_timeout_ms=8_000, replica_lag_time_max_ms=8_000)
+    client, codes, position = Tasks("client"), set(), 0
+    controller = next(host for host in hosts if host.node.metadata.is_leader)
+    key = "orders", controller.node_id - 1
+
+    async def keep_writing(address):
+        while True:
+            batch = BatchBuilder()
+            batch.append(client.now // 1_000, None, b"%d" % client.request_count)
+            data = {key: {"records": batch.build()}}
+            with suppress(mk.KafkaError):
+                request = with_partitions(ProduceRequest, data, acks=-1, timeout_ms=2_500)
+                await client.ask(address, request)
+            await client.sleep(50)
+
+    async def keep_reading(address):
+        nonlocal position
+        while True:
+            with suppress(mk.KafkaError):
+                request = with_partitions(FetchRequest, {key: {"fetch_offset": position}})
+                result = partitions_of(await client.ask(address, request))[key]
+                codes.add(result.error_code)
+                position = max(position, 0 if result.error_code else result.high_watermark)
+            await client.sleep(100)
+
+    for host in hosts:
+        client.spawn(keep_writing(f"{host.name}:9092"))
+        client.spawn(keep_reading(f"{host.name}:9092"))
+    sim.host(client)
+    sim.run(client.random.randrange(500, 2_500))  # at any time between two heartbeats
+    for other in hosts:
+        if other is not controller:
+            sim.cut(controller.name, other.name)
+    sim.run(13_000)
+    assert mk.ErrorCode.OFFSET_OUT_OF_RANGE not in codes, "a committed offset is out of range"
 
 
 class Seen:

@@ -10,6 +10,8 @@ from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 from minikafka.wire.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
+from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import partitions_of, with_partitions
@@ -50,9 +52,10 @@ def read(sim, **configs):
     return values
 
 
-def batch(**fields):
+def batch(count=1, **fields):
     builder = BatchBuilder(**fields)
-    builder.append(0, None, b"tea")
+    for _ in range(count):
+        builder.append(0, None, b"tea")
     return builder.build()
 
 
@@ -173,12 +176,52 @@ def test_a_replica_outside_the_isr_is_not_elected():
     assert read(sim) == [b"a"]
 
 
-def test_nothing_is_acknowledged_below_min_insync_replicas():
+def test_nothing_is_written_below_min_insync_replicas():
     sim, hosts = started(3, min_insync_replicas=2)
     sim.admin().create_topics([mk.NewTopic("t", 1, 2)])
     hosts[1].kill()
     sim.run(15_000)
-    assert produce(sim, batch()) is E.REQUEST_TIMED_OUT
+    assert produce(sim, batch()) is E.NOT_ENOUGH_REPLICAS
+    sim.producer(enable_idempotence=False, request_timeout_ms=2_000).send("t", b"once")
+    sim.run(7_000)
+    hosts[1].restart()
+    sim.run(5_000)
+    assert read(sim) == [b"once"]
+
+
+def test_a_longer_batch_is_no_retry():
+    sim, _ = started()
+    write(sim, b"a")
+    numbers = {"producer_id": 5, "producer_epoch": 1, "base_sequence": 0}
+    assert [produce(sim, batch(**numbers)), produce(sim, batch())] == [1, 2]
+    assert produce(sim, batch(2, **numbers)) is E.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_refused_value_does_not_block_its_partition():
+    sim, _ = started()
+    producer = tiny.Producer(sim, sim.address(), "t")
+    with pytest.raises(TypeError):
+        producer.send("tea")
+    producer.flush()
+    producer.send(b"tea")
+    producer.close()
+    assert read(sim) == [b"tea"]
+
+
+def test_a_member_is_not_expelled_for_the_time_that_it_waited():
+    sim, _ = started()
+    ask(sim, FindCoordinatorRequest("g"))
+    offers = [JoinGroupRequestProtocol("range", b"")]
+    ask(sim, JoinGroupRequest("g", 50_000, 30_000, protocols=offers))  # it never joins again
+    assert ask(sim, JoinGroupRequest("g", 10_000, 30_000, protocols=offers)).generation_id == 2
+
+
+def test_the_topic_of_the_offsets_is_internal():
+    sim, _ = started()
+    write(sim, b"a")
+    read(sim, group_id="g")
+    topics = {it.name: it.is_internal for it in ask(sim, MetadataRequest(None)).topics}
+    assert topics == {"t": False, "__consumer_offsets": True}
 
 
 def test_a_retry_is_recognized_after_a_restart():
@@ -221,9 +264,11 @@ def test_a_client_cannot_write_to_an_internal_log(topic):
 def test_a_bad_name_is_refused(name, parts):
     sim, (host,) = started(parts=parts)
     created = ask(sim, CreateTopicsRequest([CreatableTopic(name, 1, 1)]))
-    described = ask(sim, MetadataRequest([MetadataRequestTopic(name=name)]))
-    errors = [each.topics[0].error_code for each in (created, described)]
-    assert errors == [E.INVALID_TOPIC_EXCEPTION] * 2
+    asked = [MetadataRequestTopic(name=name)]
+    described = [ask(sim, MetadataRequest(asked, may_create)) for may_create in (True, False)]
+    errors = [each.topics[0].error_code for each in (created, *described)]
+    assert errors == [E.INVALID_TOPIC_EXCEPTION] * 3
+    assert produce(sim, batch(), name) is E.UNKNOWN_TOPIC_OR_PARTITION
     assert host.files.list() == ["__cluster_metadata-0"]
 
 

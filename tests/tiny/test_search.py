@@ -10,9 +10,9 @@ from minikafka.viz.replay import play
 from . import stories
 
 
-@pytest.mark.parametrize("story", [stories.group, stories.own_clients])
+@pytest.mark.parametrize("story", [stories.group, stories.own_clients, stories.roaming_reader])
 def test_faults_do_no_harm(story):
-    """tests/soak/test_tiny_seeds.py plays 2,000 seeds."""
+    """tests/soak/test_tiny_seeds.py plays 2,000 seeds of the first."""
     assert not search(story, seeds=6, workers=1)
 
 
