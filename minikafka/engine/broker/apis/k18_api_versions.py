@@ -6,7 +6,7 @@ A client cannot know the broker's versions before this request. If its version i
 version 0 response with UNSUPPORTED_VERSION and the supported ApiVersions range, and retries.
 
 Not done: on a client listener, supported ranges of features other than metadata.version,
-kraft.version and group.version.
+kraft.version, group.version and transaction.version.
 """
 
 from __future__ import annotations
