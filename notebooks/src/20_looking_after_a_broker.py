@@ -334,7 +334,7 @@ watch = ClusterWatch(cluster.address)
 watch
 
 # %% [markdown]
-# The live widget also shows the **alarms** that operators set on Kafka. Now we kill broker 2.
+# Press **more** for the **alarms** that operators set on Kafka. Now we kill broker 2.
 # Before you run the cell, work out how many of the four partitions each alarm will count. Then look
 # at the picture above.
 

@@ -21,11 +21,14 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.streams import TimeWindows
 from minikafka.trace import Trace
 from minikafka.viz import (
+    Batching,
     Compaction,
+    Election,
     EventTime,
     GroupView,
     LogStrip,
     Microscope,
+    Offsets,
     Pipelines,
     SegmentBrowser,
     SpaceTime,
@@ -109,6 +112,9 @@ WIDGETS: dict[str, Callable[[Trace], Any]] = {
     "SpaceTime of a cluster": lambda _: SpaceTime(a_failover()),
     "Theatre": lambda _: Theatre("failover", acts=["5000k3", "7000i2"], at_ms=5_060),
     "TwoTheatres": lambda _: TwoTheatres(till, {"acks": 1}, {"acks": "all"}, acts=["4000i3"]),
+    "Offsets": lambda _: Offsets(),
+    "Batching": lambda _: Batching(),
+    "Election": lambda _: Election(),
 }
 
 

@@ -49,8 +49,6 @@ def widgets_of(chapter: str) -> list[Any]:
         patch.setattr("logging.disable", lambda level=0: None)
         patch.setattr("ipywidgets.Widget._widget_construction_callback", made.append)
         exec("".join(cells[: last + 1]), names)
-    if "stack" in names:
-        names["stack"].close()  # stops the broker of chapter 03
     return [widget for widget in made if type(widget).__name__ in KINDS]
 
 
@@ -70,8 +68,6 @@ def assert_fits(opened: Opened) -> None:
 def test_picture_and_play_bar_fit_a_screen(
     browser: Any, chapter: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if chapter in ("01", "03"):
-        pytest.importorskip("confluent_kafka", reason="the chapter uses librdkafka")
     monkeypatch.setattr(viz.Microscope, "store", lambda self: None)  # slow, and not measured
     assert widgets_of(chapter)
     for widget in widgets_of(chapter):

@@ -15,6 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from IPython.core.interactiveshell import InteractiveShell
 
+from minikafka.lab.librdkafka import has_librdkafka
 from minikafka.trace import Trace
 from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre, engine, journeys
 from minikafka.viz.microscope import Arrivals
@@ -114,12 +115,11 @@ def test_chapter_02_needs_no_quickjs_for_its_searches(monkeypatch: pytest.Monkey
     assert variables["bytes_to_find"](variables["broker"], "meter-0", 1234) == 215
 
 
-@pytest.mark.parametrize("chapter", ["01_the_log"])
-def test_without_confluent_kafka_a_chapter_says_so_and_continues(
-    chapter: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_without_confluent_kafka_a_cell_says_so_and_continues(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
-    exec((ROOT / f"notebooks/src/{chapter}.py").read_text(encoding="utf-8"), {})
+    assert not has_librdkafka()
     assert "This cell needs confluent-kafka" in capsys.readouterr().out
 
 
