@@ -67,12 +67,13 @@ def test_a_story_from_a_cell_gives_the_same_results_on_dask():
     options = {"seeds": 3, "acts": ["1.5 s: kill broker-1"]}
     rows, found = sweep(shop, grid, **options, workers=1), search(shop, {"acks": 1}, workers=1)
     assert found and sweep(shop, grid, **options, workers=2) == rows
+    others = {*psutil.Process().children(recursive=True)}  # the servers of earlier tests
     closed = {"host": "127.0.0.1", "dashboard_address": None, "worker_dashboard_address": None}
     with (
         LocalCluster(n_workers=2, threads_per_worker=1, **closed) as cluster,
         Client(cluster) as client,
     ):
-        processes = psutil.Process(), *psutil.Process().children(recursive=True)
+        processes = {psutil.Process(), *psutil.Process().children(recursive=True)} - others
         sockets = [each for process in processes for each in process.net_connections("inet")]
         assert {each.laddr.ip for each in sockets if each.status == "LISTEN"} == {"127.0.0.1"}
         for _ in range(2):  # the first search leaves cancelled runs behind
