@@ -58,7 +58,7 @@ reveal("03.smallest", len(ask_versions(7)) - 4)
 # %% jupyter={"outputs_hidden": true}
 from minikafka.viz import WireExplorer
 
-WireExplorer(ask_versions(7), title="Which bytes say what?")
+WireExplorer(ask_versions(7), title="Which bytes say what?", settings="A text follows its length")
 
 # %% [markdown]
 # `ask` gives these bytes to a broker, and returns its response. That begins with a size, a

@@ -43,7 +43,7 @@ def orders(sim: mk.Simulator, acks: str = "all") -> None:
     sim.run(10_000)
 
 
-Theatre(orders, at_ms=3_257, view="plain", title="Follow an order to all three replicas")
+Theatre(orders, at_ms=3_257, view="plain", title="The shop waits until all three have its order")
 
 # %% [markdown]
 # Press **step** (the third button) a few times. The shop sends its order only to the leader, broker

@@ -22,7 +22,8 @@
 # %%
 from minikafka.viz import GroupView
 
-GroupView([], partitions=4, seconds=10, protocols=["eager"], title="A and B share four partitions")
+idea = "Each partition needs one reader. If a member leaves, the others take over."
+GroupView([], partitions=4, seconds=10, protocols=["eager"], title="A and B share", settings=idea)
 
 # %% [markdown]
 # Each partition has a row, and a bar shows its owner. **A partition has at most one owner in a

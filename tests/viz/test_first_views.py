@@ -74,7 +74,7 @@ def test_batches_are_those_of_the_producer(linger_ms, batch_size, counts):
     chosen = {"linger_ms": linger_ms, "batch_size": batch_size}
     view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
     assert [batch.count for batch in view.runs["a"].batches] == counts
-    assert view.text().startswith(f"12 records left in {len(counts)} batches")
+    assert view.text().startswith(f"12 records were sent in {len(counts)} batches")
 
 
 @pytest.mark.parametrize("times_ms", [[], [60], [-1], [1] * 13])
@@ -90,7 +90,9 @@ def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority(
         steps = run("election", "electionOf", **view._shown)["steps"]
         assert all(label for step in steps for _, _, label, _ in step["arrows"])
         roles = [event.what["role"] for event in view.sim.trace.of("quorum_role")]
-        assert sum("and wins" in step["sentence"] for step in steps) == roles.count("Leader")
+        assert sum("will be the leader" in step["sentence"] for step in steps) == roles.count(
+            "Leader"
+        )
 
 
 def test_a_refused_fetch_does_not_reset_a_timer():
@@ -129,7 +131,7 @@ def test_a_reader_moves_a_slider_and_drags_a_record(show):
     page.mouse.down()
     page.mouse.move(target["x"] + 7, target["y"] + 7, steps=3)
     page.mouse.up()
-    says(page, "left in 3 batches")
+    says(page, "were sent in 3 batches")
     assert view.times_ms[:3] == [1, 1, 4]
     page.keyboard.press("ArrowRight")
     page.get_by_role("slider").first.press("Home")
@@ -157,6 +159,6 @@ def test_a_reader_kills_two_leaders_and_restarts_one(show):
 def test_without_a_kernel_sliders_work_and_dragging_says_why_not(show):
     page = show(Batching(), is_live=False)
     page.get_by_role("slider").first.press("Home")
-    says(page, "left in 12 batches")
+    says(page, "were sent in 12 batches")
     page.locator(".mk-picture svg").press("ArrowRight")
     says(page, "This is a recording")

@@ -15,7 +15,7 @@ function sentenceOf({ story }) {
   const longest = whole(Math.max(...batches.map(({ leaves, times }) => leaves - times[0])));
   const count = number => `${number} ${number === 1 ? "batch" : "batches"}`;
   const reasons = [full && `${count(full)} became full`, full < batches.length && `${count(batches.length - full)} waited for linger.ms`];
-  return `${plural(story.arrivals.length, "record")} left in ${count(batches.length)}: ${reasons.filter(Boolean).join(", and ")}. `
+  return `${plural(story.arrivals.length, "record")} were sent in ${count(batches.length)}: ${reasons.filter(Boolean).join(", and ")}. `
     + (linger_ms ? `The longest wait was ${longest} ms.` : "With linger.ms 0, no record waits.");
 }
 
@@ -118,7 +118,7 @@ class Simple extends FirstView {
     for (const { name, stops, range, words } of this.sliders) {
       const value = this.model.get("knobs").a[name];
       range.value = stops.indexOf(value);
-      words.textContent = name === "linger_ms" ? `linger.ms ${value}` : `batch.size ${value} B: ${recordsIn(value)} records`;
+      words.textContent = name === "linger_ms" ? `linger.ms ${value}` : `batch.size: ${recordsIn(value)} records (${value} B)`;
       range.setAttribute("aria-valuetext", words.textContent);
     }
   }

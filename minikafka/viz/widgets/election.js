@@ -29,7 +29,7 @@ function roundOf(scene, name, [since, role], until) {
     Prospective: `The timer of ${who} has run out, so it asks whether it could win an election. `
       + (voters.length ? `${sentenceFrom(listOf(voters))} would vote for it.` : refusal),
     Candidate: `${who} has started an election, and has voted for itself. `
-      + (voters.length ? `With the vote of ${listOf(voters)}, it has a majority, and wins.` : "One vote of three is not a majority."),
+      + (voters.length ? `With the vote of ${listOf(voters)}, it has a majority, so it will be the leader.` : "One vote of three is not a majority."),
     Leader: `${who} has won, and tells the others that it leads.`,
   }[role];
   const time = Math.min(until - 1, Math.max(since + 1000, ...answers.map(each => each.time)));
@@ -40,7 +40,7 @@ function roundOf(scene, name, [since, role], until) {
 function calmStep(scene, time) {
   const { active, nodes } = lookAt(scene, time), followers = nodes.filter(node => node.life === UP && node.role === "Follower" && !node.isOverdue);
   return active && followers.length && { time, arrows: followers.map(node => [active.name, node.name, "I still lead", "rule"]),
-    sentence: `${nodeWord(active.name)} is the leader. Each message from it resets a follower’s timer. Click a node to kill it.` };
+    sentence: `${nodeWord(active.name)} is the leader. Its messages reset the followers’ timers. If a timer runs out, that follower tries to become the leader. Click a node to kill it.` };
 }
 
 function electionSteps(scene) {

@@ -172,7 +172,7 @@ function drawOwners(p, layout, lane, index, chosen) {
   const { story, x, row, left, right, width, isWide } = layout, y = layout.laneTop(index), first = layout.partitionTop(index, 0);
   p.line(0, y, width, y, { stroke: "line" });
   if (!layout.isBrief || !layout.isAlone) p.text(0, y + 16, shortened(lane.name, isWide ? left - 6 : width - 110, 12, true), "ink", 12, { bold: 1, halo: "surface" });
-  p.text(width, y + 16, `${lane.cost.unread_s.toFixed(1)} s unread`, "ink", isWide ? 14 : 12, { bold: 1, text_anchor: "end", halo: "surface" });
+  if (!layout.isBrief || lane.cost.unread_s) p.text(width, y + 16, `${lane.cost.unread_s.toFixed(1)} s unread`, "ink", isWide ? 14 : 12, { bold: 1, text_anchor: "end", halo: "surface" });
   p.text(right + 28, first - 6, "lag", "ink-3", 11, { text_anchor: "end" });
   if (isWide && !layout.isAlone) // member rows do not line up with partition rows
     p.rect(right + 37, first - 1, width - right - 37, layout.laneTop(index + 1) - first - 2, { rx: 5, fill: "raised" });

@@ -358,7 +358,7 @@ class Strip {
       if (this.side(offset)) return;
       const x = this.x(offset), lag = Math.max(0, whole(view.high_watermark) - whole(offset));
       const next = i + 1 < readers.length ? this.inside(this.x(readers[i + 1][1])) - 8 : this.layout.width;
-      const wordings = [`${name} ${whole(offset)} · lag ${lag}`, `${name} ${whole(offset)}`, name];
+      const wordings = [`${name}: next ${whole(offset)} · lag ${lag}`, `${name} ${whole(offset)} · lag ${lag}`, `${name} ${whole(offset)}`, name];
       const left = fitting(wordings, x - 8 - taken, 11, true);
       const right = left ? "" : fitting(wordings, next - x - 8, 11, true);
       const bold = { bold: 1, halo: "surface" };

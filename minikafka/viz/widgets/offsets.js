@@ -30,7 +30,7 @@ function pictureOf({ log: { orders, positions, last: [act, offset] } }, width) {
   for (const [, at, y] of rows) straightArrow(p, middle(at), y - 16, middle(at), bottom + 3, "read");
   for (const [name, at, y] of rows) {
     const lag = end - at, clear = middle(at) + 34;
-    if (x(end) > clear) ruler(p, clear, x(end), y - 5);
+    if (x(end) > clear + 12) ruler(p, clear, x(end), y - 5);
     p.text(middle(at), y, name, "read-text", 14, { bold: 1, halo: "surface", ...CENTRED });
     p.text(middle(at), y + 16, `reads ${at} next`, "read-text", 12, { halo: "surface", ...CENTRED });
     const from = Math.max(x(end), clear) + 10;
@@ -46,7 +46,7 @@ class Simple extends FirstView {
   get state() { return { log: this.model.get("log") }; }
 
   buildControls() {
-    return Object.entries({ send: "send an order", billing: "billing reads", audit: "audit reads", rewind: "rewind audit" })
+    return Object.entries({ send: "send an order", billing: "billing reads", audit: "audit reads", rewind: "rewind audit to 0" })
       .map(([act, words]) => button(words, () => this.ask(act)));
   }
 }

@@ -190,7 +190,7 @@ class Sheet {
     const { d } = this, last = d.segments.length - 1;
     if (last < 0 || (d.cut && !this.isAfterCut())) return;
     const at = d.cut ? d.cut.segment : last, s = d.segments[at], part = d.cut ? d.cut.position / (s.log_bytes || 1) : 1;
-    const x = this.edges[at] + (this.edges[at + 1] - this.edges[at]) * part, label = `LEO ${d.log_end}`;
+    const x = this.edges[at] + (this.edges[at + 1] - this.edges[at]) * part, label = `end ${d.log_end}`;
     const w = textWidth(label, 11, true) + 11, p = this.picture;
     if (x + w < this.width) { flag(p, x, y0, y1, label, 1); return; }
     // There is no room on the right, so put the label left of the post.
