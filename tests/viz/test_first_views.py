@@ -59,6 +59,8 @@ def test_offsets_are_those_of_the_broker_and_the_consumers():
         view.act(act)
     (log,) = view.sim.broker_hosts()[0].statistics().partitions
     assert log.log_end_offset == len(view.log["orders"]) == 12
+    stored = view.story["lanes"][0]["batches"]["records"]
+    assert [value for ((_, value),) in stored] == view.log["orders"]
     assert view.log["positions"] == {"billing": 12, "audit": 1}
     assert view.text().startswith("audit has read “tea” at offset 0.")
     with pytest.raises(ValueError, match="choose send"):

@@ -104,7 +104,7 @@ class Offsets(FirstView, LogStrip, files="offsets"):
 
     @property
     def _end(self) -> int:
-        appends = [each.what for each in self._trace.of("append")]
+        appends = [each.what for each in self._trace.of("append") if each.what["topic"] == LOG[0]]
         return max((each["last_offset"] + 1 for each in appends), default=0)
 
     def _show(self, last: list[Any]) -> None:
