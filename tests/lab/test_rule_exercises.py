@@ -185,6 +185,14 @@ def test_an_endless_loop_gets_a_verdict(loop, monkeypatch):
     assert "endless loop in spins" in check("00.2", spins).why
 
 
+@pytest.mark.parametrize("steps", range(2_000, 2_012))
+def test_a_bare_except_does_not_hide_an_endless_loop(steps, monkeypatch):
+    monkeypatch.setattr(loops, "MAX_STEPS", steps)
+    cell = {}
+    exec("def mine(_):\n  for n in range(9_999):\n    try: 1 / (n - n)\n    except: pass", cell)
+    assert re.search(r"endless loop in mine, near line \d", check("00.2", cell["mine"]).why)
+
+
 @pytest.mark.parametrize(
     ("rule", "words"),
     [

@@ -5,13 +5,17 @@ It counts the interpreter's steps instead of seconds, so it needs no signals or 
 
 from __future__ import annotations
 
+import dis
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from traceback import walk_stack
 from types import FrameType
 from typing import Any
 
 MAX_STEPS = 5_000_000
+LAST_STEPS = 1_000
+"""The loop is ended at one of these, if possible where no bare `except:` can catch that."""
 
 
 class EndlessLoop(BaseException):
@@ -23,11 +27,20 @@ def limited(function: object) -> Iterator[None]:
     """Within this block, the function's module or notebook may take MAX_STEPS steps."""
     own, steps = getattr(function, "__globals__", None), iter(range(MAX_STEPS, 0, -1))
 
+    def is_in_try(frame: FrameType) -> bool:
+        return any(
+            entry.start <= each.f_lasti < entry.end
+            for each, _ in walk_stack(frame)
+            if each.f_globals is own
+            for entry in dis.Bytecode(each.f_code).exception_entries  # type: ignore[attr-defined]
+        )
+
     def count(frame: FrameType, *_: object) -> Any:
         if frame.f_globals is not own:
             return None
         frame.f_trace_opcodes = True  # `while True: pass` never begins a new line
-        if not next(steps, 0):
+        left = next(steps, 0)
+        if not left or (left < LAST_STEPS and frame.f_lineno and not is_in_try(frame)):
             raise EndlessLoop(f"{frame.f_code.co_name}, near line {frame.f_lineno}")
         return count
 
