@@ -22,8 +22,8 @@
 # %%
 from minikafka.viz import GroupView
 
-idea = "Each partition needs one reader. If a member leaves, the others take over."
-GroupView([], partitions=4, seconds=10, protocols=["eager"], title="A and B share", settings=idea)
+idea = "A and B share four partitions. If one leaves, the other takes over"
+GroupView([], partitions=4, seconds=10, protocols=["eager"], title=idea)
 
 # %% [markdown]
 # Each partition has a row, and a bar shows its owner. **A partition has at most one owner in a

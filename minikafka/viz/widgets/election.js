@@ -95,7 +95,7 @@ function pictureOf(state, width) {
   const centreOf = name => centres[nodeNames(scene).indexOf(name)];
   nodes.forEach(({ name, life, role, timer, left_us }, i) => {
     const [x, y] = centres[i], isUp = life === UP, isTimed = isUp && role === "Follower";
-    const word = !isUp ? "dead" : { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" }[role] ?? "no leader";
+    const word = !isUp ? "dead" : { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" }[role] ?? "voter";
     if (isTimed) timerRing(p, x, y, NODE_RADIUS, Math.min(0.995, timer), "");
     else p.circle(x, y, NODE_RADIUS, !isUp ? { fill: "surface", ...DEAD } : { fill: role === "Leader" ? "rule-soft" : "surface", stroke: role in ROUNDS ? "rule" : "edge", stroke_width: 3 });
     if (isUp && role === "Leader") crown(p, x, y - 27);
