@@ -97,6 +97,17 @@ def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority(
         )
 
 
+def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
+    view = Election()
+    kills = ["4.2 s: kill node-1", "4.3 s: kill node-2", "4.4 s: kill node-3"]
+    view.play(["3 s: kill node-1", "3.001 s: restart node-1", *kills])
+    steps = run("election", "electionOf", **view._shown)["steps"]
+    said = {step["ms"]: step["sentence"] for step in steps}
+    assert said[4_201].endswith("The leader still has a majority.")  # also a quiet moment
+    assert said[4_301].endswith("One node of three is not a majority.")
+    assert said[4_401].endswith("No node is left.")
+
+
 def test_a_refused_fetch_does_not_reset_a_timer():
     """Node 1 last hears from the leader at 2.98 s. Node 2 refuses its fetches after that."""
     assert "timer: 0.4 s left" in Election(at_ms=4_600).svg()

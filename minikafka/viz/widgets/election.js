@@ -54,9 +54,11 @@ function electionSteps(scene) {
       if (row[1] === "Resigned") steps.push({ time: row[0] + 1000, sentence: `${nodeWord(name)} has not heard from a majority, so it stops leading.` });
     });
     for (const [time, life] of lives) {
-      const next = lookAt(scene, time).active ? "The leader still has a majority." : "The timers keep running, because nothing resets them.";
+      const { active, nodes } = lookAt(scene, time), alive = nodes.filter(node => node.life === UP);
+      const next = active ? "The leader still has a majority." : alive.length > 1 ? "The timers keep running, because nothing resets them."
+        : alive.length ? "One node of three is not a majority." : "No node is left.";
       const sentence = life === UP ? `${nodeWord(name)} has restarted, and looks for a leader.` : `${nodeWord(name)} is dead, and nobody tells the others. ${next}`;
-      steps.push({ time: time + 1000, sentence, victim: life !== UP && name }, calmStep(scene, time + SETTLED_US));
+      steps.push({ time: time + 1999, sentence, victim: life !== UP && name }, calmStep(scene, time + SETTLED_US)); // the last of its millisecond is kept
     }
   }
   return steps.filter(step => step && step.time < scene.end).map(step => ({ arrows: [], ...step, ms: Math.floor(step.time / 1000) })).sort((a, b) => a.time - b.time);
