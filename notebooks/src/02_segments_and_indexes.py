@@ -201,9 +201,9 @@ disk
 
 # %% [markdown]
 # This is the disk before the restart. The sixth batch is *torn*: only 66 of its 82 bytes arrived.
-# After a crash, the broker checks the length and checksum (CRC) of each batch that may not have
-# reached the disk. It *truncates* the log: it removes the first invalid batch, and everything after
-# it.
+# After a crash, the broker checks the length and [checksum](glossary.ipynb#checksum) (CRC) of each
+# batch that may not have reached the disk. It [truncates](glossary.ipynb#truncation) the log: it
+# removes the first invalid batch, and everything after it.
 #
 # With `flush.messages=1`, the broker waits for the disk before each acknowledgement:
 

@@ -31,9 +31,10 @@ Batching()
 #
 # ## One record
 #
-# The producer sends batches to the broker in a *request*, and the broker responds with an
-# [acknowledgement](glossary.ipynb#acknowledgement). `send` returns a *future*, whose `result()`
-# waits for that. Our shop has Kafka's defaults: `linger.ms` is 5, and `batch.size` is 16 KiB.
+# The producer sends batches to the broker in a [request](glossary.ipynb#request), and the broker
+# responds with an [acknowledgement](glossary.ipynb#acknowledgement). `send` returns a
+# [future](glossary.ipynb#future), whose `result()` waits for that. Our shop has Kafka's defaults:
+# `linger.ms` is 5, and `batch.size` is 16 KiB.
 
 # %%
 import minikafka as mk
@@ -86,8 +87,8 @@ print("B:", b)
 
 # %% [markdown]
 # B also sends less than half as many bytes, because every request and every batch has a header. The
-# cost is *latency*, the time until a record is acknowledged. Half of the records stay within *p50*,
-# and 99 % within *p99*.
+# cost is [latency](glossary.ipynb#latency), the time until a record is acknowledged. Half of the
+# records stay within *p50*, and 99 % within *p99*.
 #
 # With several partitions, one request takes a batch from each:
 
@@ -306,7 +307,7 @@ check("04.3", send_all)
 #
 # - **Java's `send` returns a failed future** if a record is too large or memory runs out. Ours
 #   raises the error.
-# - **These times come from a simulator.** They show how settings compare. Measure your own cluster
+# - **These times come from a simulator.** They show how settings compare. Measure your own brokers
 #   before you rely on a number.
 #
 # ## Summary

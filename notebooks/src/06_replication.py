@@ -21,7 +21,8 @@
 # [followers](glossary.ipynb#follower) copy its log. Each broker sends regular
 # [heartbeats](glossary.ipynb#heartbeat) to a [controller](glossary.ipynb#controller), which chooses
 # the leader. Here, a shop writes orders to three replicas (`replication_factor`), and billing reads
-# them. `sim.arrivals` calls a function at random times.
+# them. `sim.arrivals` calls a function at random times. `fast_failover_enable=False` makes this
+# [cluster](glossary.ipynb#cluster) wait for missing heartbeats, as Kafka does.
 
 # %%
 import minikafka as mk

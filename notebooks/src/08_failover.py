@@ -146,8 +146,8 @@ election
 # leader now rejects orders, so nothing is lost.
 #
 # Nothing is [committed](glossary.ipynb#committed-record) while the ISR is below that minimum, so a
-# replica that leaves it then has every committed record. It is *eligible*: it can take over in a
-# clean election.
+# replica that leaves it then has every committed record. It is
+# [eligible](glossary.ipynb#eligible-replica): it can take over in a clean election.
 #
 # A broker that returns from a crash may have lost records, so it is no longer eligible. If no
 # in-sync or eligible replica is left, the controller waits for the *last leader* (`last_leader` in

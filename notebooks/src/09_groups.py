@@ -17,7 +17,8 @@
 # minutes.
 #
 # A shop gets more orders than one consumer can bill. So several consumers form a
-# [group](glossary.ipynb#group), and these *members* share the topic's partitions.
+# [group](glossary.ipynb#group), and these [members](glossary.ipynb#member) share the topic's
+# partitions.
 
 # %%
 from minikafka.viz import GroupView

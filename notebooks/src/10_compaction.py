@@ -19,7 +19,8 @@
 # A shop writes every price change to a topic, with the product as the [key](glossary.ipynb#key).
 # [Retention](glossary.ipynb#retention) would delete every price that has not changed lately.
 # [Compaction](glossary.ipynb#compaction) keeps the last record for each key instead. The broker's
-# *cleaner* removes the others. Records that it has not seen yet are *dirty*.
+# [cleaner](glossary.ipynb#cleaner) removes the others. Records that it has not seen yet are
+# *dirty*.
 
 # %%
 import minikafka as mk
