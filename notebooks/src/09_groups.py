@@ -250,7 +250,7 @@ GroupView([], members=3, protocols=["eager"], title="Change the group")
 # %% [markdown]
 # <details><summary>Answers</summary>
 #
-# 1. Kill B, and add a member right afterwards. Everybody waits until B's session ends.
+# 1. Kill B, and add a member right afterwards. Everybody waits until the coordinator expels B.
 # 2. Make B slow. It loses its partitions before it commits.
 # 3. Add four members: seven cannot share six partitions.
 # </details>
