@@ -69,7 +69,8 @@ def test_the_course_comes_along_and_runs_without_the_checkout(
     )
     assert done.returncode == 0, done.stderr
     notebooks = [f"{path.stem}.ipynb" for path in CHAPTERS]
-    assert done.stdout.splitlines()[-1].split() == [*notebooks, CONTENTS]
+    others = "glossary.ipynb", "handout.ipynb", CONTENTS, "workshop.ipynb"
+    assert done.stdout.splitlines()[-1].split() == [*notebooks, *others]
 
 
 def test_pytest_finds_the_plug_in(installed: Path, tmp_path: Path) -> None:
@@ -115,7 +116,7 @@ def test_the_lab_extra_has_what_the_notebooks_import() -> None:
     here = packages_distributions()
     code = "\n".join(path.read_text(encoding="utf-8") for path in CHAPTERS)
     modules = set(re.findall(r"^\s*(?:import|from) (\w+)", code, re.MULTILINE))
-    assert {"minikafka", "plotly", "confluent_kafka"} <= modules
+    assert {"minikafka", "plotly", "ipywidgets"} <= modules
     needed = {canonicalize_name(name) for module in modules for name in here.get(module, [])}
     assert needed <= distributions("lab")
 
