@@ -14,8 +14,9 @@ ready=$venv/.ready
 is=$(cat "$ready" 2>/dev/null || true)
 versions=${2:-${is:-locked}}
 
+# The installed metadata holds a copy of the version, which `minikafka --version` prints.
 if [[ $is == "$versions" && $ready -nt pyproject.toml && $ready -nt requirements.lock \
-    && $ready -nt tools/setup.sh ]]; then
+    && $ready -nt tools/setup.sh && $ready -nt minikafka/version.py ]]; then
     exit
 fi
 
