@@ -4,7 +4,9 @@
     producer config linger.ms
     minikafka.Producer.flush(timeout_ms=...)
 
-    python tests/compat/api.py > tests/compat/api-VERSION.txt      record the installed API
+    PYTHONPATH=RELEASE python tests/compat/api.py > tests/compat/api-VERSION.txt
+
+This records the API of the release that is unpacked in the folder RELEASE (CONTRIBUTING.md).
 
 `broken` reports the lines of a release that no longer hold. New names and new optional arguments
 are allowed.
@@ -22,28 +24,45 @@ from typing import Any
 import click
 
 from minikafka.cli.main import commands
+from minikafka.connect.settings import ConnectorConfig, WorkerConfig
+from minikafka.engine.admin.machine import AdminConfig
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.group.config import GroupConfig
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.node import Node
+from minikafka.streams.config import StreamsConfig
 
+RULES = "access batching broker coordinator failover fetcher partitions raft segments transactions"
 MODULES = [
     "minikafka",
+    "minikafka.connect",
     "minikafka.lab",
     "minikafka.lab.scenarios",
     "minikafka.node",
+    *(f"minikafka.rules.{name}" for name in RULES.split()),
     "minikafka.runtime.hardware",
+    "minikafka.simulator.snapshot",
+    "minikafka.streams",
+    "minikafka.testing",
+    "minikafka.tiny",
+    "minikafka.tiny.tasks",
     "minikafka.trace",
     "minikafka.viz",
     "minikafka.viz.microscope",
     "minikafka.viz.page",
 ]
 CONFIGS = {
+    "admin": AdminConfig,
     "broker": BrokerConfig,
+    "connector": ConnectorConfig,
     "consumer": ConsumerConfig,
+    "group": GroupConfig,
     "producer": ProducerConfig,
+    "streams": StreamsConfig,
     "topic": LogConfig,
+    "worker": WorkerConfig,
 }
 
 

@@ -1,13 +1,14 @@
 """Two small data directories written by this release: one closed cleanly, one after a kill.
 
-    git worktree add /tmp/release COMMIT
-    PYTHONPATH=/tmp/release python tests/compat/make_data.py tests/compat/data-VERSION.tar.xz
+    PYTHONPATH=RELEASE python tests/compat/make_data.py tests/compat/data-VERSION.tar.xz
 
+RELEASE is the absolute path of the folder in which the release is unpacked (CONTRIBUTING.md).
 test_data.py opens them with the current broker and checks the data that `fill` wrote.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 import tarfile
 import tempfile
@@ -49,6 +50,8 @@ def fill(address: str) -> None:
 
 
 def main(archive: str) -> None:
+    # Otherwise `python -m minikafka` would start the broker of the working directory.
+    os.environ["PYTHONSAFEPATH"] = "1"
     with tempfile.TemporaryDirectory() as folder, tarfile.open(archive, "w:xz") as packed:
         for name in ("closed", "killed"):
             server = Minikafka(Path(folder, name))

@@ -1,4 +1,7 @@
-"""The public API of each earlier release is still available."""
+"""The public API that was recorded for earlier releases is still available.
+
+Four releases had the version 0.1.0. The files of all but the first also name their commit.
+"""
 
 from __future__ import annotations
 
