@@ -1,9 +1,9 @@
 """The committed figures: `python tools/figures.py` redraws figures/*.svg.
 
-The theatre, the log strip and the space-time diagram show simulated runs. The charts show stored
-measurements (drawings/, bench/trade_chart.py). The visual language shows every symbol
-once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can draw them
-again and compare the bytes.
+The README's picture, the theatre, the log strip and the space-time diagram show simulated runs. The
+charts show stored measurements (drawings/, bench/trade_chart.py). The visual language shows every
+symbol once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can draw
+them again and compare the bytes.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from pathlib import Path
 
-from drawings import libraries, speed, tuning
+from drawings import course, libraries, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
@@ -238,10 +238,13 @@ def figures() -> dict[str, str]:
     traded = trade_chart.chart(stored(trade_chart.NAME), WIDTH - 2 * MARGIN)
     states = group_states()
     failover = a_failover()
+    first_views = course.first_views()
     return {
         "clients.svg": svg(clients, LIGHT),
         "clients-dark.svg": svg(clients, DARK),
         **consumer_group_figures(),
+        "course.svg": svg(first_views, LIGHT),
+        "course-dark.svg": svg(first_views, DARK),
         "group-states.svg": svg(states, LIGHT),
         "group-states-dark.svg": svg(states, DARK),
         "lost-acknowledgement.svg": moving_svg(pictures, tokens=LIGHT),
