@@ -143,7 +143,6 @@ def examples(page: str) -> str:
 @pytest.mark.parametrize(
     ("page", "output"),
     [
-        ("README.md", "[0, 1, 2, 3, 4, 5, 6, 7]"),
         ("docs/python.md", "two teas"),
         ("docs/connect.md", "PAUSED"),
         ("docs/nodes.md", "lost"),

@@ -1,0 +1,137 @@
+"""The README's examples run as they are written, and its numbers match the code."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import size
+
+from minikafka.lab.course import IN_READING_ORDER
+from minikafka.ruleset import NAMES
+
+ROOT = Path(__file__).parent.parent
+PACKAGE = ROOT / "minikafka"
+README = (ROOT / "README.md").read_text(encoding="utf-8")
+ADDRESS = "127.0.0.1:9092"
+TIMEOUT_S = 120
+
+
+def block(containing: str) -> str:
+    """The only code block that contains these words."""
+    blocks = re.findall(r"^```\w+\n(.*?)^```", README, re.DOTALL | re.MULTILINE)
+    [found] = [each for each in blocks if containing in each]
+    return str(found)
+
+
+def installed(line: str) -> list[str]:
+    """A command of the README, with this environment in place of `.venv`."""
+    program, *arguments = shlex.split(line)
+    assert program.startswith(".venv/bin/"), "the README does not activate the environment"
+    return [str(Path(sys.executable).with_name(Path(program).name)), *arguments]
+
+
+def output_of(command: list[str], folder: Path, **variables: str) -> str:
+    environment = os.environ | variables
+    done = subprocess.run(
+        command, cwd=folder, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def save_and_run(code: str, program: str, folder: Path, *options: str) -> str:
+    """Save an example under the name that the README gives it, and run the README's command."""
+    [(line, name)] = re.findall(rf"`(\.venv/bin/{program} (\w+\.py))`", README)
+    assert f"as `{name}`" in README
+    (folder / name).write_text(code, encoding="utf-8")
+    # The plug-ins of our own tests take seconds to load.
+    return output_of([*installed(line), *options], folder, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+
+
+def test_the_cell_shows_the_first_picture() -> None:
+    *statements, last = block("Offsets()").splitlines()
+    names: dict[str, object] = {}
+    exec("\n".join(statements), names)
+    figure = (ROOT / "figures/course.svg").read_text(encoding="utf-8")
+    assert 0 < figure.index(eval(last, names).title) < figure.index("batch")
+
+
+def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
+    assert save_and_run(block("mk.Simulator"), "python", tmp_path) == block("survived: [0")
+
+
+def test_the_pytest_example_passes(tmp_path: Path) -> None:
+    assert "1 passed" in save_and_run(block("def test_"), "pytest", tmp_path, "-p", "minikafka")
+
+
+@pytest.fixture
+def address(tmp_path: Path) -> Iterator[str]:
+    """The README's broker, but on a free port."""
+    command = [*installed(block("minikafka broker")), "--listen", "127.0.0.1:0", "--attached"]
+    with subprocess.Popen(
+        command, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as broker:  # it stops when its standard input is closed
+        assert broker.stdout is not None
+        [listening] = re.findall(r"127\.0\.0\.1:\d+", broker.stdout.readline())
+        yield listening
+
+
+@pytest.mark.skipif(not shutil.which("kcat"), reason="kcat is not installed")
+def test_kcat_reads_what_it_has_written(address: str, tmp_path: Path) -> None:
+    lines = block("kcat -P")
+    assert lines.count(ADDRESS) == lines.count("kcat")
+    assert output_of(["sh", "-ec", lines.replace(ADDRESS, address)], tmp_path) == "tea\n"
+
+
+def test_kcat_is_given_the_default_address_of_the_broker() -> None:
+    words = output_of(installed(".venv/bin/minikafka broker --help"), ROOT).split()
+    assert f"[default: {ADDRESS}]" in " ".join(words)
+
+
+def test_the_make_targets_exist() -> None:
+    targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
+    named = re.findall(r"(?:^|`)make ([\w-]+)", README, re.MULTILINE)
+    assert {"lab", "test"} <= set(named) <= set(targets)
+
+
+def test_the_picture_has_no_abbreviations() -> None:
+    assert not re.search(r"\b(LEO|HW|ISR)\b", (ROOT / "figures/course.svg").read_text("utf-8"))
+
+
+def rules_called_by(folder: str) -> set[str]:
+    source = "".join(path.read_text("utf-8") for path in (PACKAGE / folder).rglob("*.py"))
+    return set(re.findall(r"rules\.(\w+)", source)) & set(NAMES)
+
+
+def test_the_numbers_of_rules() -> None:
+    count, in_tiny = len(NAMES), len(rules_called_by("tiny"))
+    assert rules_called_by("engine") == set(NAMES)
+    assert f"{count} pure functions" in README
+    assert f"calls {in_tiny} of the rules" in README
+    assert f"calls all {count} rules" in README
+    tours = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in tours
+
+
+def test_the_number_of_chapters() -> None:
+    assert f"of {len(IN_READING_ORDER)} chapters" in README
+
+
+@pytest.mark.parametrize("folder", ["rules", "tiny", "engine"])
+def test_the_sizes_are_right_within_five_percent(folder: str) -> None:
+    [stated] = re.findall(rf"^\| \[`{folder}/`\].* ([\d,]+) \|$", README, re.MULTILINE)
+    counted = size.sizes(PACKAGE / folder).total()
+    assert int(stated.replace(",", "")) == pytest.approx(counted, rel=0.05)
+
+
+def test_every_page_of_the_manual_is_linked() -> None:
+    pages = [f"docs/{path.name}" for path in ROOT.glob("docs/*.md")]
+    assert [page for page in pages if f"]({page})" not in README] == []
