@@ -55,7 +55,11 @@ def play(seed: int, is_swarm: bool = False) -> tuple[int, str | None]:
 
 
 @click.command()
-@click.option("--seeds", type=Seeds(), help="A seed, or a range of seeds.  [default: 0:100]")
+@click.option(
+    "--seeds",
+    type=Seeds(),
+    help="A seed, or a range of seeds.  [default: 0:100; with --swarm, 100 that use every feature]",
+)
 @click.option(
     "--swarm",
     is_flag=True,
@@ -74,7 +78,7 @@ def play(seed: int, is_swarm: bool = False) -> tuple[int, str | None]:
 @click.option("--shrink", is_flag=True, help="Keep only what is needed to reproduce a failure.")
 @as_json
 def chaos(
-    seeds: range | None,
+    seeds: Sequence[int] | None,
     swarm: bool,
     processes: int,
     faults: IO[bytes] | None,
@@ -89,11 +93,13 @@ def chaos(
     if len(seeds) == 1 if seeds else faults is not None:
         play_and_print(seeds[0] if seeds else None, swarm, faults, shrink)
         return
-    seeds = seeds or range(100)
     if faults is not None or shrink:
         raise click.UsageError("--faults and --shrink need one seed, such as --seeds 17")
     from multiprocessing import get_context
 
+    from minikafka.lab.schedules import DEFAULT_SWARM_SEEDS
+
+    seeds = seeds or (DEFAULT_SWARM_SEEDS if swarm else range(100))
     failed = 0
     with (
         get_context("spawn").Pool(

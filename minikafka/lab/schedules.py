@@ -169,6 +169,13 @@ SECURITY_SEED = 5_000
 """From this seed on, the cluster has logins and ACLs (secured.py)."""
 SHORTAGE_SEED = 5_500
 """From this seed on, some schedules end with the steps of `_shortage`."""
+DEFAULT_SWARM_SEEDS = (
+    *range(20),
+    *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
+    *range(TRANSACTION_SEED, TRANSACTION_SEED + 20),
+    *range(SHORTAGE_SEED, SHORTAGE_SEED + 40),
+)
+"""A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
     clerks=1|2|2 transaction.version=1|2|2 cluster.transaction.state.log.num.partitions=2
     cluster.transaction.abort.timed.out.transaction.cleanup.interval.ms=500|10000

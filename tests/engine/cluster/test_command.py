@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
 from minikafka.cli.chaos import chaos
 from minikafka.lab.chaos import Chaos
+from minikafka.lab.schedules import STEPS, invent_swarm
 
 
 def test_one_seed_prints_its_faults(tmp_path: Path) -> None:
@@ -37,6 +40,21 @@ def test_wrong_seeds_are_refused(seeds: str) -> None:
     done = CliRunner().invoke(chaos, ["--seeds", seeds])
     assert done.exit_code == 2
     assert "Invalid value for '--seeds'" in done.output
+
+
+def test_the_default_swarm_uses_every_feature(monkeypatch):
+    runs = []
+    monkeypatch.setattr(Chaos, "outcome", lambda self: runs.append((self.setup, self.faults)))
+    in_this_process = SimpleNamespace(Pool=lambda *_, **__: ThreadPool(1))
+    monkeypatch.setattr("multiprocessing.get_context", lambda _: in_this_process)
+    done = CliRunner().invoke(chaos, ["--swarm", "--json"])
+    assert (done.exit_code, done.output) == (0, '{"seeds": 100, "failed": 0}\n')
+    assert {fault.what for _, faults in runs for fault in faults} == STEPS.keys()
+    settings = {name for seed in range(0, 10_000, 20) for name in invent_swarm(seed)[0]}
+    assert {name for setup, _ in runs for name in setup} >= settings | {"clerks", "security"}
+    assert any({"idle.ms", "cluster.offsets.retention.minutes"} <= {*setup} for setup, _ in runs)
+    monkeypatch.setattr("minikafka.lab.schedules.SHORTAGE_SHARE", 0)
+    assert any(faults != invent_swarm(int(setup["seed"]))[1] for setup, faults in runs)
 
 
 def test_a_swarm_story_is_a_fault_file_that_replays_alone(tmp_path, monkeypatch):
