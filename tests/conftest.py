@@ -86,6 +86,8 @@ browser = pytest.fixture(a_browser, scope="module", name="browser")
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the cases outside a sample for `make soak`. A sample names the parameters it needs."""
+    if item.get_closest_marker("soak"):
+        return
     given = item.callspec.params if hasattr(item, "callspec") else {}
     for mark in item.iter_markers("sample"):
         where = mark.kwargs["where"]

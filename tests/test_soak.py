@@ -1,5 +1,7 @@
-"""`make test` and `make soak` share the tests between them, and a soak continues where it was."""
+"""`make soak` takes the tests that the others leave, keeps to its budget, and can continue."""
 
+import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -14,8 +16,8 @@ FILES = {
         testpaths = ["tests"]
         pythonpath = [{str(ROOT / "tools")!r}]
         norecursedirs = ["example", "soak"]
-        addopts = "-p xdist -p timeout"
-        markers = ["soak", "sample", "simulated"]
+        addopts = "-p xdist -p timeout -p searches"
+        markers = ["soak", "sample", "search", "simulated"]
     """,
     "tests/test_matrix.py": """
         import pytest
@@ -54,10 +56,18 @@ def project(pytester, monkeypatch):
     return write
 
 
-def soak():
-    done = subprocess.run([sys.executable, ROOT / "tools/soak.py"], capture_output=True, text=True)
+def run_soak(*arguments):
+    command = [sys.executable, ROOT / "tools/soak.py", *arguments]
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def results_of(done):
     rows = [line.split() for line in done.stdout.splitlines() if " min  " in line]
     return done.returncode, {row[0]: " ".join(row[4:]) for row in rows}
+
+
+def soak(*arguments):
+    return results_of(run_soak(*arguments))
 
 
 def test_a_soak_runs_the_rest_and_repeats_only_what_has_not_passed(pytester, project):
@@ -66,15 +76,84 @@ def test_a_soak_runs_the_rest_and_repeats_only_what_has_not_passed(pytester, pro
     runs = pytester.path / "runs.txt"
     pytester.runpytest_subprocess("-m", "not soak").assert_outcomes(passed=2, deselected=3)
     parts = {"tests/soak/test_long.py": "1 failed", "tests/test_matrix.py": "3 passed"}
-    assert soak() == (1, parts | {"all": "1 failed, 3 passed"})
+    assert soak("--full") == (1, parts | {"all": "1 failed, 3 passed"})
     (output,) = pytester.path.glob("build/soak/*/tests-soak-test_long.py.txt")
     assert "not mended yet" in output.read_text(encoding="utf-8")
     (pytester.path / "mended").touch()
-    assert soak() == (0, parts | {"tests/soak/test_long.py": "1 passed", "all": "4 passed"})
+    assert soak("--full") == (0, parts | {"tests/soak/test_long.py": "1 passed", "all": "4 passed"})
     assert runs.read_text() == "0 1 2 3 4 "
     (pytester.path / "tests/changed.py").touch()
-    assert soak()[0] == 0
+    assert soak("--full")[0] == 0
     assert runs.read_text() == "0 1 2 3 4 2 3 4 "
+
+
+SEARCHES = """
+        import os, pytest, time
+
+        pytestmark = pytest.mark.simulated
+
+        @pytest.mark.search("seed", range(3))
+        def test_each(seed, tmp_path):
+            assert not [*tmp_path.iterdir()]
+            (tmp_path / "used").touch()
+            open("each.txt", "a").write(f"{seed} ")
+            time.sleep(0.01)
+            assert not (os.path.exists("broken") and seed % 10 == 4)
+
+        @pytest.mark.search("seeds", [range(2)])
+        def test_all(seeds):
+            for seed in seeds:
+                open("all.txt", "a").write(f"{seed} ")
+                time.sleep(0.01)
+"""
+
+
+def played(name):
+    """The seeds that a test of SEARCHES has played since the last call."""
+    path = Path(f"{name}.txt")
+    seeds = [*map(int, path.read_text().split())]
+    path.unlink()
+    return seeds
+
+
+def test_a_search_plays_the_new_seeds_that_it_prints_and_full_plays_the_listed_ones(project):
+    project({"tests/soak/test_search.py": SEARCHES})
+    done = run_soak("--minutes=0.15")
+    assert results_of(done)[1]["all"] == "2 passed"
+    for name in "each", "all":
+        first, end = re.search(rf"seeds (\d+):(\d+) .*test_{name}", done.stdout).groups()
+        assert played(name) == [*range(int(first), int(end))] and int(first) >= 1_000_000
+    assert soak("--full")[1]["all"] == "4 passed"
+    assert (played("each"), played("all")) == ([0, 1, 2], [0, 1])
+
+
+def test_the_command_of_a_failure_repeats_its_seed(project):
+    project({"tests/soak/test_search.py": SEARCHES, "broken": ""})
+    done = run_soak("-k", "test_each")
+    assert results_of(done) == (1, {"tests/soak/test_search.py": "1 failed", "all": "1 failed"})
+    *passed, failed = played("each")
+    command = re.search("Repeat a failure with: (.*)", done.stdout)[1]
+    assert subprocess.run(shlex.split(command), capture_output=True).returncode == 1
+    assert len(passed) == 4 and played("each") == [failed]
+
+
+def test_without_time_each_test_runs_once_and_the_next_soak_takes_what_was_left_out(project):
+    cases = """
+        import pytest
+
+        @pytest.mark.parametrize("number", range(4))
+        def test_first(number):
+            open("each.txt", "a").write(f"{number} ")
+
+        def test_second():
+            pass
+    """
+    project({"tests/soak/test_cases.py": cases, "tests/soak/test_search.py": SEARCHES})
+    code, rows = soak("--minutes=0")
+    assert (code, rows["tests/soak/test_cases.py"]) == (0, "3 left out, 2 passed")
+    assert rows["tests/soak/test_search.py"] == "2 passed" and len(played("all")) == 1
+    assert soak("-k", "test_cases")[1]["all"] == "5 passed"
+    assert sorted(each for each in played("each") if each < 4) == [0, 1, 2, 3]
 
 
 def test_a_soak_goes_on_after_a_worker_has_died(project):
@@ -103,7 +182,7 @@ def test_results_do_not_count_for_other_packages_or_settings(pytester, project, 
     for version in 1, 2:
         project({"client.dist-info/METADATA": f"Name: client\nVersion: {version}\n"})
         names.append(fingerprint())
-    monkeypatch.setenv("MINIKAFKA_ROUNDS", "1")
+    monkeypatch.setenv("MINIKAFKA_SEEDS", "1")
     names.append(fingerprint())
     project({"conftest.py": "import os"})
     assert len({*names, fingerprint(), fingerprint()}) == 5

@@ -1,73 +1,123 @@
-"""`make soak`: all the tests that are too long for `make test`, and a table of the results.
+"""`make soak`: an hour of the tests that are too long for `make test-all`, and a table of results.
 
-    python tools/soak.py             run the tests that have not passed on this code yet
-    python tools/soak.py -k chaos    the same for a selection; the arguments are pytest's
+    python tools/soak.py                 an hour
+    python tools/soak.py --minutes 10    another budget
+    python tools/soak.py --full          every case, and the seeds that the tests list: hours
+    python tools/soak.py -k chaos        a selection; the other arguments are pytest's
 
-A *part* is a test file: one in tests/soak, or any other that has tests marked `soak`. Each result
-is stored in build/soak at once, so a run that was interrupted or has failed continues where it
-was. A change of a source file, an installed package or a MINIKAFKA_ variable starts it again.
-
-Two pytest processes run at the same time, with this file as their plug-in:
-
-    real       one test at a time, because real brokers and clients have real timeouts
-    simulated  on all cores, at the lowest priority, so it gets the time that the other one leaves
+A *part* is a test file: one in tests/soak, or any other that has tests marked `soak`. Every part
+runs, and soak_lane.py shares the time between them. Each result is stored in build/soak at once, so
+the next run continues with the cases that have not passed, and with new seeds. A change of a source
+file, an installed package or a MINIKAFKA_ variable starts it again.
 """
 
 from __future__ import annotations
 
+import argparse
 import hashlib
-import json
 import os
+import random
 import signal
 import subprocess
 import sys
 import time
 import tomllib
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from importlib.metadata import distributions
 from pathlib import Path
-from typing import Any, NamedTuple
 
-import pytest
+from pytest import ExitCode
+from soak_results import LEFT_OUT, failures, lines_of, minutes, seed_ranges, stored_results, table
 
 FOLDERS = "minikafka", "tests", "tools", "notebooks", "docs", "figures"
 SOURCES = *FOLDERS, "conftest.py", "README.md", "pyproject.toml"
-LANES = {
-    "real": ["-m", "soak and not simulated"],
-    "simulated": ["-m", "soak and simulated", "-n", "auto", "--maxschedchunk", "1"],
-}
-PATIENCE_S = 7_200
-"""A test that takes longer fails. A simulated one may get little time for most of an hour."""
+REAL_LANES = "long", "samples"
+SIMULATED_LANES = "simulated", "searches"
+"""No real timeout matters in these, so they run at a lower priority."""
+LANES = *REAL_LANES, *SIMULATED_LANES
+USUAL = ExitCode.OK, ExitCode.TESTS_FAILED, ExitCode.NO_TESTS_COLLECTED
+PATIENCE_S, FULL_PATIENCE_S = 1_200, 7_200
+"""A test that takes longer fails. A search gets its share of the budget on top."""
+SEED_COUNT = 1_000_000
+"""The size of a run's range of seeds. No search comes to its end."""
 
 
-class Result(NamedTuple):
-    """One test's run. `outcome` is passed, failed or skipped."""
+class Soak:
+    """One run, in the project of the current directory."""
 
-    test: str
-    outcome: str
-    seconds: float
+    def __init__(self, budget_s: float | None, arguments: Sequence[str]) -> None:
+        self.budget_s = budget_s
+        self.arguments = arguments
+        self.began = time.time()
+        self.first_seed = random.randrange(1, 2_000) * SEED_COUNT
+        self.folder = Path("build", "soak", fingerprint()).resolve()
 
+    def run(self) -> bool:
+        """Run all lanes at the same time, and print the results. Returns whether all is well."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        print(f"The tests' output goes to {self.folder}. Ctrl-C stops, and `make soak` continues.")
+        if self.budget_s is not None:
+            print(f"The budget is {minutes(self.budget_s)}. Searches begin at {self.first_seed}.")
+        signal.signal(signal.SIGINT, lambda *_: None)  # the lanes get Ctrl-C too, and clean up
+        with ThreadPoolExecutor(len(LANES)) as pool:
+            codes = dict(zip(LANES, pool.map(self.run_lane, LANES), strict=True))
+        tests = [test for lane in LANES for test in self.selected(lane)]
+        results = stored_results(self.folder)
+        found = [results[test] for test in sorted(tests) if test in results]
+        print(*seed_ranges(found), "", *table(tests, results), *failures(found), sep="\n")
+        print(f"This run took {minutes(time.time() - self.began)}.")
+        outcomes = {each.outcome for each in found}
+        if LEFT_OUT in outcomes:
+            print(
+                "Some cases did not fit into the budget. Another `make soak` continues with them."
+            )
+        unusual = [lane for lane, code in codes.items() if code not in USUAL]
+        for lane in unusual:
+            log = lines_of(self.folder / f"{lane}.log")
+            print(f"The lane {lane!r} ended early:", *log[-10:], sep="\n")
+        is_complete = len(found) == len(tests) and not unusual
+        return is_complete and "passed" in outcomes and "failed" not in outcomes
 
-def main(arguments: Sequence[str]) -> int:
-    """Run both lanes in the project of the current directory. Returns 0 if all tests passed."""
-    folder = Path("build", "soak", fingerprint()).resolve()
-    folder.mkdir(parents=True, exist_ok=True)
-    print(f"The tests' output goes to {folder}. Ctrl-C stops, and `make soak` continues.")
-    began = time.monotonic()
-    lanes = {name: start(name, folder, arguments) for name in LANES}
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the lanes get Ctrl-C too, and clean up
-    codes = {name: lane.wait() for name, lane in lanes.items()}
-    tests = [test for name in LANES for test in lines_of(folder / f"{name}.selected")]
-    results = stored_results(folder)
-    print("", *table(tests, results), sep="\n")
-    print(f"This run took {minutes(time.monotonic() - began)}.")
-    usual = pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED
-    unusual = [name for name, code in codes.items() if code not in usual]
-    for name in unusual:
-        print(f"The {name} tests ended early:", *lines_of(folder / f"{name}.log")[-10:], sep="\n")
-    outcomes = {results[test].outcome if test in results else "not run" for test in tests}
-    return 0 if outcomes - {"skipped"} == {"passed"} and not unusual else 1
+    def selected(self, lane: str) -> list[str]:
+        return lines_of(self.folder / f"{lane}.selected")
+
+    def run_lane(self, lane: str) -> int:
+        """Returns pytest's exit code. Time that is left at the end goes to the cases left out."""
+        for ending in "selected", "log":
+            (self.folder / f"{lane}.{ending}").unlink(missing_ok=True)
+        code = self.run_pytest(lane)
+        while code in USUAL and self.has_time() and self.has_left_out(lane):
+            code = self.run_pytest(lane, "--soak-left-out")
+        return code
+
+    def has_time(self) -> bool:
+        return self.budget_s is not None and time.time() < self.began + 0.9 * self.budget_s
+
+    def has_left_out(self, lane: str) -> bool:
+        results = stored_results(self.folder)
+        return any(results[t].outcome == LEFT_OUT for t in self.selected(lane) if t in results)
+
+    def run_pytest(self, lane: str, *options: str) -> int:
+        settings = tomllib.loads(Path("pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
+        hidden = [name for name in settings["ini_options"]["norecursedirs"] if name != "soak"]
+        command = [sys.executable, "-m", "pytest", "-p", "soak_lane", "-m", "soak", *options]
+        command += [f"--soak={self.folder / lane}", "-o", f"norecursedirs={' '.join(hidden)}"]
+        if self.budget_s is None:
+            command += [f"--timeout={FULL_PATIENCE_S}"]
+        else:
+            command += [f"--soak-began={self.began}", f"--soak-budget={self.budget_s}"]
+            command += [f"--seeds={self.first_seed}:{self.first_seed + SEED_COUNT}"]
+            command += [f"--timeout={PATIENCE_S + self.budget_s * (lane == 'searches')}"]
+        if lane in SIMULATED_LANES:
+            # One worker takes the tests in their order, which the shares rely on.
+            workers = "auto" if self.budget_s is None else "1"
+            command = ["nice", "-n", "5", *command, "-n", workers, "--maxschedchunk", "1"]
+        with (self.folder / f"{lane}.log").open("ab") as log:
+            # pytest's own report goes to the log. The plug-in reports progress on standard error.
+            return subprocess.call(
+                [*command, *self.arguments], stdin=subprocess.DEVNULL, stdout=log
+            )
 
 
 def fingerprint() -> str:
@@ -81,129 +131,18 @@ def fingerprint() -> str:
     return digest.hexdigest()[:12]
 
 
-def start(lane: str, folder: Path, arguments: Sequence[str]) -> subprocess.Popen[bytes]:
-    (folder / f"{lane}.selected").unlink(missing_ok=True)
-    command = [sys.executable, "-m", "pytest", "-p", "soak", f"--soak={folder / lane}"]
-    options = tomllib.loads(Path("pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
-    hidden = [name for name in options["ini_options"]["norecursedirs"] if name != "soak"]
-    command += [f"--timeout={PATIENCE_S}", "-o", f"norecursedirs={' '.join(hidden)}"]
-    command += [*LANES[lane], *arguments]
-    if lane == "simulated":
-        command = ["nice", "-n", "19", *command]
-    with (folder / f"{lane}.log").open("wb") as log:
-        # pytest's own report goes to the log. The plug-in reports progress on standard error.
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log)
-
-
-def lines_of(path: Path) -> list[str]:
-    return path.read_text(encoding="utf-8").splitlines() if path.exists() else []
-
-
-def stored_results(folder: Path) -> dict[str, Result]:
-    """The latest result of each test."""
-    lines = [line for lane in LANES for line in lines_of(folder / f"{lane}.results")]
-    return {each.test: each for each in (Result(*json.loads(line)) for line in lines)}
-
-
-def part_of(test: str) -> str:
-    return test.partition("::")[0]
-
-
-def minutes(seconds: float) -> str:
-    return f"{round(seconds) // 60}:{round(seconds) % 60:02} min"
-
-
-def table(tests: Sequence[str], results: dict[str, Result]) -> list[str]:
-    """A row for each part, and one for all of them."""
-    parts = defaultdict(list)
-    for test in sorted(tests):
-        parts[part_of(test)].append(test)
-    rows = [row(name, each, results) for name, each in [*parts.items(), ("all", tests)]]
-    return [f"{'part':<56}{'tests':>6}{'time':>12}  result", *rows]
-
-
-def row(name: str, tests: Sequence[str], results: dict[str, Result]) -> str:
-    found = [results.get(test, Result(test, "not run", 0)) for test in tests]
-    counts = Counter(each.outcome for each in found)
-    words = ", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items()))
-    return f"{name:<56}{len(tests):>6}{minutes(sum(each.seconds for each in found)):>12}  {words}"
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--soak", type=Path, help="the lane's files, without their endings")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.pluginmanager.register(Lane(config))
-
-
-class Lane:
-    """Leaves out the tests that have passed, and stores the results of the others."""
-
-    def __init__(self, config: pytest.Config) -> None:
-        self._path: Path = config.getoption("soak")
-        self._is_worker = hasattr(config, "workerinput")
-        self._results = stored_results(self._path.parent)
-        self._passed = {test for test, each in self._results.items() if each.outcome == "passed"}
-        if self._is_worker:  # one that replaces a dead worker must collect the same tests
-            self._passed = set(config.workerinput["passed"])  # type: ignore[attr-defined]
-        self._uncollected: list[pytest.CollectReport] = []
-        self._reports: dict[str, list[pytest.TestReport]] = defaultdict(list)
-        self._done = set(self._passed)
-
-    @pytest.hookimpl(optionalhook=True)
-    def pytest_configure_node(self, node: Any) -> None:
-        node.workerinput["passed"] = [*self._passed]
-
-    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        """A file that is skipped or broken as a whole counts as one test, in one of the lanes."""
-        if not report.passed and self._path.name == "real":
-            self._uncollected.append(report)
-
-    def pytest_itemcollected(self, item: pytest.Item) -> None:
-        if item.nodeid.startswith("tests/soak/"):
-            item.add_marker("soak")
-
-    @pytest.hookimpl(trylast=True)
-    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        tests = [item.nodeid for item in items] + [each.nodeid for each in self._uncollected]
-        selected = "".join(f"{test}\n" for test in tests)
-        self._path.with_suffix(".selected").write_text(selected, encoding="utf-8")
-        for report in self._uncollected:
-            self._store(report.nodeid, [report])
-        items[:] = [item for item in items if item.nodeid not in self._passed]
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if self._is_worker:
-            return
-        self._reports[report.nodeid].append(report)
-        if report.when in ("teardown", "???"):  # the second is a worker that has died
-            self._store(report.nodeid, self._reports.pop(report.nodeid))
-
-    def _store(
-        self, test: str, reports: Sequence[pytest.TestReport | pytest.CollectReport]
-    ) -> None:
-        outcomes = {each.outcome for each in reports if not hasattr(each, "wasxfail")}
-        outcome = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
-        result = Result(test, outcome, sum(getattr(each, "duration", 0) for each in reports))
-        self._results[test] = result
-        self._done.add(test)
-        append(self._path.with_suffix(".results"), [json.dumps(result)])
-        output = self._path.with_name(part_of(test).replace("/", "-") + ".txt")
-        texts = [reports[-1].capstdout, *(each.longreprtext for each in reports if not each.passed)]
-        append(output, [f"== {test}: {outcome}", *filter(None, texts)])
-        if outcome == "failed":
-            print(f"{test} failed: see {output}", file=sys.stderr)
-        selected = lines_of(self._path.with_suffix(".selected"))
-        part = [each for each in selected if part_of(each) == part_of(test)]
-        if self._done.issuperset(part):
-            print(row(part_of(test), part, self._results), file=sys.stderr)
-
-
-def append(path: Path, lines: Iterable[str]) -> None:
-    with path.open("a", encoding="utf-8") as file:
-        file.write("".join(f"{line}\n" for line in lines))
+def main() -> int:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawTextHelpFormatter, allow_abbrev=False
+    )
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument("--minutes", type=float, default=60)
+    length.add_argument("--full", action="store_true")
+    options, arguments = parser.parse_known_args()
+    if not 0 <= options.minutes < float("inf"):
+        parser.error("--minutes must be 0 or more")
+    return 0 if Soak(None if options.full else 60 * options.minutes, arguments).run() else 1
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

@@ -283,11 +283,12 @@ def comparable(value, kind):
 
 def search(seeds, server):
     """Raises AssertionError for a wrong copy. Returns a line about the seeds with a failed task."""
-    failed = 0
+    failed = count = 0
     for seed in seeds:
+        count += 1
         with tempfile.TemporaryDirectory() as folder:
             failed += Search(seed, Path(folder), server).run()
-    return f"{failed} of {len(seeds)} seeds ({failed / len(seeds):.0%}) end with a failed task"
+    return f"{failed} of {count} seeds ({failed / count:.0%}) end with a failed task"
 
 
 if __name__ == "__main__":

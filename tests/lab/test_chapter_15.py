@@ -1,6 +1,7 @@
 """Chapter 15: its files, its checks, and its cells in a browser. tests/interop has the rest."""
 
 import asyncio
+import importlib
 import json
 import os
 import runpy
@@ -11,9 +12,10 @@ from contextlib import closing, suppress
 from functools import partial
 
 import pytest
+from searches import batches
 
 import minikafka as mk
-from minikafka.lab import check
+from minikafka.lab import check, search
 from minikafka.lab.copies import copy_chapters
 from minikafka.simulator.process import closing_programs
 from tests.lab.chapter_15 import NOTEBOOKS, SCRIPT, SERVICE, definitions
@@ -50,13 +52,19 @@ def test_a_readers_changes_to_the_service_stay(copied):
     assert (copied / SERVICE.name).read_text() == "mine"
 
 
-@pytest.mark.simulated
-@pytest.mark.timeout(3_600)
-@pytest.mark.sample(where=lambda seeds: seeds == 1)
-@pytest.mark.parametrize("seeds", [1, 100])
-def test_the_copied_test_passes(copied, seeds):
-    done = run_pytest(copied, seeds=seeds)
+def test_the_copied_test_passes(copied):
+    done = run_pytest(copied, seeds=1)
     assert done.returncode == 0 and "4 passed" in done.stdout, done.stdout
+
+
+@pytest.mark.soak
+@pytest.mark.search("seeds", [range(100)], weight=3)
+def test_a_long_search_finds_no_harm_in_the_copied_story(copied, seeds, monkeypatch):
+    monkeypatch.syspath_prepend(copied)
+    shop = importlib.import_module("test_order_service").shop
+    for batch in batches(seeds, 4):
+        found = search(shop, seeds=batch, workers=1)
+        assert not found, found
 
 
 @pytest.mark.soak

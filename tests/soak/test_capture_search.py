@@ -1,4 +1,4 @@
-"""500 seeds of the search for a copy by change data capture that differs from its source."""
+"""The search for a copy by change data capture that differs from its source."""
 
 from collections import Counter
 
@@ -9,14 +9,14 @@ from tests.connect.databases import postgres_server
 
 pytestmark = pytest.mark.simulated
 
-SEEDS = range(500)
 
-
-def test_each_copy_is_equal_or_a_task_says_why_not(tmp_path):
+@pytest.mark.search("seeds", [range(500)], weight=3)
+def test_each_copy_is_equal_or_a_task_says_why_not(seeds, tmp_path):
     with postgres_server() as server:
-        causes = Counter(search(seed, server, tmp_path) for seed in SEEDS)
-    failed_count = len(SEEDS) - causes.pop(None)
-    print(f"\n{failed_count} of {len(SEEDS)} seeds end with a failed task", end=" ")
-    print(f"({failed_count / len(SEEDS):.0%})")
-    for cause, count in causes.most_common():
-        print(f"{count:5}  {cause.partition(', so')[0]}")
+        causes = Counter(search(seed, server, tmp_path) for seed in seeds)
+    count = causes.total()
+    failed_count = count - causes.pop(None, 0)
+    print(f"\n{failed_count} of {count} seeds end with a failed task", end=" ")
+    print(f"({failed_count / count:.0%})")
+    for cause, times in causes.most_common():
+        print(f"{times:5}  {cause.partition(', so')[0]}")

@@ -17,22 +17,20 @@ COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80
 HUNDRED_SEEDS = "from minikafka.cli.chaos import play\nfor seed in range(100): play(seed, True)"
 
 
-def chaos(first, *options):
-    """Play a hundred seeds. An interrupted soak continues with the next hundred."""
-    options = *options, "--seeds", f"{first}:{first + 100}", "--processes", "1"
-    subprocess.run([sys.executable, "-m", "minikafka", "chaos", *options], check=True)
+@pytest.mark.search("seed", range(5_000, 5_600), weight=16)
+def test_a_swarm_seed_passes(seed):
+    assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
 
-@pytest.mark.parametrize(
-    "first", [*range(0, 2_000, 100), *range(3_000, 4_500, 100), *range(5_000, 5_600, 100)]
-)
-def test_the_swarm_seeds_pass(first):
-    chaos(first, "--swarm")
+@pytest.mark.parametrize("seed", [*range(2_000), *range(3_000, 4_500)])
+def test_an_early_swarm_seed_passes(seed):
+    """No new seed is like these, which have no logins. Only the first ones let offsets expire."""
+    assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
 
-@pytest.mark.parametrize("first", range(0, 1_000, 100))
-def test_the_plain_seeds_pass(first):
-    chaos(first)
+@pytest.mark.search("seed", range(1_000), weight=4)
+def test_a_plain_seed_passes(seed):
+    assert play(seed) == (seed, None), f"minikafka chaos --seeds {seed}"
 
 
 def test_a_hundred_seeds_reach_most_lines(tmp_path):

@@ -4,6 +4,7 @@ from random import Random
 from struct import unpack
 
 import pytest
+from searches import batches
 
 from tests.connect import cases, judge
 from tests.connect.cases import LONG, TEXT, pair, step, typed
@@ -35,6 +36,8 @@ def random_cases(random):
     yield {"file": judge.latin(lines.encode())}
 
 
-def test_random_cases(tmp_path):
-    drawn = [each for seed in range(5_000) for each in random_cases(Random(seed))]
-    print(judge.check(drawn, tmp_path))
+@pytest.mark.search("seeds", [range(5_000)])
+def test_random_cases(seeds, tmp_path_factory):
+    for batch in batches(seeds, 1_000):
+        drawn = [each for seed in batch for each in random_cases(Random(seed))]
+        print(judge.check(drawn, tmp_path_factory.mktemp("cases")))

@@ -7,6 +7,6 @@ from tests.connect.test_database_pipelines import copy_with_faults
 pytestmark = pytest.mark.simulated
 
 
-@pytest.mark.parametrize("seed", range(100, 400))
+@pytest.mark.search("seed", range(100, 400))
 def test_the_tables_end_equal(seed, tmp_path):
     copy_with_faults(seed, tmp_path)

@@ -16,8 +16,9 @@ def address() -> Iterator[str]:
         yield broker.address or ""
 
 
-def test_200_signals_at_random_moments_lose_no_accepted_record(address: str) -> None:
-    accepted = [signals.random_round(address, seed) for seed in range(200)]
+@pytest.mark.search("seeds", [range(200)])
+def test_signals_at_random_moments_lose_no_accepted_record(address: str, seeds) -> None:
+    accepted = [signals.random_round(address, seed) for seed in seeds]
     print(f"{sum(accepted):,} records in {len(accepted)} rounds")
 
 

@@ -3,7 +3,6 @@
 The verdict comes from the same checker as in `minikafka chaos`.
 """
 
-import os
 import time
 from collections import Counter
 from concurrent.futures import Future
@@ -12,6 +11,7 @@ from random import Random
 from threading import Event, Lock, Thread
 
 import confluent_kafka as ck
+import pytest
 
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster
@@ -20,7 +20,6 @@ from minikafka.record.batch import batches
 from minikafka.record.records import decode
 from minikafka.wire.errors import KafkaError
 
-ROUNDS = int(os.environ.get("MINIKAFKA_ROUNDS", "50"))
 TOPIC = "orders"
 PARTITIONS = [(TOPIC, index) for index in range(3)]
 PATIENCE_S = 180
@@ -136,8 +135,10 @@ def in_thread(function, *arguments):
     return future
 
 
-def test_nothing_is_lost(tmp_path):
-    random, done = Random(1), Counter()
+@pytest.mark.search("seeds", [range(50)])
+def test_nothing_is_lost(seeds, tmp_path):
+    """Each seed is a round of kills."""
+    done = Counter()
     with Cluster(tmp_path, offsets_topic_num_partitions="3") as cluster:
         admin = mk.Admin(cluster.address, default_api_timeout_ms=3_000, request_timeout_ms=2_000)
         orders = mk.NewTopic(TOPIC, 3, 3, configs={"internal.segment.bytes": "20000"})
@@ -164,8 +165,8 @@ def test_nothing_is_lost(tmp_path):
         writer = in_thread(clients.write)
         readers = [in_thread(clients.read, f"consumer-{number}") for number in (1, 2)]
         try:
-            for number in range(ROUNDS):
-                before = count()
+            for number in seeds:
+                random, before = Random(number), count()
                 done[operate(admin, random)] += 1
                 victims = random.sample((1, 2, 3), random.choice((1, 1, 1, 2, 3)))
                 for victim in victims:
@@ -197,6 +198,6 @@ def test_nothing_is_lost(tmp_path):
                     for record in decode(data, *batch)
                 }
         admin.close()
-    print(f"{ROUNDS} rounds, {count()} records acknowledged, operator actions: {dict(done)}")
+    print(f"{count()} records acknowledged, operator actions: {dict(done)}")
     assert list(history.anomalies())[:10] == []
     assert clients.failures == []

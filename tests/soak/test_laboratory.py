@@ -11,6 +11,7 @@ from pathlib import Path
 
 import psutil
 import pytest
+from searches import batches
 
 from minikafka.lab import museum, search, sweep
 from minikafka.viz.replay import failover
@@ -47,9 +48,11 @@ def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
 @pytest.mark.parametrize(
     "story", [museum.shop, museum.changing_leaders, museum.steady_quorum, safe_failover]
 )
-def test_the_search_finds_nothing_with_our_rules(story):
-    found = search(story, seeds=500)
-    assert not found, found
+@pytest.mark.search("seeds", [range(500)])
+def test_the_search_finds_nothing_with_our_rules(story, seeds):
+    for batch in batches(seeds, 10):
+        found = search(story, seeds=batch, workers=1)
+        assert not found, found
 
 
 def test_the_examples_of_the_documentation_run(tmp_path):

@@ -1,4 +1,4 @@
-"""Mirroring in the simulator, under 300 seeds of faults."""
+"""Mirroring in the simulator, under many sequences of faults."""
 
 import pytest
 
@@ -7,6 +7,6 @@ from tests.connect.test_mirror import play
 pytestmark = pytest.mark.simulated
 
 
-@pytest.mark.parametrize("seed", range(300))
+@pytest.mark.search("seed", range(300))
 def test_faults_lose_nothing_and_no_group_skips(seed):
     play(seed)

@@ -8,7 +8,8 @@ from tests.connect.polling_search import search
 pytestmark = pytest.mark.simulated
 
 
-def test_500_seeds():
+@pytest.mark.search("seeds", [range(500)], weight=3)
+def test_each_copy_is_equal_or_a_task_says_why_not(seeds):
     with postgres_server() as server:
-        summary = search(range(500), server)
+        summary = search(seeds, server)
     print(f"\npolling: {summary}")

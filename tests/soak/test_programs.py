@@ -9,6 +9,6 @@ pytestmark = pytest.mark.simulated
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 @pytest.mark.parametrize("version", [1, 2])
-@pytest.mark.parametrize("seed", range(1, 16))
+@pytest.mark.search("seed", range(1, 16))
 def test_two_instances_write_each_record_once(seed, version, protocol):
     run_with_faults(seed, protocol, version)

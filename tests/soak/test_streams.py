@@ -32,7 +32,7 @@ from minikafka.bench.streams import JAVA
 from tests.interop.calls import needs
 
 HERE = Path(__file__).parent / "streams"
-PROCESSES, KILLS = 3, 30
+PROCESSES = 3
 PATIENCE_S = 300
 
 
@@ -83,7 +83,9 @@ class Words:
     ("program", "server_class"),
     [("Count.java", Minikafka), ("count.py", Minikafka), ("count.py", ApacheKafka)],
 )
-def test_counts_are_exact_despite_kills(program, server_class, tmp_path: Path) -> None:
+@pytest.mark.search("seeds", [range(30)])
+def test_counts_are_exact_despite_kills(program, server_class, seeds, tmp_path: Path) -> None:
+    """Each seed is a kill."""
     launcher = command(program, tmp_path)
 
     def start(number: int) -> subprocess.Popen[bytes]:
@@ -102,17 +104,18 @@ def test_counts_are_exact_despite_kills(program, server_class, tmp_path: Path) -
         admin.create_topics([mk.NewTopic("words", PROCESSES), mk.NewTopic("counts", 1)])
         words, running = Words(producer, consumer), [start(each) for each in range(PROCESSES)]
         try:
-            for kill in range(KILLS):
+            for kills, seed in enumerate(seeds, 1):
+                words.random.seed(seed)
                 words.wait_for(words.sent.total() + 500)  # so the last victim's work was redone
                 for _ in range(words.random.randrange(50)):  # not always just after a commit
                     words.send()
                     time.sleep(0.02)
-                victim = kill % PROCESSES
+                victim = seed % PROCESSES
                 assert running[victim].poll() is None, "it has ended by itself"
                 running[victim].kill()
                 running[victim].wait()
                 running[victim] = start(victim)
-                print(f"kill {kill + 1}: {words.counted.total()} counted")
+                print(f"kill {kills}: {words.counted.total()} counted")
             words.wait_for(words.sent.total(), is_sending=False)
         finally:
             for process in running:
@@ -121,4 +124,4 @@ def test_counts_are_exact_despite_kills(program, server_class, tmp_path: Path) -
     assert words.counted == words.sent
     aborted = sum(each.stat().st_size // 34 for each in server.data.glob("*/*.txnindex"))
     print(f"{words.sent.total()} words; {aborted} entries for aborted transactions")
-    assert aborted >= KILLS / 3, "too few kills have hit an open transaction"
+    assert aborted >= kills // 3, "too few kills have hit an open transaction"

@@ -1,6 +1,7 @@
-"""200 random inputs for each topology give the results of Kafka Streams."""
+"""Random inputs for each topology give the results of Kafka Streams."""
 
 import pytest
+from searches import batches
 
 from tests.streams.judge import TOPOLOGIES, case, comparable, name_of, ours, theirs
 
@@ -8,8 +9,13 @@ pytestmark = pytest.mark.simulated
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES, ids=name_of)
-def test_the_results_are_those_of_kafka_streams(topology, tmp_path):
-    cases = [case(topology, seed) for seed in range(200)]
+@pytest.mark.search("seeds", [range(200)])
+def test_the_results_are_those_of_kafka_streams(topology, seeds, tmp_path_factory):
+    for batch in batches(seeds, 50):
+        check([case(topology, seed) for seed in batch], tmp_path_factory.mktemp("cases"))
+
+
+def check(cases, tmp_path):
     for (options, records), wanted in zip(cases, theirs(cases, tmp_path), strict=True):
         for store in "in_memory", "sqlite":
             found = ours(options, records, default_dsl_store=store)

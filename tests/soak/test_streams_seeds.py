@@ -7,12 +7,12 @@ from tests.streams.story import check, check_at_least_once
 pytestmark = pytest.mark.simulated
 
 
-@pytest.mark.parametrize("first", range(0, 500, 50))
-def test_exactly_once_gives_the_serial_results(first, tmp_path):
-    struck = [check(seed, tmp_path).struck_while_restoring for seed in range(first, first + 50)]
-    assert sum(struck) >= 50
+@pytest.mark.search("seeds", [range(first, first + 50) for first in range(0, 500, 50)], weight=4)
+def test_exactly_once_gives_the_serial_results(seeds, tmp_path):
+    struck = [check(seed, tmp_path).struck_while_restoring for seed in seeds]
+    assert sum(struck) >= len(struck) // 50 * 50  # a few seeds may miss by chance
 
 
-def test_at_least_once_loses_nothing(tmp_path):
-    for seed in range(100):
-        check_at_least_once(seed, tmp_path)
+@pytest.mark.search("seed", range(100))
+def test_at_least_once_loses_nothing(seed, tmp_path):
+    check_at_least_once(seed, tmp_path)

@@ -4,16 +4,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
+import pytest
+
 import minikafka as mk
 from minikafka.record.records import records_in
 from tests.interop.test_tiny import tiny_cluster
 from tests.soak.test_kill_rounds import PARTITIONS, TOPIC, Clients, wait_until
 
-ROUNDS = 30
 
-
-def test_nothing_is_lost_or_repeated(tmp_path):
-    random = Random(1)
+@pytest.mark.search("seeds", [range(30)])
+def test_nothing_is_lost_or_repeated(seeds, tmp_path):
+    """Each seed is a round of kills."""
     with tiny_cluster(tmp_path, 3) as nodes, ThreadPoolExecutor(6) as pool:
         address = ",".join(node.address for node in nodes)
         with mk.Admin(address) as admin:
@@ -35,7 +36,8 @@ def test_nothing_is_lost_or_repeated(tmp_path):
         writer = pool.submit(clients.write)
         readers = [pool.submit(clients.read, f"consumer-{number}") for number in (1, 2)]
         try:
-            for number in range(ROUNDS):
+            for number in seeds:
+                random = Random(number)
                 all_grow()
                 victims = random.sample(nodes, 1 if number % 2 else random.choice((1, 2, 3)))
                 for victim in victims:
@@ -61,6 +63,6 @@ def test_nothing_is_lost_or_repeated(tmp_path):
             (file,) = node.data.glob(f"broker-*/{TOPIC}-{tp[1]}/*.log")
             records = {it.offset: (it.key, it.value) for it in records_in(file.read_bytes())}
             history.replicas[tp][f"broker-{number}"] = records
-    print(f"{ROUNDS} rounds, {sum(ends().values())} records acknowledged")
+    print(f"{sum(ends().values())} records acknowledged")
     assert list(history.anomalies())[:10] == []
     assert clients.failures == []

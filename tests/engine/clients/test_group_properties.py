@@ -78,7 +78,7 @@ class Program:
 
 @pytest.mark.sample(where=lambda seed: seed < 2)
 @pytest.mark.parametrize("kinds", [*KINDS, "range consumer", "cooperative consumer"])
-@pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 5])
+@pytest.mark.search("seed", SEEDS[: len(SEEDS) // 5])
 def test_every_record_is_read_and_every_partition_has_one_reader(seed: int, kinds: str) -> None:
     """With two kinds of members, the group changes its protocol again and again."""
     random = Random(f"{seed}/{kinds}")

@@ -26,7 +26,7 @@ def change_something(admin, random, topics):
 
 @pytest.mark.sample(where=lambda seed: seed < 3)
 @pytest.mark.parametrize("snapshot_bytes", [100, 1 << 20])
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.search("seed", range(12))
 def test_a_broker_ends_up_with_the_logs_and_configs_of_the_metadata(seed, snapshot_bytes):
     sim = mk.Simulator(seed, trace=False)
     *brokers, controller = sim.cluster(

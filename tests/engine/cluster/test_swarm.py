@@ -1,6 +1,6 @@
 """A sample of the swarm search, and the shrunk stories of the bugs that it has found.
 
-`make soak` runs 4,100 seeds.
+tests/soak/test_chaos.py has the whole search.
 """
 
 from pathlib import Path
@@ -20,6 +20,8 @@ from minikafka.lab.schedules import (
 )
 from minikafka.wire.errors import ErrorCode, KafkaError
 from tests.engine.cluster import bugs
+
+pytestmark = pytest.mark.simulated
 
 STORIES = Path(__file__).parents[2] / "scenarios/chaos"
 

@@ -209,7 +209,7 @@ class Story:
 
 @pytest.mark.sample(where=lambda seed: seed < 10)
 @pytest.mark.parametrize("has_elr", [True, False], ids=["elr", "no-elr"])
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.search("seed", SEEDS)
 def test_partitions_stay_sound(seed: int, has_elr: bool) -> None:
     story = Story(seed, has_elr)
     for _ in range(150):

@@ -209,7 +209,7 @@ TRANSITIONS = {*consumer.TRANSITIONS, *reconciliation.TRANSITIONS}
 
 
 @pytest.mark.sample(where=lambda seed: seed < 8)
-@pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 2])
+@pytest.mark.search("seed", SEEDS[: len(SEEDS) // 2])
 def test_the_invariants_hold(seed: int) -> None:
     assert play(seed) <= TRANSITIONS
 

@@ -289,7 +289,7 @@ TROUBLES = (
 )
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.search("seed", SEEDS)
 def test_a_group_settles(seed: int) -> None:
     story = Story(seed)
     story.arrive()

@@ -101,6 +101,6 @@ def play(seed: int, steps: int = 60, loss: float = 0.02, broker: type[Broker] = 
 
 
 @pytest.mark.sample(where=lambda seed: seed < 20)
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.search("seed", range(SEEDS))
 def test_what_was_acknowledged_survives(seed: int) -> None:
     play(seed)

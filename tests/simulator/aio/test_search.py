@@ -16,6 +16,7 @@ from textwrap import dedent
 import pytest
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.errors import KafkaError
+from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
@@ -25,6 +26,7 @@ from tests.simulator.aio.services import SERVICES, billing, with_aiokafka
 pytestmark = [pytest.mark.simulated, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 ROOT = Path(__file__).parents[3]
 HARMS = {"commit, then work": "lost work", "work, then commit": "repeated work"}
+CHECKED = "lost work, repeated work.\nNot checked: reordered work, kills between"
 each_library = pytest.mark.parametrize("library", SERVICES)
 
 
@@ -49,12 +51,13 @@ def test_twenty_seeds_find_the_window(library, version):
 @pytest.mark.sample(where=lambda seeds, version: len(seeds) == 2 and version == "transactional")
 @each_library
 @pytest.mark.parametrize("version", ["idempotent", "transactional"])
-@pytest.mark.parametrize("seeds", [range(2), *(range(at, at + 100) for at in range(0, 500, 100))])
+@pytest.mark.search("seeds", [range(2), *(range(at, at + 100) for at in range(0, 500, 100))])
 def test_a_right_service_comes_to_no_harm(library, version, seeds):
     settings = {"library": library, "version": version}
-    found = search(billing, settings, seeds=seeds, workers=1, network="one region")
-    assert not found and not found.doubt and "ended early" not in found.tried, found
-    assert "lost work, repeated work.\nNot checked: reordered work, kills between" in found.tried
+    for batch in batches(seeds, 10):
+        found = search(billing, settings, seeds=batch, workers=1, network="one region")
+        assert not found and not found.doubt and "ended early" not in found.tried, found
+        assert CHECKED in found.tried
 
 
 def test_nothing_is_repeated_after_a_former_leader_has_reset_aiokafkas_offset():
