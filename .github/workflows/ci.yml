@@ -1,0 +1,42 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # Debian 12 as root, with git, make, and the Go that tests/interop/go/go.mod asks for.
+      # Debian's own Go is too old. .ci/run installs the rest, including Python.
+      image: golang:1.26-bookworm
+      # --init      tests kill processes whose children must then be reaped
+      # --shm-size  Chromium needs more shared memory than 64 MB
+      # --sysctl    some tests listen on ::1
+      # --cap-add   one test makes its own network with `unshare --net`, and gives it addresses
+      options: >-
+        --init
+        --shm-size=1g
+        --sysctl=net.ipv6.conf.all.disable_ipv6=0
+        --cap-add=SYS_ADMIN
+        --cap-add=NET_ADMIN
+    env:
+      LANG: C.UTF-8
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # a test builds the latest release from its commit
+          persist-credentials: false
+      - name: Let git read the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
