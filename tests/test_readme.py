@@ -68,8 +68,15 @@ def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
     assert save_and_run(block("mk.Simulator"), "python", tmp_path) == block("survived: [0")
 
 
-def test_the_pytest_example_passes(tmp_path: Path) -> None:
-    assert "1 passed" in save_and_run(block("def test_"), "pytest", tmp_path, "-p", "minikafka")
+def test_the_pytest_example_passes_with_the_plug_ins_that_are_installed_without_make(
+    tmp_path: Path,
+) -> None:
+    """In a clone, pytest reads our pyproject.toml, which has options of some plug-ins."""
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    [packages] = re.findall(r'pip install "\.\[lab\]" pytest(.*)', block("-m venv"))
+    names = ["minikafka", *(each.removeprefix("pytest-") for each in packages.split())]
+    options = [word for name in names for word in ("-p", name)]
+    assert " 1 passed in " in save_and_run(block("def test_"), "pytest", tmp_path, *options)
 
 
 @pytest.fixture
