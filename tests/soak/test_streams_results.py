@@ -3,16 +3,16 @@
 import pytest
 from searches import batches
 
-from tests.streams.judge import TOPOLOGIES, case, comparable, name_of, ours, theirs
+from tests.streams.judge import TOPOLOGIES, case, comparable, ours, theirs
 
 pytestmark = pytest.mark.simulated
 
 
-@pytest.mark.parametrize("topology", TOPOLOGIES, ids=name_of)
-@pytest.mark.search("seeds", [range(200)])
-def test_the_results_are_those_of_kafka_streams(topology, seeds, tmp_path_factory):
-    for batch in batches(seeds, 50):
-        check([case(topology, seed) for seed in batch], tmp_path_factory.mktemp("cases"))
+@pytest.mark.search("seeds", [range(200)], weight=4)
+def test_the_results_are_those_of_kafka_streams(seeds, tmp_path_factory):
+    for batch in batches(seeds, 4):
+        cases = [case(topology, seed) for topology in TOPOLOGIES for seed in batch]
+        check(cases, tmp_path_factory.mktemp("cases"))
 
 
 def check(cases, tmp_path):

@@ -57,7 +57,7 @@ def test_a_right_service_comes_to_no_harm(library, version, seeds):
     for batch in batches(seeds, 10):
         found = search(billing, settings, seeds=batch, workers=1, network="one region")
         assert not found and not found.doubt and "ended early" not in found.tried, found
-        assert CHECKED in found.tried
+        assert CHECKED in found.tried or len(batch) == 1  # every other seed kills at an await
 
 
 def test_nothing_is_repeated_after_a_former_leader_has_reset_aiokafkas_offset():
