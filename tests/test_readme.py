@@ -72,7 +72,9 @@ def test_the_pytest_example_passes_with_the_plug_ins_that_are_installed_without_
     tmp_path: Path,
 ) -> None:
     """In a clone, pytest reads our pyproject.toml, which has options of some plug-ins."""
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    for name in ("pyproject.toml", "conftest.py"):
+        shutil.copy(ROOT / name, tmp_path)
+    shutil.copytree(ROOT / "tools", tmp_path / "tools")
     [packages] = re.findall(r'pip install "\.\[lab\]" pytest(.*)', block("-m venv"))
     names = ["minikafka", *(each.removeprefix("pytest-") for each in packages.split())]
     options = [word for name in names for word in ("-p", name)]
