@@ -190,7 +190,7 @@ class Lane:
     ) -> None:
         notes = dict(getattr(reports[-1], "user_properties", ()))
         outcomes = {each.outcome for each in reports if not hasattr(each, "wasxfail")}
-        outcome = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
+        outcome: str = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
         if LEFT_OUT in notes and reports[-1].passed:  # a module's fixture may fail at its end
             outcome = LEFT_OUT
         seconds = sum(getattr(each, "duration", 0) for each in reports)
