@@ -180,7 +180,20 @@ Message = Request | Response | Closed
 
 
 class Node:
-    """Base class of all nodes. See the module docstring."""
+    """The base class of all brokers and clients: a state machine without a clock or a socket.
+
+        class Clock(mk.Node):
+            def poll(self, now):
+                print(now)
+                return now + 1_000_000  # the time of the next poll, in µs
+
+        sim = mk.Simulator()
+        sim.host(Clock("clock"))
+        sim.run(3_000)
+
+    A driver calls `start`, `receive`, `poll` and `stop`, and sends the messages in `outbox`.
+    docs/nodes.md describes the whole interface.
+    """
 
     # Slots, because CPython finds methods much more slowly if an object's `__dict__` has more than
     # 29 names.

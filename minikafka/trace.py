@@ -64,6 +64,11 @@ _new_event: Callable[[type[Event], tuple[Any, ...]], Event] = tuple.__new__
 class Trace:
     """The list of events, and the context (time and cause) in which the next one is added.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        sim.trace.of("append")
+
     The driver sets `now` and `cause` before it calls into a node; nodes only `add`.
     """
 

@@ -164,9 +164,6 @@ def broker(
             log_event(f"broker-{node_id}", event, {"settings": ", ".join(without_effect)})
         level, on_metrics = Level[log_level], metrics_at.append
         run_broker(config, None, data, on_ready, level, metrics, membership, attached, on_metrics)
-    except ModuleNotFoundError as error:
-        hint = "run pip install prometheus-client"
-        raise click.ClickException(f"--metrics needs {error.name}: {hint}") from error
     except BlockingIOError as error:
         raise click.ClickException(
             f"another broker is using {data}; stop it or choose another directory with --data"

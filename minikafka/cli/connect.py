@@ -22,9 +22,10 @@ from minikafka.cli.common import (
     settings,
 )
 from minikafka.cli.reach import reach
-from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.config import ConfigError
 from minikafka.engine.launch.credentials import Credentials, is_loopback
+from minikafka.extras import needs
 
 
 @click.command()
@@ -57,7 +58,7 @@ def connect(
     Kafka's connect-standalone, the first file may hold the worker's settings instead. The worker
     then runs only the connectors that follow.
     """
-    with needs('pip install ".[connect]"'):
+    with needs("this command", "connect"):
         from minikafka.cli.web.connect import worker_with_api
         from minikafka.connect import Worker
 

@@ -13,6 +13,7 @@ import click
 from minikafka.cli.common import Address, Group, Server, as_json, in_words, progress
 from minikafka.cli.reach import reach
 from minikafka.engine.runtime.system import IS_LINUX
+from minikafka.extras import needs
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -242,7 +243,7 @@ def bench_clients(rounds: int, alone: bool, file: IO[str] | None) -> None:
     missing = [name for name, module in NEEDS.items() if find_spec(module) is None]
     if missing:
         raise click.ClickException(
-            f"this benchmark needs the other clients: pip install {' '.join(missing)}"
+            f'this benchmark needs {", ".join(missing)}: pip install ".[test]" in the clone'
         )
     run_benchmark(clients, clients.Plan(rounds, beside_apache=not alone), file)
 
@@ -282,6 +283,10 @@ def bench_connect(rounds: int, alone: bool, file: IO[str] | None) -> None:
 
     It measures the start, the memory, and the speed of mirroring.
     """
+    with needs("this benchmark", "connect"):  # the worker's process would fail later
+        import sqlalchemy  # noqa: F401
+
+        import minikafka.cli.web.connect  # noqa: F401
     from minikafka.bench import connect
 
     run_benchmark(connect, connect.Plan(rounds, not alone), file)
@@ -369,7 +374,8 @@ def require_librdkafka() -> None:
     from importlib.util import find_spec
 
     if find_spec("confluent_kafka") is None:
-        raise click.ClickException("this benchmark needs librdkafka: pip install confluent-kafka")
+        hint = 'pip install ".[test]" in the clone'
+        raise click.ClickException(f"this benchmark needs confluent-kafka: {hint}")
 
 
 @bench.command("flat")

@@ -131,13 +131,14 @@ def exit_code(error: Exception) -> int | None:
     """2 for a usage error, 1 for a failed command, None for a bug in minikafka."""
     if is_broken_pipe(error):  # the reader (`| head`) has all that it wants
         return 0
+    from minikafka.extras import MissingExtra
     from minikafka.record.errors import RecordError
     from minikafka.wire.errors import KafkaError
 
     # The library raises ValueError for an invalid config or argument, such as a negative partition.
     if isinstance(error, (click.UsageError, ValueError)):
         return 2
-    if isinstance(error, (click.ClickException, KafkaError, RecordError, OSError)):
+    if isinstance(error, (click.ClickException, KafkaError, MissingExtra, RecordError, OSError)):
         return 1
     return None
 

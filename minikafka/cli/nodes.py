@@ -46,6 +46,7 @@ from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
 from minikafka.engine.launch.node_config import DEFAULT_REPLICAS, HOST, properties
 from minikafka.engine.runtime.system import command_line, error_text, on_stop_signals
+from minikafka.extras import needs
 
 PAUSE_S = 0.05
 READY_WITHIN_S = 60.0
@@ -132,6 +133,9 @@ def cluster(
     Each node is a process. Topics get 3 replicas by default, and acks=all needs 2 of them.
     While it runs in a terminal, type `kill 2` to kill node 2, and `start 2` to restart it.
     """
+    if metrics_port is not None:
+        with needs("--metrics-port", "metrics"):  # otherwise each node would fail on its own
+            import prometheus_client  # noqa: F401
     host = own_address(host, is_secured=class_size is not None)
     ports, quorum = lay_out(count, controllers, dedicated, base_port)
     inside = {node: port + count + len(quorum) for node, port in ports.items() if class_size}

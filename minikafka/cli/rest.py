@@ -6,8 +6,9 @@ import click
 
 from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
-from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.launch.credentials import Credentials
+from minikafka.extras import needs
 
 
 @click.command()
@@ -19,7 +20,7 @@ def rest(server: Server, listen: str, hosts: tuple[str, ...], credentials: Crede
 
     The API is version 2 of Confluent's REST Proxy. GET /openapi.json describes it.
     """
-    with needs('pip install ".[rest]"'):
+    with needs("this command", "rest"):
         from minikafka.cli.web.rest import proxy
 
     def on_ready(url: str) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import gc
 import signal
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -57,16 +57,6 @@ allow_host = click.option(
     metavar="NAME",
     help="A further host name under which clients reach this server; can be repeated.",
 )
-
-
-@contextmanager
-def needs(hint: str) -> Iterator[None]:
-    """Explain a failed import in the `with` block. The hint is the command that installs it."""
-    try:
-        yield
-    except ModuleNotFoundError as error:
-        text = f"this command needs {error.name}: run {hint} in the clone"
-        raise click.ClickException(text) from error
 
 
 def run_until_stopped(program: Program[object], server: Server) -> None:

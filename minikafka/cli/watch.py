@@ -6,8 +6,9 @@ import click
 
 from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
-from minikafka.cli.serving import allow_host, listen_option, needs, run_until_stopped
+from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.launch.credentials import Credentials
+from minikafka.extras import needs
 
 
 @click.command()
@@ -20,7 +21,7 @@ def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Cred
     The page shows alarms, the quorum, leaders, ISRs, offsets, groups and lag, and keeps the last
     five minutes. The command only reads, and works with Apache Kafka too.
     """
-    with needs('pip install ".[rest]"'):
+    with needs("this command", "rest"):
         from minikafka.cli.web.server import serve
         from minikafka.cli.web.watch import routes
     from minikafka.engine.watch.watcher import Watcher

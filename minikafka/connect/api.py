@@ -49,6 +49,7 @@ class Connectors:
         self.store, self._plugins, self._settings = store, plugins, settings
 
     def setup(self, config: Mapping[str, str]) -> Setup:
+        """Parse a connector's config together with this worker's plugins and settings."""
         return Setup(config, self._plugins, self._settings)
 
     def _stored(self, name: str) -> dict[str, str]:
@@ -58,9 +59,11 @@ class Connectors:
 
     # --- reading ---
     def names(self) -> list[str]:
+        """The names of all connectors in this worker's group."""
         return self.store.names()
 
     def info(self, name: str) -> Json:
+        """A connector's config, with its passwords hidden, and its tasks and its type."""
         setup = self.setup(self._stored(name))
         return {
             "name": name,
@@ -70,6 +73,7 @@ class Connectors:
         }
 
     def status(self, name: str) -> Json:
+        """The state of a connector and of each task. A failed task has its error in "trace"."""
         kind, tasks = self.info(name)["type"], self._tasks(name)
         connector = self._status(f"status-connector-{name}")
         if failed := [task for task in tasks if task["state"] == "FAILED"]:
@@ -77,6 +81,7 @@ class Connectors:
         return {"name": name, "connector": connector, "tasks": tasks, "type": kind}
 
     def task_status(self, name: str, task: int) -> Json:
+        """The state of one task. Raises NotFound if the connector has no such task."""
         tasks: list[Json] = self.status(name)["tasks"]
         if not 0 <= task < len(tasks):
             raise NotFound(f"Task {name}-{task} not found")
@@ -97,6 +102,7 @@ class Connectors:
         return sorted(key.removeprefix("status-topic-") for key in keys)
 
     async def offsets(self, name: str) -> list[Json]:
+        """A source's stored offsets, or the offsets that a sink's consumer group has committed."""
         if (group := self._group(name)) is None:
             return [{"partition": p, "offset": o} for p, o in self.store.offsets_of(name)]
         committed = await self.store.admin.list_consumer_group_offsets(group)
@@ -164,6 +170,7 @@ class Connectors:
         await self.reset_topics(name, [f"status-{key}" for key in (keys[0], *tasks)])
 
     async def reset_topics(self, name: str, also: Iterable[str] = ()) -> None:
+        """Forget which topics a connector has used. The topics themselves stay."""
         keys = [f"status-topic-{topic}:connector-{name}" for topic in self.topics(name)]
         await self.store.write(
             self.store.config.status_storage_topic, dict.fromkeys([*keys, *also])

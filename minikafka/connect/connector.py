@@ -38,6 +38,8 @@ class RetriableError(Exception):
 class Record(NamedTuple):
     """A record between a connector and its converters (`SourceRecord`, `SinkRecord`).
 
+        Record("orders", {"id": 7}, source_partition={"table": "t"}, source_offset={"id": 7})
+
     A source sets `source_partition` (what it reads, such as {"table": "orders"}) and
     `source_offset` (how far it has come). Both must be valid as JSON. A source's record without a
     topic is not sent, and only moves the offset. A sink's record has its `offset` in the topic.
@@ -142,7 +144,18 @@ class Connector:
 
 
 class Source(Connector):
-    """Reads another system. Task `context.task` of `context.task_count` reads its own share."""
+    """Reads another system. Task `context.task` of `context.task_count` reads its own share.
+
+        class Ticks(Source):
+            async def poll(self):
+                await self.app.sleep(1_000)
+                return [Record("ticks", "tick")]
+
+        Worker({"clock": {"connector.class": "Ticks"}}, plugins=[Ticks])
+
+    A subclass defines `poll`. To resume after a restart, it gives its records a `source_partition`
+    and a `source_offset`, and reads `context.offset` in `start`.
+    """
 
     stamps_records: ClassVar[bool] = False
     """Whether the worker sets each record's timestamp before the transforms, which can read it."""
@@ -159,11 +172,23 @@ class Source(Connector):
 
 
 class Sink(Connector):
-    """Writes to another system. Each task reads its share of the partitions."""
+    """Writes to another system. Each task reads its share of the partitions.
+
+        class Printer(Sink):
+            async def put(self, records):
+                for record in records:
+                    print(record.value)
+
+        config = {"connector.class": "Printer", "topics": "ticks"}
+        Worker({"screen": config}, plugins=[Printer])
+
+    A subclass defines `put`, and also `flush` if it buffers records.
+    """
 
     max_tasks: ClassVar[int] = 1_000
 
     async def put(self, records: Sequence[Record]) -> None:
+        """Write these records, or buffer them until `flush`. They may repeat after a failure."""
         raise NotImplementedError
 
     async def flush(self) -> None:

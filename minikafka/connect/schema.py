@@ -40,7 +40,12 @@ class DataError(ValueError):
 
 
 class Schema(NamedTuple):
-    """The type of a value. `type` is the name that JsonConverter writes."""
+    """The type of a value. `type` is the name that JsonConverter writes.
+
+        order = Schema("struct", fields=(("id", Schema("int64", optional=False)),))
+
+    A `Record` carries one for its key and one for its value. Both may be None.
+    """
 
     type: str
     optional: bool = True

@@ -37,10 +37,10 @@ from zlib import crc32
 
 from minikafka.connect.api import Connectors, checked
 from minikafka.connect.plugins import Plugins, log
-from minikafka.connect.settings import Setup, WorkerSettings
+from minikafka.connect.settings import Setup, WorkerConfig, WorkerSettings
 from minikafka.connect.store import Store
 from minikafka.connect.tasks import Task
-from minikafka.engine.config import ConfigError
+from minikafka.engine.config import ConfigError, lists_configs
 from minikafka.version import __version__
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -52,11 +52,26 @@ TURN_MS = 100
 """How often a worker compares its tasks with the config topic."""
 
 
+@lists_configs(WorkerConfig)
 class Worker:
-    """Each process needs its own `Worker`. Raises ConfigError for a wrong setting.
+    """A program that runs connectors, and shares their tasks with the other workers of its group.
+
+        from pathlib import Path
+
+        Path("a.txt").write_text("tea", encoding="utf-8")
+        lines = {"connector.class": "FileStreamSource", "file": "a.txt", "topic": "lines"}
+        worker = Worker({"lines": lines})
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.process(worker)  # on a real cluster: mk.run(worker, "127.0.0.1:9092")
+        sim.run(10_000)
+        worker.connectors.status("lines")["tasks"][0]["state"]  # 'RUNNING'
+
+    Each process needs its own `Worker`. Raises ConfigError for a wrong setting.
 
     `connectors` has configs by name. The worker creates or updates them whenever it starts.
-    `plugins` are further connector classes. `settings` are those of `WorkerConfig`.
+    `plugins` are further connector classes. `settings` are the configs below, and those of the
+    clients with a prefix, such as `producer_linger_ms`.
     """
 
     __name__ = "worker"  # the default name of its process
@@ -89,6 +104,7 @@ class Worker:
 
     @property
     def connectors(self) -> Connectors:
+        """The calls of the REST API, as methods. Raises RuntimeError until the worker is ready."""
         if self._connectors is None:
             raise RuntimeError("the worker is not ready: start it, and let time pass")
         return self._connectors

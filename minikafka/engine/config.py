@@ -25,18 +25,28 @@ accepts it as a number within any limits; here it is rejected.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from enum import IntEnum
 from math import isfinite
-from typing import Any, ClassVar, NamedTuple, Protocol, Self, dataclass_transform
+from typing import Any, ClassVar, NamedTuple, Protocol, Self, TypeVar, dataclass_transform
+
+T = TypeVar("T")
 
 Value = bool | int | float | str | tuple[str, ...] | None
 """The types of parsed values."""
 
 
 class ConfigError(ValueError):
-    """A config is unknown, or its value has the wrong type or exceeds a limit."""
+    """A config is unknown, or its value has the wrong type or exceeds a limit.
+
+        try:
+            mk.Producer("127.0.0.1:9092", lingre_ms=5)
+        except mk.ConfigError as error:
+            print(error)
+
+    For an unknown name, the message suggests the most similar one.
+    """
 
 
 class ConfigType(IntEnum):
@@ -452,3 +462,38 @@ class Config:
             if value != self.DEFAULTS[name]
         ]
         return f"{type(self).__name__}({', '.join(changed)})"
+
+
+# --- help -----------------------------------------------------------------------------------
+
+CONFIGS_HEADING = "The configs, with their defaults:"
+HELP_WIDTH = 88
+
+
+def lists_configs(*configs: type[Config], without: Iterable[str] = ()) -> Callable[[T], T]:
+    """Append these configs to a docstring of several lines, so that `help` and `?` show them.
+
+        linger_ms=5
+            How long a batch that is not full waits for more records.
+
+    `without` names the configs that the class or function sets itself.
+    """
+
+    def extend(owner: T) -> T:
+        if owner.__doc__:  # `python -OO` removes docstrings
+            keys = {key.snake: key for config in configs for key in config.TABLE}
+            lines = ["", CONFIGS_HEADING, ""]
+            for name in sorted(keys.keys() - without):
+                lines.append(f"    {name}={keys[name].default!r}")
+                lines += _wrapped(keys[name].documentation)
+            text, _, margin = owner.__doc__.rpartition("\n")
+            owner.__doc__ = f"\n{margin}".join([text, *lines, ""])
+        return owner
+
+    return extend
+
+
+def _wrapped(text: str) -> list[str]:
+    """Indented lines. A broker runs this when it starts, and `textwrap` is too slow for that."""
+    end = text.rfind(" ", 0, HELP_WIDTH) if len(text) > HELP_WIDTH else -1
+    return [f"        {text}"] if end < 0 else [f"        {text[:end]}", *_wrapped(text[end + 1 :])]

@@ -65,7 +65,17 @@ class Runner(World, Protocol):
 
 
 class App:
-    """A program's argument. It provides everything that differs between simulator and sockets."""
+    """A program's argument. It provides everything that differs between simulator and sockets.
+
+        async def greet(app):
+            producer = app.producer()
+            await producer.send("greetings", b"hello")
+            await app.sleep(1_000)
+
+        mk.run(greet, "127.0.0.1:9092")
+
+    `mk.run` and `sim.process` create it, and close its clients when the program ends.
+    """
 
     def __init__(self, runner: Runner, servers: Servers, name: str, random: Random) -> None:
         self.name = name
@@ -79,12 +89,24 @@ class App:
         self._mistake: str | None = None  # about a call that was dropped without `await`
 
     def producer(self, **configs: Any) -> AsyncProducer:
+        """A `Producer` for this program. Its waiting methods must be awaited.
+
+        `help(mk.Producer)` lists the configs.
+        """
         return self._client(AsyncProducer, "producer", configs)
 
     def consumer(self, **configs: Any) -> AsyncConsumer:
+        """A `Consumer` for this program. Its waiting methods must be awaited.
+
+        `help(mk.Consumer)` lists the configs.
+        """
         return self._client(AsyncConsumer, "consumer", configs)
 
     def admin(self, **configs: Any) -> AsyncAdmin:
+        """An `Admin` for this program. Its methods must be awaited.
+
+        `help(mk.Admin)` lists the configs.
+        """
         return self._client(AsyncAdmin, "admin", configs)
 
     def configure(self, configs: Mapping[str, Any]) -> None:
@@ -254,6 +276,16 @@ class AsyncioProgram:
 
 def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
     """Make a program of `async def main(bootstrap_servers)`, which uses asyncio and aiokafka.
+
+        import asyncio
+
+        async def main(bootstrap_servers):
+            await asyncio.sleep(60)
+
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.process(mk.asyncio_program(main))
+        sim.run(61_000)
 
     In the simulator, it gets a simulated event loop, clock and network (docs/asyncio.md).
     """

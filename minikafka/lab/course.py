@@ -276,6 +276,8 @@ def contents() -> _Contents:
 def Progress() -> Any:  # capitalised like a widget class
     """Show the chapters, the solved exercises and the next step. Use it as a cell's last line.
 
+        Progress()
+
     It reloads whenever it becomes visible, because other notebooks write to the same file.
     """
     from minikafka.viz.widgets.course import ProgressView

@@ -14,11 +14,13 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from ipywidgets import HBox, Label, ValueWidget, VBox
-from plotly import graph_objects
-
+from minikafka.extras import needs
 from minikafka.viz.plots import Chart, css
 from minikafka.viz.widgets.cells import is_jupyterlab
+
+with needs("a live chart", "lab"):
+    from ipywidgets import HBox, Label, ValueWidget, VBox
+    from plotly import graph_objects
 
 ONE_OF_TWO = """
 .jp-OutputArea-child:has(.mk-live) + .jp-OutputArea-child,

@@ -13,9 +13,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import inf
 from numbers import Real
+from typing import TYPE_CHECKING
 
 from minikafka.lab import progress
-from minikafka.viz.widgets.course import Outcome, Prediction
+
+if TYPE_CHECKING:
+    from minikafka.viz.widgets.course import Outcome, Prediction
 
 _asked: dict[str, str] = {}
 """This notebook's questions, so that an outcome can repeat its question."""
@@ -24,8 +27,12 @@ _asked: dict[str, str] = {}
 def predict(name: str, question: str, choices: Iterable[object] = ()) -> Prediction:
     """Ask a question. Without `choices`, the reader types a number or a few words.
 
+        predict("01.mine", "Which partition gets the record?", [0, 1, 2])
+
     `name` begins with the chapter: "01.a".
     """
+    from minikafka.viz.widgets.course import Prediction  # `help(lab)` needs no extra
+
     _asked[name] = question
     offered = [_text(choice) for choice in choices]
     answer = _answer(name)
@@ -39,9 +46,13 @@ def predict(name: str, question: str, choices: Iterable[object] = ()) -> Predict
 def reveal(name: str, actual: object, *, within: float = 0) -> Outcome:
     """Show the result next to the reader's prediction.
 
+        reveal("01.mine", 2)
+
     The two are compared as text. A number is compared as a number: the prediction is
     right when it differs by no more than `within`.
     """
+    from minikafka.viz.widgets.course import Outcome
+
     if not isinstance(within, Real) or not 0 <= within < inf:
         raise ValueError(f"within must be a number that is 0 or more, not {within!r}")
     result, within = _text(actual), float(within)

@@ -166,7 +166,12 @@ def rehearse(
     topics: Iterable[str] = (),
     on_case: Callable[[], object] = lambda: None,
 ) -> Rehearsal:
-    """Rehearse the failures of the cluster at an address, or of a snapshot (`Snapshot.of`)."""
+    """Rehearse the failures of the cluster at an address, or of a snapshot (`Snapshot.of`).
+
+        print(rehearse("127.0.0.1:9092", topics=["orders"]))
+
+    The failures happen in a simulated copy. The real cluster is only read.
+    """
     snapshot, cases = Snapshot.of(source, topics), []
     played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node
     for name, nodes in failures(snapshot).items():

@@ -35,7 +35,9 @@ def _outline(trial: Any) -> list[tuple[int, str, str]]:
 def doubt(trial: Any) -> str:
     """A warning if another process plays the trial differently, or cannot try. Otherwise ""."""
     if sys.platform == "emscripten" or not (find_spec("loky") and find_spec("cloudpickle")):
-        return "It was not checked that a new process repeats this run; that needs the lab extra."
+        hint = "" if sys.platform == "emscripten" else ': pip install ".[lab]"'
+        why = f"that needs the lab extra{hint}"
+        return f"It was not checked that a new process repeats this run; {why}."
     from loky import ProcessPoolExecutor
 
     other_key = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"

@@ -303,10 +303,13 @@ class Finding:
 
     @property
     def seed(self) -> int:
+        """The seed of the run that did harm. Pass it to `verify` to repeat the run."""
         return self.trial.seed
 
     @property
     def acts(self) -> list[str]:
+        """The faults that cause the harm, as texts such as "5 s: kill broker-3"."""
+
         def name(found: re.Match[str]) -> str:
             return self.trial.nodes.get(int(found[1]), found[0])
 
@@ -369,7 +372,18 @@ def verify(
     acts: Iterable[str | Act] = (),
     network: str | None = None,
 ) -> None:
-    """Play one schedule, and raise AssertionError if it does harm."""
+    """Play a story once with the faults in `acts`, and raise AssertionError if they do harm.
+
+        def shop(sim):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks="all")
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        verify(shop, acts=["3 s: kill broker-1"])
+
+    Use it in a test, to repeat what `search` has found.
+    """
     __tracebackhide__ = True  # pytest then points at the caller
     if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
         raise AssertionError(repr(found))
@@ -404,6 +418,14 @@ def search(
     network: str | None = None,
 ) -> Finding:
     """Play `story(sim, **settings)` with other faults for each seed, until one does harm.
+
+        def shop(sim, acks):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        print(search(shop, {"acks": 1}, seeds=20, workers=1))
 
     `rules` replaces functions of `minikafka.rules`. `workers` is a number of processes, or any
     `concurrent.futures.Executor`; the default is all cores. The result does not depend on it.

@@ -74,6 +74,8 @@ class Source:
 def show_rule(name: str, *, folded: bool = False) -> Source:
     """Show the code that brokers and clients run for a rule. Use it as the last line of a cell.
 
+        show_rule("high_watermark")
+
     Raises ValueError for an unknown name.
     """
     if name not in NAMES:

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.engine.program import App, Program
+from minikafka.extras import needs
 from minikafka.lab.searching import Trial, has_unanswered_records
 from minikafka.lab.workers import bar, fan_out, plain, progress, seeds_of
 from minikafka.node import MS
@@ -91,7 +92,8 @@ class Rows(list[Row]):
 
         With the column `against` on the x axis, it is a curve through the first setting's medians.
         """
-        from plotly.graph_objects import Box
+        with needs("a chart", "lab"):
+            from plotly.graph_objects import Box
 
         from minikafka.viz.plots import Chart
 
@@ -157,6 +159,14 @@ def sweep(
     network: str | None = None,
 ) -> Rows:
     """Play `story(sim, **combination)` for each combination of `settings`, and each seed.
+
+        def shop(sim, linger_ms):
+            sim.broker()
+            till = sim.producer(linger_ms=linger_ms)
+            sim.arrivals(0.05, lambda: till.send("orders", b"tea"))
+            sim.run(1_000)
+
+        print(sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1))
 
     `acts` are faults for every run, such as `["3 s: kill broker-1"]`. `workers` is a number of
     processes, or any `concurrent.futures.Executor`. The rows do not depend on it. `network` is

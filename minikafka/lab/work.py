@@ -42,6 +42,10 @@ def count_work(
 ) -> Work:
     """Let time pass until the programs have finished, and compare their work with `wanted`.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        count_work(sim, wanted=["a", "b"], done=["a", "a", "b"]).repeated  # ['a']
+
     `done` is a list that they append to, a function that returns such a list, or a topic, whose
     committed values count. Items with the same `key(item)` must be done in the order of `wanted`.
     A search takes any difference for harm, except repeats with `may_repeat`.

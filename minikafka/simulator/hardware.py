@@ -27,7 +27,12 @@ COMPRESS_BYTES_PER_US = {"gzip": 100.0, "snappy": 600.0, "lz4": 300.0, "zstd": 2
 
 @dataclass(frozen=True, slots=True)
 class Hardware:
-    """One machine. Rates are in bytes per µs, the same as MB per second."""
+    """The speed of a simulated machine's processor and disk.
+
+        sim = mk.Simulator(hardware=mk.Hardware(flush_us=10_000))  # a slow disk
+
+    Rates are in bytes per µs, the same as MB per second.
+    """
 
     request_us: float = 20.0
     cpu_bytes_per_us: float = 2_000.0
@@ -70,7 +75,9 @@ FREE = Hardware(
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """One direction between two machines.
+    """The latency, bandwidth and faults of one direction between two simulated machines.
+
+        sim = mk.Simulator(network=mk.Link(latency_us=5_000, loss=0.01))
 
     `loss` is the probability that a message breaks its connection. TCP retransmits lost packets, so
     a program sees real loss only as a reset: this message and those behind it are lost, and both

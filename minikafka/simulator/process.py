@@ -30,6 +30,7 @@ from typing import Any
 
 from minikafka.engine.client.facade import warn
 from minikafka.engine.program import App, Program, never
+from minikafka.extras import MissingExtra
 from minikafka.node import MS, NEVER, Node
 from minikafka.ruleset import RuleError
 from minikafka.simulator.aio import PATCHING
@@ -329,7 +330,7 @@ class _Run:
             if type(error) is RuntimeError and "running event loop" in str(error):
                 error.add_note(FOREIGN_AWAIT)
             self._end(None, error)
-            if isinstance(error, KeyboardInterrupt | RuleError):
+            if isinstance(error, KeyboardInterrupt | RuleError | MissingExtra):
                 raise
         else:
             strand.wait = wait

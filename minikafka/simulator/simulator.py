@@ -35,7 +35,13 @@ from math import log
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
+from minikafka.engine.client.config import AdminConfig
+from minikafka.engine.config import lists_configs
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.raft.config import QuorumConfig
 from minikafka.files import Files
 from minikafka.node import (
     BLOCKING_CALL,
@@ -60,7 +66,6 @@ if TYPE_CHECKING:
 
     from minikafka.engine.admin import Admin
     from minikafka.engine.broker.settings.cluster_file import Membership
-    from minikafka.engine.broker.settings.config import BrokerConfig
     from minikafka.engine.consumer.consumer import Consumer
     from minikafka.engine.producer.producer import Producer
     from minikafka.engine.program import Program
@@ -111,6 +116,11 @@ class Copy(NamedTuple):
 
 class Simulator(Transport):
     """A world of nodes in virtual time.
+
+        sim = mk.Simulator(seed=7)
+        sim.cluster(brokers=3)
+        sim.producer().send("orders", b"tea").result().offset  # 0
+        sim.run(60_000)  # a minute of virtual time
 
     `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
     which is faster). `network` is the link that all pairs use unless `sim.network.set_link` says
@@ -173,7 +183,7 @@ class Simulator(Transport):
 
     @property
     def count(self) -> int:
-        """Events so far."""
+        """The number of events so far: delivered messages and fired timers."""
         return self.delivered + self.fired
 
     # --- nodes ---------------------------------------------------------------------
@@ -220,10 +230,18 @@ class Simulator(Transport):
         return host
 
     @recorded
+    @lists_configs(BrokerConfig, without=["node_id"])
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
-        """Start broker-N at "broker-N:9092"; `configs` use Kafka's names in snake case."""
+        """Start a stand-alone broker as broker-N, at "broker-N:9092", and return its machine.
+
+            sim = mk.Simulator(seed=7)
+            broker = sim.broker(num_partitions=3)
+            broker.crash()
+            broker.restart()
+
+        `configs` are Kafka's broker configs in snake case.
+        """
         from minikafka.engine.broker.broker import Broker
-        from minikafka.engine.broker.settings.config import BrokerConfig
 
         address = f"broker-{node_id}:9092"
         self._require_free(address)
@@ -240,6 +258,7 @@ class Simulator(Transport):
         return host
 
     @recorded
+    @lists_configs(BrokerConfig, QuorumConfig, without=["node_id"])
     def cluster(
         self,
         brokers: int = 3,
@@ -250,10 +269,16 @@ class Simulator(Transport):
     ) -> list[SimulatedBroker]:
         """Start a cluster of brokers 1, 2, …
 
+            sim = mk.Simulator(seed=7)
+            brokers = sim.cluster(brokers=3, default_replication_factor=3, min_insync_replicas=2)
+            brokers[0].crash()
+
         By default, the first three are also its controllers. `controllers` adds that many dedicated
         controllers instead, with the next ids.
 
-        `racks` names the racks of brokers 1, 2, … `configs` may include quorum configs.
+        `racks` names the racks of brokers 1, 2, … `configs` apply to every node. The internal
+        topics of groups and transactions get three replicas, or fewer if there are fewer brokers.
+
         A second cluster needs a `name`. The nodes of "west" are west-broker-1, …, and clients and
         processes choose it with `cluster="west"`. They use the first cluster by default.
 
@@ -350,21 +375,56 @@ class Simulator(Transport):
         return [host for host in self.cluster_hosts(cluster) if host.address]
 
     @recorded
+    @lists_configs(ProducerConfig, without=["bootstrap_servers"])
     def producer(self, *, cluster: str | None = None, **configs: Any) -> Producer:
+        """Create a `Producer` in this simulation. Its blocking calls advance virtual time.
+
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            producer = sim.producer(linger_ms=20)
+            producer.send("orders", b"tea").result().offset  # 0
+
+        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
+        producer-1, producer-2, … The keywords of `Producer`, such as `value_serializer`, work too.
+        """
         from minikafka.engine.producer.producer import Producer
 
         configs.setdefault("client_id", self._name("producer"))
         return Producer(self.address(cluster), world=self, **configs)
 
     @recorded
+    @lists_configs(ConsumerConfig, without=["bootstrap_servers"])
     def consumer(self, *, cluster: str | None = None, **configs: Any) -> Consumer:
+        """Create a `Consumer` in this simulation. Its blocking calls advance virtual time.
+
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            sim.producer().send("orders", b"tea").result()
+            consumer = sim.consumer(group_id="billing", auto_offset_reset="earliest")
+            consumer.subscribe("orders")
+            [record.value for record in consumer.poll(10_000)]  # [b'tea']
+
+        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
+        consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
+        too.
+        """
         from minikafka.engine.consumer.consumer import Consumer
 
         configs.setdefault("client_id", self._name("consumer"))
         return Consumer(self.address(cluster), world=self, **configs)
 
     @recorded
+    @lists_configs(AdminConfig, without=["bootstrap_servers"])
     def admin(self, *, cluster: str | None = None, **configs: Any) -> Admin:
+        """Create an `Admin` in this simulation. Its calls advance virtual time.
+
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            sim.admin().create_topics([mk.NewTopic("orders", partitions=3)])
+
+        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
+        admin-1, admin-2, …
+        """
         from minikafka.engine.admin import Admin
 
         configs.setdefault("client_id", self._name("admin"))

@@ -67,6 +67,7 @@ class Transport:
         return self._hosts
 
     def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
+        """Schedule `action` for the virtual `time` in µs. Programs use `call_later` instead."""
         self.pushed += 1
         heappush(self._heap, (time, self.pushed, action, message, cause))
 

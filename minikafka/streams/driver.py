@@ -35,7 +35,17 @@ class Result(NamedTuple):
 
 
 class TopologyTestDriver:
-    """`configs` are those of `builder.program`. The wall clock starts at 0."""
+    """Runs a topology in a test, one record at a time and without a broker.
+
+        builder = StreamsBuilder()
+        words = builder.stream("lines", value_serde="string").flat_map_values(str.split)
+        words.group_by(lambda key, word: word).count(name="counts")
+        driver = TopologyTestDriver(builder)
+        driver.pipe("lines", "to be or not to be")
+        driver.store("counts").get("be")  # 2
+
+    `configs` are those of `builder.program`. The wall clock starts at 0.
+    """
 
     __test__ = False  # for pytest
 
@@ -83,6 +93,7 @@ class TopologyTestDriver:
         self._run()
 
     def advance_wall_clock(self, ms: int) -> None:
+        """Let `ms` milliseconds pass, and run the wall-clock punctuations that are then due."""
         self._now_ms += whole_number("ms", ms, INT64_MAX)
         for task in self._tasks:
             task.punctuate(self._now_ms)
@@ -103,10 +114,12 @@ class TopologyTestDriver:
         return [Result(key(it.key), value(it.value), it.timestamp_ms, it.headers) for it in records]
 
     def store(self, name: str) -> ReadOnlyStore:
+        """A read-only view of the store with this name. Raises ValueError if there is none."""
         self._topology.require_queryable(name)
         return ReadOnlyStore(lambda: [it.stores[name] for it in self._tasks if name in it.stores])
 
     def statistics(self) -> StreamsStatistics:
+        """The tasks with their stream times, and the counts of their records so far."""
         tasks = [TaskStatistics(task.id, True, task.time_ms, 0, 0) for task in self._tasks]
         return statistics_of(tasks, self._totals)
 

@@ -20,6 +20,7 @@ from inspect import iscoroutinefunction
 from typing import Any
 
 from minikafka.engine.client.arguments import INT32_MAX, INT64_MAX, function, whole_number
+from minikafka.engine.config import lists_configs
 from minikafka.streams import joins, operators, windows
 from minikafka.streams.config import StreamsConfig, checked_name
 from minikafka.streams.instance import StreamsProgram
@@ -48,7 +49,16 @@ def _topic(name: str, key_serde: str | Serde, value_serde: str | Serde, **more: 
 
 
 class StreamsBuilder:
-    """Collects a topology. `types` are the classes that its stores and internal topics may hold."""
+    """Collects the steps of a Streams program into a topology.
+
+        builder = StreamsBuilder()
+        words = builder.stream("lines", value_serde="string").flat_map_values(str.split)
+        counts = words.group_by(lambda key, word: word).count()
+        counts.to_stream().to("counts", key_serde="string", value_serde="json")
+        program = builder.program(application_id="words")
+
+    `types` are the classes that its stores and internal topics may hold.
+    """
 
     def __init__(self, *, types: Iterable[type] = ()) -> None:
         self._codec = Codec(types)
@@ -91,10 +101,15 @@ class StreamsBuilder:
         return self.build()._repr_svg_() if self._nodes else None
 
     def build(self) -> Topology:
+        """The `Topology` of all steps so far. Print it to see them."""
         return Topology(list(self._nodes), self._codec)
 
+    @lists_configs(StreamsConfig)
     def program(self, application_id: str, **configs: object) -> StreamsProgram:
-        """A program for `sim.process` and `mk.run`. Each process that runs it is one instance."""
+        """A program for `sim.process` and `mk.run`. Each process that runs it is one instance.
+
+        `configs` may also have the configs of the consumer, the producer and the admin client.
+        """
         config = StreamsConfig.with_clients({"application_id": application_id, **configs})
         return StreamsProgram(self.build(), config)
 
@@ -128,7 +143,14 @@ class StreamsBuilder:
 
 
 class KStream:
-    """A stream of events. Its methods return new streams, and it can be used several times."""
+    """A stream of events. Its methods return new streams, and it can be used several times.
+
+        lines = StreamsBuilder().stream("lines", value_serde="string")
+        errors = lines.filter(lambda key, line: "error" in line)
+        errors.map_values(str.upper).to("alerts", value_serde="string")
+
+    `StreamsBuilder.stream` and `KTable.to_stream` create one.
+    """
 
     def __init__(self, builder: StreamsBuilder, node: Node, is_rekeyed: bool = False) -> None:
         self._builder, self._node, self._is_rekeyed = builder, node, is_rekeyed
@@ -148,6 +170,7 @@ class KStream:
         return self._then("filter", lambda to: lambda k, v, t: predicate(k, v) and to(k, v, t))
 
     def filter_not(self, predicate: OfRecord) -> KStream:
+        """Drop the records for which `predicate(key, value)` is true."""
         _functions(predicate=predicate)
         return self.filter(lambda key, value: not predicate(key, value))
 
@@ -157,10 +180,12 @@ class KStream:
         return self._then("map", lambda to: lambda k, v, t: to(*pair(mapper(k, v)), t), True)
 
     def map_values(self, mapper: OfValue) -> KStream:
+        """`mapper(value)` returns the new value. The key stays, so nothing is repartitioned."""
         _functions(mapper=mapper)
         return self._then("map_values", lambda to: lambda k, v, t: to(k, mapper(v), t))
 
     def select_key(self, mapper: OfRecord) -> KStream:
+        """`mapper(key, value)` returns the new key. Joins and aggregates repartition by it."""
         _functions(mapper=mapper)
         return self._then("select_key", lambda to: lambda k, v, t: to(mapper(k, v), v, t), True)
 
@@ -172,6 +197,7 @@ class KStream:
         )
 
     def flat_map_values(self, mapper: OfValue) -> KStream:
+        """`mapper(value)` returns any number of values. Each keeps the record's key."""
         _functions(mapper=mapper)
         return self._then(
             "flat_map_values", lambda to: lambda k, v, t: [to(k, it, t) for it in mapper(v)]
@@ -183,6 +209,7 @@ class KStream:
         return self._then("peek", lambda to: lambda k, v, t: (action(k, v), to(k, v, t)))
 
     def foreach(self, action: OfRecord) -> None:
+        """Like `peek`, but it ends the chain: call `action(key, value)`, and return no stream."""
         self.peek(action)
 
     def branch(self, *predicates: OfRecord) -> list[KStream]:
@@ -201,6 +228,7 @@ class KStream:
         return [chosen._then("branch", partial(only, i)) for i in range(len(predicates))]
 
     def merge(self, other: KStream) -> KStream:
+        """One stream with the records of both. There is no order between the two sources."""
         _require(other, KStream, "merge takes a stream")
         node = self._builder._add("merge", self._node, other._node)
         return KStream(self._builder, node, self._is_rekeyed or other._is_rekeyed)
@@ -254,6 +282,10 @@ class KStream:
         return node
 
     def group_by_key(self) -> GroupedStream:
+        """Group by the current key, for `count`, `reduce` or `aggregate`.
+
+        Records with the key None are dropped.
+        """
         return GroupedStream(self)
 
     def group_by(self, selector: OfRecord) -> GroupedStream:
@@ -342,6 +374,7 @@ class GroupedStream:
         return GroupedStream(self._stream, windows, emit)
 
     def count(self, *, name: str | None = None) -> KTable:
+        """A table with the number of records for each key, or for each key and window."""
         how = Aggregator(int, lambda key, value, n: n + 1, merge=lambda key, a, b: a + b)
         return self._aggregate("count", how, name)
 
@@ -387,7 +420,14 @@ class GroupedStream:
 
 
 class KTable:
-    """A table: the latest value of each key. Each change of a row is passed on."""
+    """A table: the latest value of each key. Each change of a row is passed on.
+
+        prices = StreamsBuilder().table("prices", value_serde="json")
+        cheap = prices.filter(lambda product, price: price < 5)
+        cheap.to_stream().to("offers", value_serde="json")
+
+    `StreamsBuilder.table`, `KStream.to_table` and the aggregates create one.
+    """
 
     def __init__(
         self,
@@ -412,10 +452,12 @@ class KTable:
         return self._mapped("filter", lambda key, value: value if predicate(key, value) else None)
 
     def filter_not(self, predicate: OfRecord) -> KTable:
+        """A row for which `predicate(key, value)` is true is deleted."""
         _functions(predicate=predicate)
         return self.filter(lambda key, value: not predicate(key, value))
 
     def map_values(self, mapper: OfValue) -> KTable:
+        """`mapper(value)` returns a row's new value. A deleted row stays deleted."""
         _functions(mapper=mapper)
         return self._mapped("map_values", lambda key, value: mapper(value))
 
@@ -458,9 +500,11 @@ class KTable:
         return self._join(other, joiner, INNER)
 
     def left_join(self, other: KTable, joiner: Joiner) -> KTable:
+        """Like `join`, but with all keys of this table. A missing right value is None."""
         return self._join(other, joiner, LEFT)
 
     def outer_join(self, other: KTable, joiner: Joiner) -> KTable:
+        """Like `join`, but with the keys of either table. A missing value is None."""
         return self._join(other, joiner, OUTER)
 
     def _join(self, other: KTable, joiner: Joiner, alone: Alone) -> KTable:
@@ -487,6 +531,7 @@ class GroupedTable:
         self._grouped = GroupedStream(changes)
 
     def count(self, *, name: str | None = None) -> KTable:
+        """A table with the number of rows in each group."""
         how = Aggregator(int, lambda key, value, n: n + 1, lambda key, value, n: n - 1)
         return self._grouped._aggregate("count", how, name)
 

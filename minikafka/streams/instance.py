@@ -95,7 +95,19 @@ def statistics_of(tasks: Iterable[TaskStatistics], totals: Counter[str]) -> Stre
 
 
 class StreamsProgram:
-    """A topology with its configs. `program["a"]` is the instance in the process a."""
+    """A topology with its configs. `program["a"]` is the instance in the process a.
+
+        builder = StreamsBuilder()
+        builder.stream("orders").to("copies")
+        program = builder.program(application_id="copy")
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.admin().create_topics([mk.NewTopic("orders"), mk.NewTopic("copies")])
+        sim.process(program, "a")
+        sim.run(10_000)
+
+    On a real cluster, start it with `mk.run(program, "127.0.0.1:9092")`.
+    """
 
     def __init__(self, topology: Topology, config: StreamsConfig) -> None:
         self.topology, self.config = topology, config

@@ -32,6 +32,7 @@ class ReadOnlyStore:
         self._parts = parts
 
     def get(self, key: Any, default: Any = None) -> Any:
+        """The value of a key, or `default` if the store does not have the key."""
         for store in self._parts():
             spec, text = store.spec, store.codec.key_text
             if spec.window is None:
@@ -76,11 +77,12 @@ class KeyValueStore(ReadOnlyStore):
         self._store.put(id, value, self._context.timestamp_ms)
 
     def delete(self, key: Any) -> None:
+        """Remove a key and its value. A missing key is no error."""
         self.put(key, None)
 
 
 class ProcessorContext:
-    """A processor's access to its task."""
+    """A processor's access to its task: the store, the current record, and the next step."""
 
     def __init__(self, task: Task, store: str | None, forward: Forward) -> None:
         self._task, self._forward = task, forward
@@ -90,6 +92,7 @@ class ProcessorContext:
 
     @property
     def store(self) -> KeyValueStore:
+        """The store that `process(…, store="name")` has added. Raises ValueError without one."""
         if self._store is None:
             raise ValueError('this processor has no store; call process(…, store="its-name")')
         return self._store
@@ -101,9 +104,11 @@ class ProcessorContext:
 
     @property
     def stream_time_ms(self) -> int:
+        """The highest timestamp among the records that this task has processed."""
         return self._task.time_ms
 
     def forward(self, key: Any, value: Any, timestamp_ms: int | None = None) -> None:
+        """Pass a record to the next step. By default, it has the current `timestamp_ms`."""
         if timestamp_ms is not None:
             whole_number("timestamp_ms", timestamp_ms, INT64_MAX - 1)
         self._forward(key, value, self.timestamp_ms if timestamp_ms is None else timestamp_ms)
@@ -130,7 +135,18 @@ class ProcessorContext:
 
 
 class Processor:
-    """Each task has its own instance. State that must survive belongs in `context.store`."""
+    """The base class for a step of your own, which `KStream.process` adds to a topology.
+
+        class Changes(Processor):
+            def process(self, key, value):
+                if self.context.store.get(key) != value:
+                    self.context.store.put(key, value)
+                    self.context.forward(key, value)
+
+        StreamsBuilder().stream("prices").process(Changes, store="last").to("changes")
+
+    Each task has its own instance. State that must survive belongs in `context.store`.
+    """
 
     context: ProcessorContext
 
@@ -138,6 +154,7 @@ class Processor:
         """Called when the store is restored. Schedule punctuations here."""
 
     def process(self, key: Any, value: Any) -> None:
+        """Called for each record. Override it, and pass results on with `context.forward`."""
         raise NotImplementedError
 
 

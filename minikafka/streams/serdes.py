@@ -36,7 +36,13 @@ from zoneinfo import ZoneInfo
 
 
 class Serde(NamedTuple):
-    """A pair of functions, such as `Serde(orjson.dumps, orjson.loads)`. None stays None."""
+    """A pair of functions that convert keys or values to bytes and back.
+
+        numbers = Serde(lambda number: b"%d" % number, int)
+        StreamsBuilder().stream("prices", value_serde=numbers)
+
+    None stays None.
+    """
 
     serialize: Callable[[Any], bytes]
     deserialize: Callable[[bytes], Any]

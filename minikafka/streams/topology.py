@@ -91,7 +91,14 @@ def _connected(groups: Iterable[Iterable[Any]]) -> list[list[Any]]:
 
 
 class Topology:
-    """A finished graph. `parts` are its sub-topologies, each with parents before children."""
+    """A finished graph. `parts` are its sub-topologies, each with parents before children.
+
+        builder = StreamsBuilder()
+        builder.stream("clicks").group_by(lambda key, page: page).count()
+        len(builder.build().parts)  # 2
+
+    Each repartition topic ends one part and begins another.
+    """
 
     def __init__(self, nodes: Sequence[Node], codec: Codec) -> None:
         if not nodes:
@@ -120,9 +127,11 @@ class Topology:
             _require_equal(serdes, "key serdes", "equal keys would not meet")
 
     def stores(self, part: int) -> list[StoreSpec]:
+        """The descriptions of the stores that each task of this sub-topology has."""
         return [store for node in self.parts[part] for store in node.stores]
 
     def require_queryable(self, name: str) -> None:
+        """Raise ValueError unless there is a store with this name that can be queried."""
         stores = [store for part in range(len(self.parts)) for store in self.stores(part)]
         names = [store.name for store in stores if not store.is_private]
         if name not in names:
@@ -140,6 +149,7 @@ class Topology:
         return {t.name: group for group in self._copartitioned for t in group if t.name in names}
 
     def task_count(self, part: int, counts: Mapping[str, int]) -> int:
+        """How many tasks run a sub-topology: the highest partition count among its inputs."""
         return max(counts[name] for name, number in self.part_of.items() if number == part)
 
     def partition_counts(self, external: Mapping[str, int]) -> dict[str, int]:

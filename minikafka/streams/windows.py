@@ -29,7 +29,13 @@ MAX_WINDOWS_PER_RECORD = 10_000
 
 @dataclass(frozen=True)
 class TimeWindows:
-    """Tumbling windows or, if one begins every `advance_ms`, hopping windows that overlap."""
+    """Tumbling windows or, if one begins every `advance_ms`, hopping windows that overlap.
+
+        clicks = StreamsBuilder().stream("clicks")
+        clicks.group_by_key().windowed_by(TimeWindows(60_000, grace_ms=5_000)).count()
+
+    A window takes late records until stream time has passed its end by `grace_ms`.
+    """
 
     size_ms: int
     advance_ms: int | None = None
@@ -53,6 +59,9 @@ class TimeWindows:
 class SessionWindows:
     """Records of one key share a session if they are at most `gap_ms` apart.
 
+        clicks = StreamsBuilder().stream("clicks")
+        clicks.group_by_key().windowed_by(SessionWindows(gap_ms=300_000)).count()
+
     A session is stored for `retention_ms` after its end, by default for two gaps and the grace.
     """
 
@@ -70,6 +79,8 @@ class SessionWindows:
 @dataclass(frozen=True)
 class JoinWindows:
     """A right record joins a left one from `before_ms` earlier to `after_ms` later, inclusive.
+
+        JoinWindows(before_ms=0, after_ms=60_000)  # a payment within a minute of its order
 
     `after_ms` is by default the same as `before_ms`.
     """

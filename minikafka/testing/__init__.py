@@ -53,7 +53,15 @@ _with_faults: set[RunningBroker] = set()
 
 
 class Fault:
-    """An injected fault. A test can check that it was triggered: `fault.count == 1`."""
+    """An injected fault. A test can check that it was triggered.
+
+        with run_broker() as kafka, mk.Producer(kafka.bootstrap_servers) as producer:
+            fault = kafka.fail_produce("NOT_ENOUGH_REPLICAS")
+            producer.send(kafka.topic(), b"tea").result()  # the retry succeeds
+            assert fault.count == 1
+
+    The methods of `RunningBroker` return one.
+    """
 
     def __init__(self, name: str, get_count: Callable[[], int]) -> None:
         self._name = name
@@ -70,6 +78,10 @@ class Fault:
 
 class RunningBroker:
     """A broker or a cluster at `bootstrap_servers`, which is also its `str()`.
+
+        def test_orders(minikafka):  # the pytest fixture is a RunningBroker
+            with mk.Producer(minikafka.bootstrap_servers) as producer:
+                assert producer.send(minikafka.topic(), b"tea").result().offset == 0
 
     A fault affects the next `times` matching requests, or all of them until `heal` if `times=None`.
     With a `client_id`, it affects only clients with that `client.id`. `api` is a Kafka request
@@ -268,8 +280,12 @@ def run_broker(
 ) -> Iterator[RunningBroker]:
     """Run a broker for the duration of a `with` block.
 
+        with run_broker() as kafka, mk.Producer(kafka.bootstrap_servers) as producer:
+            producer.send(kafka.topic(), b"tea")
+
     `configs` are the settings of a server.properties file, in snake case:
     `run_broker(num_partitions=3)`. The files are deleted at the end, unless `log_dirs` is given.
+    `help(mk.local_broker)` lists the settings.
 
     With `users`, which maps names to passwords, clients have to log in with PLAIN or SCRAM. With
     `tls`, connections are encrypted. `client_configs` returns what a client needs.
@@ -286,7 +302,13 @@ def run_cluster(
     tls: bool = False,
     **configs: object,
 ) -> Iterator[RunningBroker]:
-    """Like `run_broker`, for a cluster. Topics get 3 replicas if there are enough brokers."""
+    """Like `run_broker`, for a cluster. Topics get 3 replicas if there are enough brokers.
+
+        with run_cluster(brokers=3) as kafka:
+            kafka.move_leader(kafka.topic())
+
+    All brokers run in one child process.
+    """
     # In a list, a path is one directory even if it contains a comma.
     configs = {name: [at] if isinstance(at, os.PathLike) else at for name, at in configs.items()}
     owner, directory = os.getpid(), mkdtemp(prefix="minikafka-") if tls else ""

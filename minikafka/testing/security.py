@@ -47,10 +47,10 @@ class Security:
         self.ca_file: str | None = None
         self._directory = directory
         if tls:
-            try:
+            from minikafka.extras import needs
+
+            with needs("tls=True", "tls"):
                 import trustme
-            except ModuleNotFoundError:
-                raise ModuleNotFoundError("tls=True needs trustme: pip install trustme") from None
             self._authority = trustme.CA()
             self.ca_file = os.path.join(directory, "ca.pem")
             self._authority.cert_pem.write_to_path(self.ca_file)

@@ -45,10 +45,19 @@ from minikafka.tiny.segments import Config
 __all__ = ["PARTS", "Broker", "Config", "Consumer", "Producer", "cluster"]
 
 PARTS = Coordinator, Replication, Quorum, Failover
+"""What a `Broker` needs to be part of a cluster: groups, replication, the quorum and failover."""
 
 
 def cluster(sim: Any, brokers: int = 3, parts: Any = PARTS, **configs: int) -> list[Any]:
-    """Start tiny brokers in a simulator, and return their machines once all of them are ready."""
+    """Start tiny brokers in a simulator, and return their machines once all of them are ready.
+
+        sim = mk.Simulator(seed=7)
+        brokers = cluster(sim, brokers=3, default_replication_factor=3)
+        sim.producer().send("orders", b"tea").result().offset  # 0
+
+    `configs` are the fields of `Config`. `parts` add groups, replication and failover to a
+    `Broker`.
+    """
     ids = range(1, brokers + 1)
     addresses, config = [f"broker-{each}:9092" for each in ids], Config(**configs)
     hosts = [sim.server(partial(Broker, each, addresses, config, parts), each) for each in ids]

@@ -65,9 +65,11 @@ class Client:
                 await self.node.sleep(RETRY_BACKOFF_MS)
 
     def any_broker(self) -> str:
+        """The address of a random broker, among the known ones and the bootstrap servers."""
         return self.node.random.choice([*self.brokers.values(), *self.bootstrap_servers.split(",")])
 
     async def find_leaders(self) -> None:
+        """Wait until a leader is unknown or in doubt, and then ask a broker for the metadata."""
         await self.node.wait(lambda: self.is_stale or NOBODY in self.leaders.values())
         request = metadata.MetadataRequest([metadata.MetadataRequestTopic(name=self.topic)])
         response = await self.node.ask(self.any_broker(), request)
@@ -91,9 +93,11 @@ class Client:
             raise self.error
 
     def close(self) -> None:
+        """Stop this client's tasks, and close its connections."""
         self.host.close()
 
     def emit(self, kind: str, index: int, **fields: object) -> None:
+        """Record an event about one partition in the trace."""
         self.node.emit(kind, topic=self.topic, partition=index, **fields)
 
 
@@ -107,7 +111,14 @@ class Batch(BatchBuilder):
 
 @dataclass
 class Producer(Client):
-    """Writes to one topic. The configs have Kafka's names and defaults; `acks=-1` means all."""
+    """Writes to one topic. The configs have Kafka's names and defaults; `acks=-1` means all.
+
+        sim = mk.Simulator(seed=7)
+        cluster(sim, brokers=1)
+        Producer(sim, sim.address(), "orders", linger_ms=20).send(b"tea")
+
+    `send` only adds the record to a batch. `flush` waits until all batches are acknowledged.
+    """
 
     client_id: str = "producer"
     acks: int = ALL
@@ -145,6 +156,7 @@ class Producer(Client):
         self.is_flushing = False
 
     def close(self) -> None:
+        """Send the waiting records, and then close the connections."""
         self.flush()
         super().close()
 
@@ -156,6 +168,7 @@ class Producer(Client):
         return self.node.random.choice(filling or [*self.leaders])
 
     def close_batch(self, batch: Batch, reason: str) -> None:
+        """Let a batch take no more records. The trace gets the reason."""
         if not batch.is_closed:
             batch.is_closed, index, size = True, batch.index, batch.estimated_size_bytes
             self.emit("batch_closed", index, records=batch.count, size_bytes=size, reason=reason)
@@ -167,6 +180,7 @@ class Producer(Client):
         return sorted(led, key=lambda batch: batch.opened_at)
 
     def ready_at(self, batch: Batch) -> int:
+        """The time in µs from which this batch may be sent."""
         reasons = batch.is_closed, False, self.is_flushing  # it never lacks memory
         wait_ms = self.node.rules.ready_after_ms(self.linger_ms, *reasons)
         return batch.opened_at + duration_us(wait_ms)

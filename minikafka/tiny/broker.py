@@ -166,6 +166,7 @@ class Broker(Server):
         self.metadata.become(self.metadata.state)
 
     def may_serve(self, topic: str = "") -> bool:
+        """Whether this broker is ready and its session has not run out. The metadata is exempt."""
         return topic == METADATA or (self.is_ready and self.now < self.serves_until)
 
     def led(self, topic: str, index: int) -> Partition:
@@ -179,9 +180,12 @@ class Broker(Server):
 
     # --- writing and reading ---
     async def handle_init_producer_id(self, request: InitProducerIdRequest) -> object:
+        """Give an idempotent producer a random id."""
         return InitProducerIdResponse(producer_id=self.random.getrandbits(62))  # unique enough
 
     async def handle_produce(self, request: produce.ProduceRequest) -> object:
+        """Write each partition's batch, and respond with the offsets."""
+
         async def append(topic: str, index: int, data: Any) -> dict[str, int]:
             if topic in INTERNAL:
                 raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION)
@@ -215,6 +219,8 @@ class Broker(Server):
             await self.wait_for_change(look, (end - self.now) / MS)
 
     async def handle_list_offsets(self, request: list_offsets.ListOffsetsRequest) -> object:
+        """Tell a consumer where each partition begins, or where its committed records end."""
+
         async def find(topic: str, index: int, asked: Any) -> dict[str, int]:
             it = self.led(topic, index)
             if it.high_watermark < it.epoch_start:  # a new leader may not know it yet (KIP-207)
@@ -236,6 +242,7 @@ class Broker(Server):
         return metadata.MetadataResponse(brokers=brokers, controller_id=self.node_id, topics=topics)
 
     async def describe(self, name: str, may_create: bool) -> metadata.MetadataResponseTopic:
+        """A topic's partitions and their leaders. With `may_create`, a new topic is created."""
         if name not in (*self.topics, *INTERNAL) and may_create:
             await self.create_topic(name)
         error = ErrorCode.NONE if name in self.topics else why_unknown(name)
@@ -247,6 +254,7 @@ class Broker(Server):
         return topic
 
     async def handle_create_topics(self, request: create_topics.CreateTopicsRequest) -> object:
+        """Create topics. Configs, assignments, dry runs and internal names are refused."""
         results = []
         for it in request.topics:
             error = ErrorCode.INVALID_REQUEST

@@ -42,7 +42,16 @@ REJOIN = ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION, ErrorCod
 
 @dataclass
 class Consumer(Client):
-    """Reads one topic. The configs have Kafka's names and defaults."""
+    """Reads one topic. The configs have Kafka's names and defaults.
+
+        sim = mk.Simulator(seed=7)
+        cluster(sim, brokers=1)
+        sim.producer().send("orders", b"tea").result()
+        consumer = Consumer(sim, sim.address(), "orders", auto_offset_reset="earliest")
+        consumer.poll(5_000)[0][0].value  # b'tea'
+
+    With a `group_id`, it shares the partitions with the other members of that group.
+    """
 
     client_id: str = "consumer"
     group_id: str = ""
@@ -88,13 +97,16 @@ class Consumer(Client):
 
     # --- fetching ---
     def move(self, index: int, offset: int) -> None:
+        """Set the next offset to read in a partition."""
         self.positions[index] = offset
         self.emit("position", index, offset=offset)
 
     def start_at(self, index: int, committed: int | None) -> None:
+        """Begin a partition at its committed offset, or else where `auto_offset_reset` says."""
         self.positions[index] = self.node.rules.starting_point(committed, self.auto_offset_reset)
 
     async def read_all(self) -> None:
+        """Take every partition of the topic. A consumer without a group does this."""
         await self.node.wait(lambda: self.leaders)
         for index in self.leaders:
             self.start_at(index, None)
@@ -175,6 +187,7 @@ class Consumer(Client):
         return protocol.unpack(protocol.ConsumerProtocolAssignment, synced.assignment)
 
     async def send_commit(self) -> None:
+        """Send the positions to the coordinator. `is_committed` says whether it stored them all."""
         known = {index: at for index, at in self.positions.items() if at not in RESETS}
         asked = {(self.topic, index): {"committed_offset": at} for index, at in known.items()}
         request = with_partitions(offset_commit.OffsetCommitRequest, asked, group_id=self.group_id)

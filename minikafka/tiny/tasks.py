@@ -83,10 +83,12 @@ class Tasks(Node):
         return bool(done())
 
     async def wait_for_change(self, look: Callable[[], object], timeout_ms: float) -> None:
+        """Wait until `look()` returns another value than now, or until the timeout."""
         before = look()
         await self.wait(lambda: look() != before, timeout_ms)
 
     async def sleep(self, ms: float) -> None:
+        """Pause this task for `ms` milliseconds. The other tasks continue."""
         await self.wait(lambda: False, ms)
 
     async def ask(self, address: str, body: Any, timeout_ms: float = 3_000) -> Any:
@@ -140,6 +142,7 @@ class Server(Tasks):
             super().receive(now, message)
 
     async def respond(self, request: Request) -> None:
+        """Run a request's handler, and send its response. A KafkaError becomes an error code."""
         version = request.version
         try:
             if version > self.served[request.body.API_KEY][1]:  # only ApiVersions gets this far
@@ -151,6 +154,7 @@ class Server(Tasks):
         self.outbox.append(Response(request.channel, body, version, request.correlation_id))
 
     async def handle_api_versions(self, request: ApiVersionsRequest) -> ApiVersionsResponse:
+        """Tell a client which APIs this server has, and in which versions."""
         return ApiVersionsResponse(0, [ApiVersion(key, *both) for key, both in self.served.items()])
 
     async def for_each_partition(self, request: Any, handle: Handler) -> Any:
@@ -172,6 +176,7 @@ class Server(Tasks):
         return with_partitions(request.RESPONSE, results)
 
     def endpoint_of(self, node_id: int) -> tuple[int, str, int]:
+        """A node's id, host and port, as responses name them."""
         host, _, port = self.addresses[node_id].rpartition(":")
         return node_id, host, int(port)
 

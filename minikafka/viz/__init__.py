@@ -89,3 +89,10 @@ def __getattr__(name: str) -> Any:
 
         return getattr(import_module(f"minikafka.viz.widgets.{_WIDGETS[name]}"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    """`help` fetches every listed name, so the widgets are listed only if they can be imported."""
+    from importlib.util import find_spec
+
+    return sorted({*globals(), *(_WIDGETS if find_spec("anywidget") else ())})

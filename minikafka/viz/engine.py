@@ -92,7 +92,8 @@ def _new_engine(widget: str) -> Any:
     try:
         import quickjs
     except ImportError as error:
-        raise NoQuickJS("still pictures need the package quickjs-ng, which is missing") from error
+        hint = 'pip install ".[lab]" brings it on most platforms'
+        raise NoQuickJS(f"still pictures need the package quickjs-ng; {hint}") from error
     # QuickJS runs this as a script, which cannot have exports.
     source = re.sub(r"^export (default .*)?", "", module(widget), flags=re.MULTILINE)
     context = quickjs.Context()

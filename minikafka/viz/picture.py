@@ -61,6 +61,11 @@ class Text(str):
 def picture(thing: Trace | LogColumns | Any) -> Text:
     """Draw a simulator, a trace, a story, or anything with `statistics()` (or its result) as text.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        print(picture(sim))
+
     Statistics can come from a log, a partition, or a broker with its `partitions`.
     """
     from minikafka.trace import Trace

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from plotly.graph_objects import Figure
-
+from minikafka.extras import needs
 from minikafka.viz.theme import DARK, DARK_OF, LIGHT, plotly_template, when_dark
+
+with needs("a chart", "lab"):
+    from plotly.graph_objects import Figure
 
 
 class Chart(Figure):  # type: ignore[misc]

@@ -18,6 +18,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from minikafka.extras import needs
+
 if TYPE_CHECKING:
     from plotly.graph_objects import layout
 
@@ -102,7 +104,8 @@ def _properties(tokens: dict[str, str], scheme: str) -> str:
 
 def plotly_template(scheme: str = "light") -> layout.Template:
     """The same look for a plotly figure: `figure.update_layout(template=plotly_template())`."""
-    from plotly.graph_objects import layout
+    with needs("a chart", "lab"):
+        from plotly.graph_objects import layout
 
     tokens = {"light": LIGHT, "dark": DARK}[scheme]
     axis = {

@@ -28,6 +28,7 @@ from math import sqrt
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from minikafka.extras import needs
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.viz.replay import Act, check_acts, parse_acts, play, scene_of
 from minikafka.viz.scene import Price
@@ -95,7 +96,8 @@ class Twins:
 
     def figure(self, title: str = "", *, of: str = "lost") -> Figure:
         """The share of runs in which a metric is at least n, with its confidence interval."""
-        from plotly.graph_objects import Scatter
+        with needs("a chart", "lab"):
+            from plotly.graph_objects import Scatter
 
         from minikafka.viz.plots import Chart
 

@@ -30,7 +30,13 @@ _REFRESH = 2  # a RefreshRetriableException: retriable, with fresh metadata or c
 
 
 class ErrorCode(IntEnum):
-    """An error number with its name. `int(code)` is what goes on the wire."""
+    """An error number with its name. `int(code)` is what goes on the wire.
+
+        int(mk.ErrorCode.NOT_LEADER_OR_FOLLOWER)  # 6
+        mk.ErrorCode.of(3).name  # 'UNKNOWN_TOPIC_OR_PARTITION'
+
+    A `KafkaError` has one as its `code`.
+    """
 
     description: str
     """What went wrong, in one sentence."""
@@ -207,6 +213,12 @@ def cut(text: str) -> str:
 
 class KafkaError(Exception):
     """A rejected request: an error code, and the specific reason.
+
+        with mk.Admin("127.0.0.1:9092") as admin:
+            try:
+                admin.delete_topics(["no-such-topic"])
+            except mk.KafkaError as error:
+                print(error.code.name, error.retriable)
 
     Machines raise it; handlers turn it into the `error_code` (and `error_message`) of a response;
     clients raise it again on the other side.

@@ -151,7 +151,9 @@ def test_it_says_which_library_is_missing(
     monkeypatch.setattr(util, "find_spec", lambda name: None if name in missing else find(name))
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients"])
-    assert capsys.readouterr().err.endswith("pip install kafka-python lz4\n")
+    assert capsys.readouterr().err.endswith(
+        'kafka-python, lz4: pip install ".[test]" in the clone\n'
+    )
 
 
 def test_it_says_that_java_is_missing(

@@ -93,6 +93,7 @@ from minikafka.engine.client.arguments import (
 )
 from minikafka.engine.client.facade import given_configs
 from minikafka.engine.client.waiting import waits
+from minikafka.engine.config import lists_configs
 from minikafka.version import __version__
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -168,8 +169,14 @@ _CHANGES = "{('topic', 'my-topic'): {'retention.ms': 60000}}"
 _ENTITY = "{'client-id': 'reports'}"
 
 
+@lists_configs(AdminConfig)
 class Admin(TransactionCalls, SecurityCalls):
-    """Creates, deletes and describes topics. `configs` use Kafka's names in snake case.
+    """Manages a cluster: its topics, configs, groups, ACLs, quotas and transactions.
+
+        with mk.Admin("127.0.0.1:9092") as admin:
+            admin.create_topics([mk.NewTopic("payments", partitions=3)])
+
+    `configs` use Kafka's names in snake case.
 
     Every method raises KafkaError with the broker's reason, or with REQUEST_TIMED_OUT after
     default.api.timeout.ms.

@@ -38,6 +38,8 @@ RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
 class NewTopic:
     """A topic to create. The partition and replica counts default to the broker's settings.
 
+        mk.NewTopic("orders", partitions=3, configs={"retention.ms": 60_000})
+
     Instead of these counts, `replicas` can list each partition's brokers: [[1, 2], [2, 3]].
     `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
     """

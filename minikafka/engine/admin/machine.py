@@ -24,11 +24,10 @@ from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
-from minikafka.engine.client.config import ClientConfig
+from minikafka.engine.client.config import AdminConfig as AdminConfig
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import NO_LEADER
 from minikafka.engine.client.node import ClientNode, Pending
-from minikafka.engine.config import at_least, int_
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import CreateTopicsRequest
@@ -72,14 +71,6 @@ class TransactionalId(NamedTuple):
 
 Place = int | TopicPartition | Group | TransactionalId
 """Where a request goes: a broker id, ANY_BROKER, CONTROLLER, a leader or a coordinator."""
-
-
-class AdminConfig(ClientConfig, kind="admin"):
-    """The admin client's own configs, in addition to the common client configs."""
-
-    default_api_timeout_ms: int = int_(
-        60_000, "How long a call may take in total, including retries.", at_least(0)
-    )
 
 
 class _Task:

@@ -52,7 +52,9 @@ TERMS: dict[str, type[IntEnum]] = {
 
 @dataclass(frozen=True, slots=True, order=True)
 class Acl:
-    """Allows or denies one operation: `Acl("User:alice", "read", "topic", "orders")`.
+    """Allows or denies one operation on a resource.
+
+        mk.Acl("User:alice", "read", "topic", "orders")
 
     The words are those of security/acls.py, in any case. The name "*" stands for all resources of
     the type, and "User:*" for all users. With `pattern="prefixed"`, the ACL covers all names that

@@ -137,7 +137,15 @@ class Committed:
 
 
 class Broker(Node):
-    """See the module docstring. The driver sets `files`, `random` and `trace` before `start`."""
+    """The engine's broker, as a state machine without a clock, a socket or a thread.
+
+        sim = mk.Simulator(seed=7)
+        broker = sim.broker().node
+        broker.statistics()
+
+    `sim.broker` and `mk.local_broker` create one and run it. Their driver sets `files`, `random`
+    and `trace` before `start`.
+    """
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
@@ -237,6 +245,7 @@ class Broker(Node):
 
     @property
     def max_connections(self) -> int:  # type: ignore[override]
+        """The limit on all open connections, from the config `max.connections`."""
         return self.config.max_connections
 
     def max_connections_from(self, address: str) -> int:
@@ -359,6 +368,7 @@ class Broker(Node):
         )
 
     def on_committed(self, records: Iterable[Record], end_offset: int, now: int) -> None:
+        """Called when the quorum has committed these metadata records. A snapshot may follow."""
         if self.is_controller:
             self.decisions.advance(now)
         else:
@@ -372,12 +382,15 @@ class Broker(Node):
             self.quorum.take_snapshot(self.image.copy().records(), now)
 
     def begin_snapshot(self, now: int) -> None:
+        """Called before the quorum delivers the records of a metadata snapshot."""
         self.follower.begin_snapshot(now)
 
     def on_snapshot_records(self, records: Iterable[Record], now: int) -> None:
+        """Called with the next records of the snapshot that is being loaded."""
         self.follower.on_snapshot_records(records, now)
 
     def end_snapshot(self, end_offset: int, now: int) -> None:
+        """Called after a snapshot's last record. The metadata log continues at `end_offset`."""
         self.follower.end_snapshot(end_offset, now)
 
     # --- messages ---

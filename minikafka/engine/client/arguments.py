@@ -121,7 +121,12 @@ def milliseconds(given: object, what: str = "a timeout") -> float:
 
 
 class TopicPartition(NamedTuple):
-    """One partition of a topic. Functions that take one also take any pair (topic, partition)."""
+    """One partition of a topic.
+
+        mk.TopicPartition("orders", 0) == ("orders", 0)  # True
+
+    Functions that take one also take any pair (topic, partition).
+    """
 
     topic: str
     partition: int
@@ -143,7 +148,12 @@ class TopicPartition(NamedTuple):
 
 
 class OffsetAndMetadata(NamedTuple):
-    """A committed offset, the application's metadata, and the previous record's leader epoch."""
+    """A committed offset, the application's metadata, and the previous record's leader epoch.
+
+        offsets = {("orders", 0): mk.OffsetAndMetadata(42, "saved by billing")}
+
+    `Consumer.commit` takes such a dict. The offset is that of the next record to read.
+    """
 
     offset: int
     metadata: str = ""

@@ -1,4 +1,4 @@
-"""The configs common to all clients: Kafka 4.x's names, defaults and bounds."""
+"""The configs of all clients and of the admin client: Kafka 4.x's names, defaults and bounds."""
 
 from __future__ import annotations
 
@@ -69,3 +69,11 @@ class ClientConfig(SecurityConfig, kind="client"):
                 example = "such as localhost:9092"
                 raise ConfigError(f"bootstrap.servers = {address}: must be host:port, {example}")
         values["client_id"] = values["client_id"] or cls.TABLE.kind
+
+
+class AdminConfig(ClientConfig, kind="admin"):
+    """The admin client's own configs, in addition to the common client configs."""
+
+    default_api_timeout_ms: int = int_(
+        60_000, "How long a call may take in total, including retries.", at_least(0)
+    )

@@ -45,6 +45,7 @@ from minikafka.engine.client.arguments import (
 from minikafka.engine.client.facade import given_configs, given_rules, warn
 from minikafka.engine.client.node import Pending
 from minikafka.engine.client.waiting import finish, waits
+from minikafka.engine.config import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.lookups import Lookups, Partitions
 from minikafka.engine.consumer.member import State
@@ -95,8 +96,16 @@ class GroupMetadata(NamedTuple):
     group_instance_id: str | None
 
 
+@lists_configs(ConsumerConfig)
 class Consumer(Lookups):
-    """Reads records. `configs` are Kafka's consumer configs in snake case (config.py).
+    """Reads records from topics, alone or as a member of a group.
+
+        with mk.Consumer("127.0.0.1:9092", auto_offset_reset="earliest") as consumer:
+            consumer.assign([("orders", 0)])  # with a group_id: consumer.subscribe("orders")
+            for record in consumer.poll(1_000):
+                print(record.offset, record.value)
+
+    `configs` are Kafka's consumer configs in snake case.
 
     A dict with Kafka's names also works: Consumer({"bootstrap.servers": "localhost:9092"}).
 

@@ -47,6 +47,8 @@ MEMBERS = (State.SYNCING, State.STABLE, State.REVOKING)
 class SubscriptionPattern(NamedTuple):
     """A regular expression in RE2 syntax, which the broker matches against whole topic names.
 
+        pattern = mk.SubscriptionPattern("orders-.*")
+
     Pass it as `subscribe(pattern=...)`, with group.protocol = consumer.
     """
 

@@ -300,6 +300,7 @@ class RealFiles:
 
     @property
     def boot_id(self) -> str:
+        """An id that changes with each reboot of the machine. It is "" except on Linux."""
         try:
             with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
                 return file.read().strip()
@@ -307,6 +308,7 @@ class RealFiles:
             return ""
 
     def space(self) -> tuple[int, int]:
+        """The volume's total and available space in bytes."""
         import shutil  # the import takes 3 ms
 
         volume = shutil.disk_usage(self.root)
@@ -317,21 +319,26 @@ class RealFiles:
         return system.usable(os.path.join(self.root, path) if path else self.root)
 
     def open(self, path: str) -> RealFile:
+        """The file at `path`, created empty if it does not exist."""
         return RealFile(self, path)
 
     def exists(self, path: str) -> bool:
+        """Whether there is a file or a directory at `path`, which is relative to `root`."""
         return os.path.exists(self.full(path))
 
     def list(self, path: str = "") -> list[str]:
+        """The names in a directory, sorted to keep the order deterministic."""
         return sorted(os.listdir(self.full(path)))
 
     def make_directory(self, path: str) -> None:
+        """Create a directory and its parents, unless they exist."""
         if not self.exists(path):
             self.make_directory(os.path.dirname(path))
             os.mkdir(self.full(path))
             self.new_directories.add(path)
 
     def rename(self, old: str, new: str) -> None:
+        """Move a file or a directory atomically, and flush the directory that now holds it."""
         self.move(old, new)
         self.flush_directory(os.path.dirname(new))
 
@@ -349,6 +356,7 @@ class RealFiles:
                     file.close()
 
     def remove(self, path: str) -> None:
+        """Remove a file, or a directory and its contents."""
         self.release(path)
         self.remove_closed(path)
 
@@ -363,10 +371,15 @@ class RealFiles:
             system.when_closed(os.unlink, full)
 
     def read(self, path: str) -> bytes:
+        """The entire contents of a small file."""
         with open(self.full(path), "rb") as file:
             return file.read()
 
     def replace(self, path: str, data: bytes, *, flush: bool = True) -> None:
+        """Replace the contents of `path` atomically: a crash leaves the old or the new data.
+
+        Without `flush` this is fast, but a power loss may leave the file damaged.
+        """
         if self.put_off is not None and self.exists(path) and self.read(path) == data:
             self.put_off[path] = None  # new contents cannot wait, because a crash could lose both
             return
@@ -385,6 +398,7 @@ class RealFiles:
             self.move(temporary, path)
 
     def write_out(self) -> None:
+        """Hand everything appended so far, in all files, to the operating system."""
         dirty, self.dirty = self.dirty, []
         for file in dirty:
             file.write_out()

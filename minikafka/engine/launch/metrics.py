@@ -34,16 +34,19 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from prometheus_client import CollectorRegistry, start_http_server
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
-from prometheus_client.process_collector import ProcessCollector
-
 from minikafka.engine import alarms
 from minikafka.engine.launch.credentials import CHALLENGE, Credentials
 from minikafka.engine.runtime.accepting import server_socket
-from minikafka.engine.runtime.meter import Meter
+from minikafka.extras import needs
 from minikafka.node import WorldStopped
 from minikafka.wire.messages import REQUESTS
+
+with needs("--metrics", "metrics"):
+    from prometheus_client import CollectorRegistry, start_http_server
+    from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+    from prometheus_client.process_collector import ProcessCollector
+
+    from minikafka.engine.runtime.meter import Meter
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker

@@ -28,6 +28,12 @@ SHARE_S = 0.005
 def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
     """Run a program until it ends, and return its result or raise its exception.
 
+        async def send_one(app):
+            await app.producer().send("orders", b"tea")
+            return "done"
+
+        mk.run(send_one, "127.0.0.1:9092")  # 'done'
+
     Ctrl-C cancels the program, closes its clients, and raises KeyboardInterrupt. The default `name`
     is the function's name with a random suffix. For a secured cluster, pass a dict with
     `bootstrap.servers` and the configs that all the program's clients share.
@@ -48,7 +54,17 @@ def _has_running_loop() -> bool:
 async def run_async(
     program: Program[T], bootstrap_servers: Servers, *, name: str | None = None
 ) -> T:
-    """Like `run`, but in the running event loop. Cancelling it closes the program's clients."""
+    """Like `run`, but in the running event loop.
+
+        import asyncio
+
+        async def send_one(app):
+            await app.producer().send("orders", b"tea")
+
+        asyncio.run(mk.run_async(send_one, "127.0.0.1:9092"))
+
+    In a notebook, write `await mk.run_async(…)`. Cancelling it closes the program's clients.
+    """
     random = Random()
     default = f"{name_of(program)}-{random.getrandbits(32):08x}"
     app = App(_Runner(), bootstrap_servers, name or default, random)

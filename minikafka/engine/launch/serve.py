@@ -17,6 +17,7 @@ from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.listeners import WILDCARDS, Endpoint, check_unsecured
 from minikafka.engine.broker.settings.security import ListenerConfig
 from minikafka.engine.broker.storage.identity import check_alone
+from minikafka.engine.config import lists_configs
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.runtime.accepting import CannotListen, own_name, written
 from minikafka.engine.runtime.driver_log import log_event
@@ -106,8 +107,13 @@ def run_broker(
 
 
 @contextmanager
+@lists_configs(BrokerConfig, without=["node_id", "listeners", "log_dirs"])
 def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) -> Iterator[Driver]:
     """Run a real broker in a thread, on a free port and with a temporary data directory.
+
+        with mk.local_broker(num_partitions=3) as broker:
+            with mk.Producer(broker.address) as producer:
+                producer.send("orders", b"tea")
 
     `broker.address` is its "host:port", and `broker.node` is the broker itself. With `trace`,
     events are recorded in `broker.trace`. `configs` are the settings of a server.properties file,

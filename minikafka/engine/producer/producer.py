@@ -37,6 +37,7 @@ from minikafka.engine.client.arguments import (
 )
 from minikafka.engine.client.facade import Facade, given_configs, given_rules, warn
 from minikafka.engine.client.waiting import finish, waits
+from minikafka.engine.config import lists_configs
 from minikafka.engine.producer.accumulator import ProducerBatch, ProducerStatistics, Record
 from minikafka.engine.producer.block import TransactionBlock
 from minikafka.engine.producer.config import ProducerConfig
@@ -88,8 +89,15 @@ class _Waiting:
         return self.future is not None or self.error is not None
 
 
+@lists_configs(ProducerConfig)
 class Producer(Facade):
-    """Sends records. `configs` are Kafka's producer configs in snake case (config.py).
+    """Sends records to topics, in batches.
+
+        with mk.Producer("127.0.0.1:9092", linger_ms=20) as producer:
+            future = producer.send("orders", b"tea", key=b"alice")
+            print(future.result().offset)
+
+    `configs` are Kafka's producer configs in snake case.
 
     A dict with Kafka's names also works: Producer({"bootstrap.servers": "localhost:9092"}).
 

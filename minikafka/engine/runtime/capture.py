@@ -60,7 +60,17 @@ class Captured(NamedTuple):
 
 
 class Capture:
-    """Listens on `address`, and forwards everything to the broker given to `forward_to`."""
+    """A proxy that records the requests and responses between clients and a real broker.
+
+        with mk.Capture() as capture:
+            with mk.local_broker(advertised_listeners=capture.listener) as broker:
+                capture.forward_to(broker.address)
+                with mk.Admin(capture.address) as admin:
+                    admin.list_topics()
+        capture.frames[0].tree
+
+    It listens on `address`, and forwards everything to the broker given to `forward_to`.
+    """
 
     def __init__(self) -> None:
         self._server_socket = socket.create_server(("127.0.0.1", 0))
@@ -78,10 +88,12 @@ class Capture:
         return f"PLAINTEXT://{self.address}"
 
     def forward_to(self, address: str) -> None:
+        """Set the "host:port" of the broker that gets all new connections."""
         host, _, port = address.rpartition(":")
         self._target = host, int(port)
 
     def close(self) -> None:
+        """Stop listening, and end all connections. `frames` stays readable."""
         with suppress(OSError):
             self._server_socket.shutdown(socket.SHUT_RDWR)  # wakes the thread blocked in accept
         self._server_socket.close()

@@ -350,7 +350,14 @@ class Driver:
 
 
 class Sockets:
-    """A `World` that uses real sockets. `trace=True` gives every host its own `Trace`."""
+    """A `World` that runs each node in a thread, on real sockets.
+
+        with mk.Producer("127.0.0.1:9092", world=mk.Sockets(trace=True)) as producer:
+            producer.send("orders", b"tea").result()
+        producer.host.trace.of("sent")
+
+    `trace=True` gives every host its own `Trace`.
+    """
 
     def __init__(self, *, trace: bool = False) -> None:
         self._trace = trace

@@ -19,6 +19,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
+from minikafka.extras import MissingExtra
 from minikafka.lab import progress
 from minikafka.lab.exercises import (
     chapter_00,
@@ -93,6 +94,8 @@ RULES: dict[str, Judge] = {
 def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
     """Check an answer or a rule for an exercise, identified by chapter and number ("00.1").
 
+        check("00.1", (10, 4, ...))  # not yet: the lag is missing
+
     Raises KeyError for an exercise that does not exist. An answer that raises is rejected with its
     error. Accepted answers are recorded (progress.py).
     """
@@ -112,6 +115,8 @@ def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
             f"the simulation is still running after {MAX_EVENTS:,} events. "
             "Does your code loop forever, or wait much longer than it must?"
         )
+    except MissingExtra:  # not the learner's mistake
+        raise
     except Exception as error:  # a learner's code may raise anything
         return not_yet(f"your code raised {type(error).__name__}: {error}")
     if verdict.is_accepted:

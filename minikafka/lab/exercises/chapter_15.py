@@ -17,6 +17,7 @@ from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import asyncio_program
+from minikafka.extras import needs
 from minikafka.lab.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.process import Process, closing_programs
@@ -125,7 +126,8 @@ def _forwarded(program: Any, is_refused: bool) -> list[Any]:
 
 def checks_results(forward: Any) -> Verdict:
     """15.2: a batch is forwarded quickly and in order, and a refused record is not committed."""
-    import aiokafka
+    with needs("this exercise", "lab"):
+        import aiokafka
 
     if not iscoroutinefunction(forward):
         return not_yet(f"pass the `async def` function itself, not {forward!r}.")

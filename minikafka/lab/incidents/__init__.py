@@ -24,7 +24,13 @@ from minikafka.lab.incidents.views import VIEWS
 
 
 class Incident:
-    """Incident 1 to 8, at the moment of its alarm. Number 0 is a quiet day.
+    """A simulated system with one hidden fault, for you to investigate and repair.
+
+        incident = Incident(1, seed=7)
+        incident.look("lag")
+        incident.deploy("consumer", instances=6)
+
+    Incidents 1 to 8 begin at the moment of their alarm. Number 0 is a quiet day.
 
     The `seed` varies the names and the numbers, but not the cause. `topic` and `group` are names,
     `admin` is an `Admin`, `brokers` has the machines by id, and `sim` is the simulator.

@@ -47,6 +47,8 @@ def test_faults_do_no_harm():
 def export_kafka(folder: str | Path = "my_kafka", *, overwrite: bool = False) -> None:
     """Write your Kafka to a folder, with its tests.
 
+        export_kafka("my_kafka")  # then run: pytest my_kafka
+
     If you have edited a file there, this writes nothing, and asks you to pass `overwrite=True`.
     """
     folder, own = Path(folder).expanduser(), own_functions()

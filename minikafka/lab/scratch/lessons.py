@@ -23,6 +23,9 @@ for lesson in LESSONS:
 def my_kafka() -> Kafka:
     """The tiny Kafka, with each of your functions that `check` has accepted, and ours for the rest.
 
+        kafka, sim = my_kafka(), mk.Simulator(seed=7)
+        kafka.cluster(sim, brokers=1)
+
     It has the names of `minikafka.tiny`. Call it again after another function is accepted.
     """
     own, stored = own_functions(), progress.done().functions
@@ -38,6 +41,8 @@ def my_kafka() -> Kafka:
 
 def show_tiny(name: str, *others: str, folded: bool = False) -> Source:
     """Show classes and functions of one file of the tiny Kafka, such as "Segment" or "Log.read".
+
+        show_tiny("Log.append", "Log.read")
 
     Use it as the last line of a cell. Raises ValueError for an unknown name.
     """

@@ -25,14 +25,13 @@ from inspect import unwrap
 from types import ModuleType
 from typing import Any
 
+from minikafka.extras import needs
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.aio.loop import FAKE, Loop
 from minikafka.simulator.process import muted
 
-try:
+with needs("simulated asyncio code", "lab"):
     import time_machine
-except ImportError as error:
-    raise ImportError("to simulate asyncio code, run pip install time-machine") from error
 
 THREAD = "start a thread", "use aiokafka as the client, and asyncio.to_thread for other work"
 REFUSED = {

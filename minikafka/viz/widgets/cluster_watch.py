@@ -32,6 +32,10 @@ FIRST_VIEW_S = 4.0
 class ClusterWatch(Widget, files="cluster_watch"):
     """Watches a cluster. It shows the partitions and groups whose names contain `filter`.
 
+        watch = ClusterWatch("127.0.0.1:9092", filter="orders")
+        watch  # as a cell's last line: it updates itself
+        watch.close()  # in a later cell
+
     `configs` are those of all clients, such as `security_protocol`.
     """
 

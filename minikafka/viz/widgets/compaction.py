@@ -17,7 +17,17 @@ from minikafka.viz.widgets.base import Played
 
 
 class Compaction(Played, files="compaction"):
-    """One partition of a trace, with at most 48 records and 8 keys.
+    """Shows which records the log cleaner keeps in a compacted partition, and which it removes.
+
+        sim = mk.Simulator(seed=7)
+        sim.broker(log_cleanup_policy="compact", log_roll_ms=1_000)
+        producer = sim.producer()
+        for price in b"3", b"4", b"5":
+            producer.send("prices", price, key=b"tea")
+            sim.run(20_000)
+        Compaction(sim.trace, "prices")
+
+    The partition may have at most 48 records and 8 keys.
 
     `at` is a kind of event. The widget opens at the last such event, or else at the end.
     """
@@ -46,7 +56,7 @@ class Compaction(Played, files="compaction"):
         return f"Compaction({self.story['name']}, {len(self.story['frames'])} steps)"
 
     def svg(self, width: int = 720) -> str:
-        """The current frame."""
+        """The picture at the playhead, as a static SVG."""
         return still_svg("compaction", width=width, story=self.story, frame=self._frame)
 
     def text(self) -> str:

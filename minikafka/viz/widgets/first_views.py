@@ -55,6 +55,10 @@ class FirstView(Widget):
 class Offsets(FirstView, LogStrip, files="offsets"):
     """A shop writes orders to one log. Billing and audit read it, each at its own pace.
 
+        view = Offsets()
+        view.act("send")
+        view
+
     `act` does what a button does: "send", "billing", "audit" or "rewind". `sim` is the run.
     """
 
@@ -136,6 +140,8 @@ class _Chosen(Arrivals):
 class Batching(FirstView, Microscope, files="batching"):
     """Twelve records of 100 bytes, how long each waits, and why each batch leaves.
 
+        Batching()
+
     `knobs["a"]` follows the sliders, and `times_ms` the records that the reader drags. `producer`
     is a class such as `minikafka.tiny.Producer`, in place of the engine's producer.
     """
@@ -170,6 +176,8 @@ class Batching(FirstView, Microscope, files="batching"):
 
 class Election(FirstView, Theatre, files="election"):
     """Three nodes elect a leader, step by step. It has Apache Kafka's timing.
+
+        Election()
 
     The first crash of the leader is stored, so the reader can follow it without a kernel.
     """

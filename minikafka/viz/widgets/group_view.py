@@ -33,6 +33,8 @@ TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_00
 class GroupView(Played, files="group_view"):
     """Partitions with their owners over time, lag, members, heartbeats and generations.
 
+        GroupView([(3_000, "join", "C"), (9_000, "kill", "B")], protocols=["eager"])
+
     `source` is a list of acts `(ms, what, member)`, where `what` is "join", "leave", "kill", "slow"
     or "mend". `options` are passed to GroupRun: `members`, `partitions`, `seconds`,
     `records_per_s`, `seed`, `configs` and `rules`. Alternatively, `source` is a simulator or a

@@ -28,6 +28,11 @@ MAX_LOOK_FOR = 5
 class LogStrip(Played, files="log_strip"):
     """Segments, offsets, log end, high watermark, log start and readers, as a trace plays.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        LogStrip(sim.trace)
+
     It zooms from single records to whole files. If the partitions overflow the frame, all but one
     are collapsed.
 

@@ -72,6 +72,8 @@ class Compared:
 class Microscope(Played, files="microscope"):
     """Shows how a setting affects each record, from `send` to `poll`.
 
+        Microscope(a={"linger_ms": 0}, b={"linger_ms": 20})
+
     Up to three sliders are always shown: those in `differ`, which have one per side, then those in
     `sliders`. The rest are under "More settings". `knobs` holds the current settings, and
     `selected` the selected batch (`["a", 3]`, or empty). `look_for` replaces the sentences about
@@ -214,6 +216,7 @@ class Microscope(Played, files="microscope"):
         }
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
+        """The state for ipywidgets. When the whole widget is saved, this calls `store` first."""
         if key is None and self.comm is not None:  # the widget is being saved, not created
             self.store()
         return super().get_state(key, drop_defaults)

@@ -36,6 +36,8 @@ START = 8
 class Pipelines(Widget, files="pipelines"):
     """N × M pipelines versus N + M programs, and what each costs when something changes.
 
+        Pipelines(sources=2, targets=3)
+
     `sources` and `targets` are the numbers of systems (at most 6 each). `acts` lists the actions in
     order, including the reader's. `tick` is the current second.
     """

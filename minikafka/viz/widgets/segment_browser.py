@@ -31,6 +31,11 @@ MAX_LINES = 12
 class SegmentBrowser(Played, files="segment_browser"):
     """Files, index entries and batches in a partition; a search or a recovery, step by step.
 
+        sim = mk.Simulator(seed=7)
+        broker = sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        SegmentBrowser("orders-0", files=broker.files)  # a real directory needs only its path
+
     `by` is "offset", "timestamp" or "recovery", and `value` is the offset or the timestamp (ms).
     Set them to start another search. `moment` is the current step; 0 is before the first. By
     default, the widget searches for the middle offset, or shows the recovery of a torn log.

@@ -29,6 +29,11 @@ MAX_LINES = 24
 class SpaceTime(Played, files="space_time"):
     """Shows the messages and waits of a run over time, with their causes and effects.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        SpaceTime(sim.trace)
+
     `since_ms` and `until_ms` are measured from the beginning of the trace. `nodes` selects nodes by
     name. `with_chatter` also shows client setup (ApiVersions, Metadata, …) and a cluster's
     heartbeats and metadata fetches. `look_for` replaces the sentences about the run with (opening

@@ -35,6 +35,8 @@ from minikafka.viz.widgets.theatre_stage import Run, Stage, detailed_scene, scop
 class Theatre(Stage, files="theatre"):
     """Brokers with their logs, controllers with their votes, clients, and messages in flight.
 
+        Theatre("failover", acts=["5 s: kill broker-3"])
+
     `story` is a function that takes a simulator, its name, a token, or a finished simulation.
     `acts` are faults, such as `["5 s: kill broker-3"]`. The playhead starts at `at_ms`, or just
     before the first fault. `partitions` names one or two to show, such as `["orders-2"]`.

@@ -41,6 +41,14 @@ from minikafka.viz.widgets.theatre_stage import Run, Stage, scope_of
 class TwoTheatres(Stage, files="two_theatres"):
     """Two clusters, A and B, under one playhead.
 
+        def shop(sim, acks):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        TwoTheatres(shop, {"acks": 1}, {"acks": "all"}, acts=["3 s: isolate broker-3"])
+
     `story` is a function that takes a simulator and the settings `a` or `b`. `acts` apply to both,
     such as `["4 s: kill broker-3"]`. The playhead starts at `at_ms`, or before the first fault;
     the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.

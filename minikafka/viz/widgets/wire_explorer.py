@@ -38,6 +38,11 @@ LARGE_BYTES = 8_000
 class WireExplorer(Widget, files="wire_explorer"):
     """Shows which bytes belong to which field, and what other versions change.
 
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        WireExplorer(sim.trace.of("sent")[-1].what)
+
     `selected` is the path of the selected piece, as indexes from the root. `corruptions` holds
     the responses to corrupt bytes by version (viz/corruption.py). `mask` names the flipped bits.
     `revealed` shows all results, not only those that the reader has tried.
