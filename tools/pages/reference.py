@@ -9,32 +9,62 @@ import re
 import textwrap
 from collections import defaultdict
 from collections.abc import Iterator
-from html import escape
+from enum import Enum
 from importlib import import_module
+from itertools import groupby, pairwise
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import minikafka
 from minikafka import trace
+from minikafka.connect.api import Connectors
+from minikafka.connect.connector import Context
+from minikafka.connect.settings import WorkerConfig
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.client.config import AdminConfig
+from minikafka.engine.config import CONFIGS_HEADING, Config
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.raft.config import QuorumConfig
 from minikafka.lab import scenarios
 from minikafka.lab.museum import Exhibit
 from minikafka.lab.searching import Finding
 from minikafka.lab.sweeping import Rows
 from minikafka.loggers import EVENTS
 from minikafka.ruleset import NAMES, RuleSet
+from minikafka.streams.config import StreamsConfig
+from minikafka.streams.dsl import GroupedStream, GroupedTable
+from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.viz.replay import replay
 
 PACKAGE = Path(minikafka.__file__).parent
-MODULES = ("minikafka", "minikafka.lab", "minikafka.viz")
-CONFIGS = {"Producer": ProducerConfig, "Consumer": ConsumerConfig}
+MODULES = [
+    f"minikafka{name}" for name in ("", ".lab", ".viz", ".streams", ".connect", ".testing", ".tiny")
+]
+RETURNED: dict[str, list[type]] = {
+    "minikafka.lab": [Finding, Rows, Exhibit],
+    "minikafka.streams": [GroupedStream, GroupedTable, ReadOnlyStore, KeyValueStore],
+    "minikafka.connect": [Context, Connectors],
+}
+"""Classes that users get from calls, and so never import."""
+CONFIGS: dict[str, tuple[type[Config], list[str]]] = {
+    "Producer configs": (ProducerConfig, ["Producer", "Simulator.producer"]),
+    "Consumer configs": (ConsumerConfig, ["Consumer", "Simulator.consumer"]),
+    "Admin configs": (AdminConfig, ["Admin", "Simulator.admin"]),
+    "Broker configs": (BrokerConfig, ["Simulator.broker", "Simulator.cluster", "local_broker"]),
+    "Quorum configs": (QuorumConfig, ["Simulator.cluster"]),
+    "Streams configs": (StreamsConfig, ["StreamsBuilder.program"]),
+    "Worker configs": (WorkerConfig, ["Worker"]),
+}
+"""Each list of configs, and the names that link to it."""
 RECORDS = re.compile(r"_?emit.*|_log.*|log_event|record|add|_die|_write|_give_up")
 """The names of the methods that record an event."""
 INTERNAL = (
     r".*\._.*|Broker\.(?!statistics).*|Simulator\.(push|withdraw|record|send|close)"
     r"|Simulator\.(host_in_process|start_member)|App\.(call|run|abandon)"
     r"|(Producer|Consumer|Admin)\.(add_callback|begin_end|end|leave_to_parent|wait_for|tell)"
+    r"|tiny\.Broker\..*|tiny\.(Producer|Consumer)\.(?!(send|flush|poll|commit|close)$).*"
     r"|.*\.(open|model_id|get_state)"
 )
 """The methods that only other parts of the package call."""
@@ -42,28 +72,66 @@ MESSAGES = ("sent", "delivered", "left", "closed", "dropped")
 EXAMPLE_CHARACTERS = 240
 
 
+def exported_by(module: ModuleType) -> list[str]:
+    """`__all__`, or else the public classes and functions that the module itself defines."""
+    homes = {name: getattr(value, "__module__", "") for name, value in vars(module).items()}
+    own = [name for name, home in homes.items() if home == module.__name__ and name[0] != "_"]
+    return getattr(module, "__all__", own)
+
+
+def public_names() -> dict[str, dict[str, Any]]:
+    """What each module offers, by name."""
+    found = {}
+    for module in map(import_module, MODULES):
+        exported = {name: getattr(module, name) for name in exported_by(module)}
+        returned = {each.__name__: each for each in RETURNED.get(module.__name__, ())}
+        found[module.__name__] = exported | returned
+    return found | {"minikafka.rules": {name: getattr(RuleSet, name) for name in NAMES}}
+
+
 def api() -> str:
-    """The public names of each module, the clients' configs, and the rules."""
-    sections = {
-        name: {each: getattr(module, each) for each in module.__all__}
-        for name, module in zip(MODULES, map(import_module, MODULES), strict=True)
-    }
-    sections["minikafka.lab"] |= {each.__name__: each for each in (Finding, Rows, Exhibit)}
-    sections["minikafka.rules"] = {name: getattr(RuleSet, name) for name in NAMES}
+    """The public names of each module, the rules, and the configs."""
+    sections = public_names()
+    # The tiny Kafka has a Producer too, and each heading needs its own anchor.
+    tiny = sections["minikafka.tiny"]
+    sections["minikafka.tiny"] = {f"tiny.{name}": value for name, value in tiny.items()}
     parts = [f"**{name}**: {_links(members)}" for name, members in sections.items()]
+    parts.append(f"**Configs**: {_links(CONFIGS)}")
     for module, members in sections.items():
         parts.append(f"## {module}")
+        if module != "minikafka.rules":
+            parts.append(f"The examples assume {_imports(module)}.")
         for name, value in members.items():
-            parts += [f"### {name}", *_described(name, value)]
+            parts.append(f"### {name}")
+            if not callable(value):
+                parts += _paragraphs(constant_doc(module, name.rpartition(".")[2]))
+                continue
+            parts += _described(name, value)
             if inspect.isclass(value):
                 parts += _members(name, value)
-            if name in CONFIGS:
-                parts.append(_configs(CONFIGS[name]))
+    parts.append("## Configs")
+    for title, (config, _) in CONFIGS.items():
+        parts += [f"### {title}", _configs(config)]
     return "\n\n".join(parts)
 
 
+def _imports(module: str) -> str:
+    others = "" if module == "minikafka" else f" and `from {module} import *`"
+    return f"`import minikafka as mk`{others}"
+
+
+def constant_doc(module: str, name: str) -> str:
+    """The string below an assignment, which Python does not keep. "" if there is none."""
+    for before, node in pairwise(ast.parse(inspect.getsource(import_module(module))).body):
+        match before, node:
+            case ast.Assign([ast.Name(assigned)]), ast.Expr(ast.Constant(str(text))):
+                if assigned == name:
+                    return text
+    return ""
+
+
 def _links(names: Any) -> str:
-    return ", ".join(f"[{name}](#{name})" for name in names)
+    return ", ".join(f"[{name}](#{name.replace(' ', '-')})" for name in names)
 
 
 def _members(name: str, owner: type) -> Iterator[str]:
@@ -78,16 +146,36 @@ def _members(name: str, owner: type) -> Iterator[str]:
 
 
 def _described(name: str, value: Any, is_called: bool = True) -> Iterator[str]:
-    yield f"```python\n{_signature(name, value) if is_called else name}\n```"
-    for paragraph in inspect.cleandoc(value.__doc__ or "").split("\n\n"):
-        if paragraph.startswith((">>>", " ")):
-            yield f"```\n{textwrap.dedent(paragraph)}\n```"
+    prefix = "async " * inspect.iscoroutinefunction(value)
+    yield f"```python\n{prefix}{_signature(name, value) if is_called else name}\n```"
+    text = inspect.getdoc(value) or ""  # a method may inherit its docstring
+    yield from _paragraphs(text.partition(CONFIGS_HEADING)[0])
+    if titles := [title for title, (_, users) in CONFIGS.items() if name in users]:
+        yield f"See {_links(titles)}."
+
+
+def _paragraphs(text: str) -> Iterator[str]:
+    """Prose as Markdown, and code as blocks. An indented block may have empty lines."""
+    for is_code, group in groupby(text.strip().split("\n\n"), _is_code):
+        joined = "\n\n".join(group)
+        if is_code:
+            yield f"```\n{textwrap.dedent(joined)}\n```"
         else:
-            yield re.sub(r"(`[^`]*`)|[<*_]", lambda m: m[1] or f"\\{m[0]}", paragraph)
+            yield _escaped(joined)
+
+
+def _escaped(prose: str) -> str:
+    return re.sub(r"(`[^`]*`)|[<*_]", lambda m: m[1] or f"\\{m[0]}", prose)
+
+
+def _is_code(paragraph: str) -> bool:
+    return paragraph.startswith((">>>", " "))
 
 
 def _signature(name: str, value: Any) -> str:
     """A call with its defaults, but without types."""
+    if inspect.isclass(value) and issubclass(value, Enum):
+        return f"{name}(value)"
     try:
         parameters = inspect.signature(value).parameters.values()
     except (TypeError, ValueError):  # an exception without a constructor of its own
@@ -98,16 +186,17 @@ def _signature(name: str, value: Any) -> str:
         if each.name not in ("self", "cls")
     ]
     text = re.sub(r"<function (\w+) at \w+>", r"\1", f"{name}{inspect.Signature(bare)}")
+    text = re.sub(r"<function <lambda> at \w+>|<factory>", "...", text)
     text = text.replace("=Ellipsis", "=...")
     return textwrap.fill(text, 80, subsequent_indent="    ", break_on_hyphens=False)
 
 
-def _configs(config: Any) -> str:
-    rows = [
-        f"| `{key.name.replace('.', '_')}` | `{key.default!r}` | {escape(key.documentation)} |"
-        for key in config.TABLE
-    ]
-    return "\n".join(["| config | default | meaning |", "|---|---|---|", *rows])
+def _configs(config: type[Config]) -> str:
+    """A list, because the long names would push a table's last column off the page."""
+    return "\n".join(
+        f"- `{key.snake}` = `{key.default!r}`  \n  {_escaped(key.documentation)}"
+        for key in sorted(config.TABLE, key=lambda key: key.snake)
+    )
 
 
 def events() -> str:
@@ -121,7 +210,7 @@ def events() -> str:
                 examples[event.kind] = trace.to_json(ident, event)
             if isinstance(event.what, dict):
                 fields[event.kind] |= dict.fromkeys(event.what)
-    _, *parts, _ = _described("", trace)
+    parts = [*_paragraphs(inspect.cleandoc(trace.__doc__ or "").rpartition("\n\n")[0])]
     parts += [
         '`sim.trace.of("append")` returns the events of one kind:',
         _links(sorted(trace.KINDS)),

@@ -1,0 +1,234 @@
+"""Help where people ask for it: docstrings, the lists of configs, Tab, and the API reference."""
+
+import ast
+import builtins
+import inspect
+import pydoc
+import re
+import subprocess
+import sys
+import textwrap
+from contextlib import suppress
+from functools import cached_property
+from importlib import import_module
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+from pages import reference
+
+import minikafka as mk
+from minikafka import lab, viz
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.client.config import AdminConfig
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.raft.config import QuorumConfig
+
+PUBLIC = reference.public_names()
+ADDRESS = "127.0.0.1:9092"
+"""The examples name this broker. The test gives them one of its own."""
+
+
+def function_of(member):
+    if isinstance(member, property):
+        return member.fget
+    return (
+        member.func if isinstance(member, cached_property) else getattr(member, "__func__", member)
+    )
+
+
+def is_ours(value):
+    return str(getattr(value, "__module__", "")).startswith("minikafka")
+
+
+def methods_of(owner):
+    """Each public method and property, with its docstring or that of one of our base classes."""
+    found = {}
+    for base in filter(is_ours, owner.__mro__[::-1]):
+        for name, member in vars(base).items():
+            function = function_of(member)
+            if not name.startswith("_") and inspect.isfunction(function) and is_ours(function):
+                found[name] = function.__doc__ or found.get(name)
+    return found
+
+
+def own_docstring(module, name, value):
+    """`dataclass` and `NamedTuple` write the signature into `__doc__`, which does not count."""
+    if not callable(value):
+        return reference.constant_doc(module, name)
+    return None if (value.__doc__ or "").startswith(f"{name}(") else value.__doc__
+
+
+def docstrings():
+    for module, members in PUBLIC.items():
+        for name, value in members.items():
+            yield module, name, inspect.cleandoc(own_docstring(module, name, value) or "")
+            for method, text in methods_of(value).items() if inspect.isclass(value) else ():
+                yield module, f"{name}.{method}", inspect.cleandoc(text or "")
+
+
+def example_in(text):
+    """The indented block that follows the first paragraph, or ""."""
+    found = re.match(r"(?:\S.*\n)+\n((?:    .*\n|\n)+)", f"{text}\n")
+    return textwrap.dedent(found[1]) if found else ""
+
+
+DOCSTRINGS = {f"{module}.{name}": (module, text) for module, name, text in docstrings()}
+EXPORTED = [f"{module}.{name}" for module in reference.MODULES for name in PUBLIC[module]]
+EXAMPLES = {
+    name: code
+    for name, (module, text) in DOCSTRINGS.items()
+    if module != "minikafka.rules"  # tests/rules runs theirs as doctests
+    and (name in EXPORTED or name.startswith("minikafka.Simulator."))
+    and (code := example_in(text))
+}
+
+
+def namespace_for(name):
+    module = import_module(DOCSTRINGS[name][0])
+    names = () if module is mk else reference.exported_by(module)
+    return {"__name__": "example", "mk": mk, **{each: getattr(module, each) for each in names}}
+
+
+def test_every_public_name_has_a_docstring_that_says_more_than_the_name():
+    def words(text):
+        return set(re.findall(r"[A-Z]?[a-z]+", text.lower())) - {"a", "an", "the"}
+
+    poor = [name for name, (_, text) in DOCSTRINGS.items() if len(words(text) - words(name)) < 2]
+    assert len(DOCSTRINGS) > 600 and not poor
+
+
+def test_no_docstring_only_points_at_its_module():
+    assert not [name for name, (_, text) in DOCSTRINGS.items() if "module docstring" in text]
+
+
+def test_most_exported_names_start_with_an_example():
+    assert len(EXAMPLES.keys() & EXPORTED) > 0.6 * len(EXPORTED)
+
+
+def test_the_examples_use_only_names_that_exist():
+    for name, code in EXAMPLES.items():
+        nodes = [*ast.walk(ast.parse(code, name))]
+        names = [node for node in nodes if isinstance(node, ast.Name)]
+        known = {*namespace_for(name), *vars(builtins)}
+        known |= {node.id for node in names if isinstance(node.ctx, ast.Store)}
+        known |= {getattr(node, field, None) for node in nodes for field in ("name", "arg")}
+        assert {node.id for node in names} <= known, name
+        assert set(re.findall(r"\bmk\.(\w+)", code)) <= {*mk.__all__}, name
+
+
+@pytest.fixture(scope="module")
+def address():
+    with mk.local_broker() as broker:
+        with mk.Producer(broker.address) as producer:
+            producer.send("orders", b"tea")
+        yield broker.address
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_an_example_runs_and_has_the_results_in_its_comments(name, address, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    code, namespace = EXAMPLES[name].replace(ADDRESS, address), namespace_for(name)
+    for node in ast.parse(code).body:
+        if not isinstance(node, ast.Expr):
+            exec(compile(ast.Module([node], []), name, "exec"), namespace)
+            continue
+        result = eval(compile(ast.Expression(node.value), name, "eval"), namespace)
+        comment = code.split("\n")[node.end_lineno - 1].partition("  # ")[2]
+        with suppress(SyntaxError, ValueError):  # the comment is prose
+            assert result == ast.literal_eval(comment)
+
+
+SIM = mk.Simulator()
+CONFIGURED = {
+    "mk.Producer": [ProducerConfig],
+    "mk.Consumer": [ConsumerConfig],
+    "mk.Admin": [AdminConfig],
+    "mk.local_broker": [BrokerConfig],
+    "sim.producer": [ProducerConfig],
+    "sim.consumer": [ConsumerConfig],
+    "sim.admin": [AdminConfig],
+    "sim.broker": [BrokerConfig],
+    "sim.cluster": [BrokerConfig, QuorumConfig],
+}
+SET_BY_THE_FUNCTION = {"bootstrap_servers", "node_id", "listeners", "log_dirs"}
+
+
+def assert_lists_configs(name, text):
+    flat = " ".join(text.replace("|", " ").split())
+    for config in CONFIGURED[name]:
+        for key in config.TABLE:
+            entry = " ".join(f"{key.snake}={key.default!r} {key.documentation}".split())
+            assert entry in flat or key.snake in SET_BY_THE_FUNCTION, key.name
+
+
+@pytest.mark.parametrize("name", CONFIGURED)
+def test_help_lists_the_configs_with_their_defaults(name):
+    value = eval(name, {"mk": mk, "sim": SIM})
+    assert_lists_configs(name, pydoc.plain(pydoc.render_doc(value)))
+
+
+@pytest.mark.parametrize("module", [mk, viz, lab])
+def test_dir_has_the_names_that_load_on_first_use(module):
+    assert {*module.__all__} <= {*dir(module)}
+
+
+ASK_IPYTHON = """
+from IPython.core.completer import provisionalcompleter
+from IPython.core.interactiveshell import InteractiveShell
+
+shell = InteractiveShell.instance()
+shell.run_cell("import minikafka as mk; from minikafka import lab, viz; sim = mk.Simulator()")
+for shell.Completer.use_jedi in True, False:
+    for name in "mk", "lab", "viz":
+        with provisionalcompleter():
+            found = shell.Completer.completions(f"{name}.", len(name) + 1)
+            offered = {each.text.rpartition(".")[2] for each in found}
+        assert {*shell.user_ns[name].__all__} <= offered, (name, offered)
+for name in %r:
+    print("\\0", shell.object_inspect_text(name))
+"""
+
+
+@pytest.mark.slow
+def test_ipython_completes_the_names_and_shows_the_configs(tmp_path, monkeypatch):
+    monkeypatch.setenv("IPYTHONDIR", str(tmp_path))
+    monkeypatch.setenv("PYTHONUTF8", "1")
+    command = [sys.executable, "-c", ASK_IPYTHON % [*CONFIGURED]]
+    output = subprocess.check_output(command, encoding="utf-8")
+    for name, text in zip(CONFIGURED, output.split("\0")[1:], strict=True):
+        assert_lists_configs(name, text)
+
+
+@pytest.mark.slow
+def test_it_works_without_docstrings():
+    code = """
+import minikafka as mk, minikafka.connect, minikafka.streams, minikafka.testing, minikafka.tiny
+[getattr(mk, name) for name in mk.__all__]
+sim = mk.Simulator()
+sim.cluster()
+sim.producer().send("orders", b"tea").result()
+"""
+    subprocess.run([sys.executable, "-OO", "-B", "-c", code], check=True)
+
+
+def test_the_reference_has_one_heading_for_each_name_and_link():
+    text = reference.api()
+    headings = re.findall(r"^### (.*)", text, re.MULTILINE)
+    assert len(headings) == len(set(headings))
+    assert {"KStream", "Worker", "run_broker", "tiny.Producer", "high_watermark"} <= {*headings}
+    anchors = {each.replace(" ", "-") for each in headings}
+    assert set(re.findall(r"\]\(#(.*?)\)", text)) == anchors
+    assert " at 0x" not in text
+
+
+def test_the_reference_links_to_a_list_wherever_help_lists_configs():
+    listing = {
+        name.removeprefix(f"{module}.")
+        for name, (module, text) in DOCSTRINGS.items()
+        if reference.CONFIGS_HEADING in text
+    }
+    assert listing == {name for _, names in reference.CONFIGS.values() for name in names}
