@@ -26,15 +26,15 @@ import sys
 import tempfile
 import time
 import uuid
-from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from random import Random
 from types import TracebackType
 from typing import ClassVar
 
 from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.launch.ports import free_port as free_port
+from minikafka.engine.launch.ports import free_ports as free_ports
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
@@ -376,32 +376,6 @@ def fetch_jars(pom: Path, libraries: Path) -> None:
             raise Unavailable(f"Maven could not fetch Apache Kafka's jars:\n{done.stdout[-2000:]}")
         if not libraries.exists():
             Path(own, "libs").rename(libraries)
-
-
-_recent_ports: deque[int] = deque(maxlen=1000)
-"""Recently returned ports. Their servers may not be listening yet."""
-
-
-def free_port() -> int:
-    """See `free_ports`."""
-    return free_ports(1)[0]
-
-
-def free_ports(count: int) -> list[int]:
-    """Unused TCP ports that no outgoing connection can take while their server is down."""
-    random = Random()
-    found: set[int] = set()
-    while len(found) < count:
-        port = random.randrange(20_000, 32_000)  # Linux's ephemeral ports start at 32,768
-        if port in _recent_ports:
-            continue
-        try:
-            socket.create_server(("127.0.0.1", port)).close()
-        except OSError:
-            continue
-        found.add(port)
-        _recent_ports.append(port)
-    return sorted(found)
 
 
 if __name__ == "__main__":

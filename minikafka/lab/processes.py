@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-import socket
 import subprocess
 import sys
 import time
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
@@ -18,6 +17,7 @@ from typing import Any
 from minikafka.engine.admin import Admin
 from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.node_config import HOST, properties
+from minikafka.engine.launch.ports import free_ports
 
 
 class RealCluster:
@@ -27,9 +27,7 @@ class RealCluster:
     """
 
     def __init__(self) -> None:
-        with ExitStack() as stack:
-            servers = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(6)]
-            free = [server.getsockname()[1] for server in servers]
+        free = free_ports(6)
         ports, quorum = dict(enumerate(free[:3], 1)), dict(enumerate(free[3:], 1))
         self.address = ",".join(f"{HOST}:{port}" for port in ports.values())
         self._folder = TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True)

@@ -2,9 +2,9 @@
 
 from random import Random
 
-from minikafka.bench import servers
+from minikafka.engine.launch import ports
 
 
 def test_a_port_is_not_returned_twice(monkeypatch):
-    monkeypatch.setattr(servers, "Random", lambda: Random(1))
-    assert servers.free_port() != servers.free_port()
+    monkeypatch.setattr(ports, "Random", lambda: Random(1))
+    assert ports.free_port() != ports.free_port()
