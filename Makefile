@@ -1,9 +1,9 @@
 # make lab         set up, then open the course's contents page in JupyterLab
-# make check       for while you work: linters, types, the machines, one notebook (a minute)
-# make test        real clients, browsers and Apache Kafka too, where they are present; of a large
-#                  matrix, only a sample
-# make soak        the rest, and the long runs: fault seeds, kill rounds, many partitions. It
-#                  continues where it has stopped (tools/soak.py)
+# make test        linters, types, the fast tests, one real client, four notebooks (also: make check)
+# make test-all    that, and the slow tests: real clients, browsers and Apache Kafka where they are
+#                  present, and every notebook; of a large matrix, only a sample
+# make soak        an hour of the rest, and of the long runs: new fault seeds, kill rounds, many
+#                  partitions; ARGS=--full runs all of it (tools/soak.py)
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make notebooks   execute the notebooks again and keep their outputs
@@ -16,12 +16,12 @@
 #
 # make lock        write requirements.lock again, with today's newest versions
 # make newest      which package's newest version breaks which tests
-# make test-lowest the tests with the lowest versions that pyproject.toml allows
-# make test-3.13   the tests with another Python (3.12, 3.13)
+# make test-lowest test-all with the lowest versions that pyproject.toml allows
+# make test-3.13   test-all with another Python (3.12 to 3.14)
 # make test-wine   chapters, broker, cluster and fixture with Windows's Python under Wine
 #
 # ARGS="…" is handed to the command behind the target: make lab ARGS=--no-browser,
-# make test ARGS="-k interop".
+# make test-all ARGS="-k interop".
 
 SHELL := bash
 VENV := .venv
@@ -29,7 +29,7 @@ BIN := $(VENV)/bin
 VERSIONS := $(if $(NEWEST),newest)
 SEED ?= 7
 
-.PHONY: setup ready lock lab check test soak newest test-lowest notebooks site figures fidelity size \
+.PHONY: setup ready lock lab check test test-all soak newest test-lowest notebooks site figures fidelity size \
 	bench sim apache-kafka test-wine
 
 setup:
@@ -51,10 +51,10 @@ newest: setup
 	$(BIN)/python tools/newest.py $(ARGS)
 
 test-lowest: setup
-	$(MAKE) test VENV=build/lowest VERSIONS=lowest
+	$(MAKE) test-all VENV=build/lowest VERSIONS=lowest
 
 test-3.%:
-	$(MAKE) test VENV=build/python3.$* PYTHON=python3.$*
+	$(MAKE) test-all VENV=build/python3.$* PYTHON=python3.$*
 
 test-wine: ready
 	tools/wine.sh $(or $(WINE_DIR),build/wine) $(ARGS)
@@ -64,20 +64,18 @@ lab: ready
 
 # Linter and type checker are tests too (tests/test_project.py), so one summary says it all.
 # Cells of one notebook share a kernel, so a file must stay with one worker. The files run in
-# their order, so that the servers of a folder end with it. The third worker uses the time in which
-# the others wait for their servers.
-PYTEST := $(BIN)/pytest --nbval -n 3 --dist loadfile --no-loadscope-reorder -m 'not soak'
-MACHINES := record wire $(addprefix engine/,log raft metadata controller replica group broker clients)
-SLOW := test_worlds.py test_crash_states.py test_codec_kio.py test_*against_apache_kafka.py \
-	test_groups.py test_group_properties.py test_odd_configs.py test_warnings.py test_pace.py \
-	test_ending.py test_producer_memory.py
+# their order, so that the servers of a folder end with it.
+PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 
-check: ready
-	$(PYTEST) -q tests/test_project.py $(MACHINES:%=tests/%) notebooks/01_the_log.ipynb \
-		$(SLOW:%='--ignore-glob=*/%') $(ARGS)
-
+# conftest.py says which tests are slow.
 test: ready
-	$(PYTEST) $(ARGS)
+	$(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak' -q $(ARGS)
+
+check: test
+
+# The third worker uses the time in which the others wait for their servers.
+test-all: ready
+	$(PYTEST) -n 3 -m 'not soak' $(ARGS)
 
 soak: ready
 	@$(BIN)/python tools/soak.py $(ARGS)

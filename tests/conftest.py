@@ -1,6 +1,6 @@
 """Shared server fixtures, samples and the skip policy.
 
-Of a large matrix, `make test` runs a sample, and `make soak` the rest. Plain `pytest` runs both.
+Of a large matrix, `make test-all` runs a sample, and `make soak` the rest. `pytest` runs both.
 
     @pytest.mark.sample(where=lambda seed: seed < 10)
     @pytest.mark.parametrize("seed", range(200))

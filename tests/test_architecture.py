@@ -13,6 +13,8 @@ import pytest
 
 from minikafka.ruleset import NAMES
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs" / "design.md"
 

@@ -73,6 +73,7 @@ def layer_of(name):
     return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
 
 
+@pytest.mark.slow
 def test_a_folder_imports_only_the_folders_before_it(imports):
     upwards = [
         f"{name} imports {other}"

@@ -18,6 +18,8 @@ from packaging.utils import canonicalize_name
 
 from minikafka.lab.copies import CONTENTS
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parent.parent
 CHAPTERS = sorted((ROOT / "notebooks" / "src").glob("[0-9]*.py"))
 

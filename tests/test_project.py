@@ -5,8 +5,10 @@ the stored notebooks match their scripts.
 from __future__ import annotations
 
 import ast
+import fnmatch
 import json
 import re
+import runpy
 import subprocess
 import sys
 import textwrap
@@ -82,6 +84,7 @@ def test_only_the_drivers_touch_the_world(path: Path) -> None:
     assert not worldly, f"{path.relative_to(ROOT)} imports {', '.join(worldly)}"
 
 
+@pytest.mark.slow
 def test_text_files_name_their_encoding() -> None:
     """The default is cp949 or cp1252 on many Windows machines."""
     opens_text = re.compile(r"""(open|.*\.(read|write)_text)\(|(.*\.open|click\.File)\('[rwa]'""")
@@ -140,6 +143,7 @@ def examples(page: str) -> str:
     return "\n".join(re.findall(r"```python\n(.*?)```", text, re.DOTALL))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("page", "output"),
     [
@@ -168,6 +172,7 @@ def test_links_of_the_documentation_lead_somewhere() -> None:
             assert path.exists(), f"{page.name} links to {path}"
 
 
+@pytest.mark.slow
 def test_a_skip_can_be_forbidden(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,6 +188,44 @@ def test_a_skip_can_be_forbidden(
     result = pytester.runpytest_subprocess("--continue-on-collection-errors")
     result.assert_outcomes(failed=1, errors=1)
     result.stdout.fnmatch_lines(["*may not skip (MINIKAFKA_NO_SKIP=1): *no kcat here*"])
+
+
+def test_the_lists_of_slow_files_name_files_that_exist() -> None:
+    lists = runpy.run_path(str(ROOT / "conftest.py"))
+    files = [path for folder in ("tests", "notebooks") for path in (ROOT / folder).rglob("*")]
+    names = [path.relative_to(ROOT).as_posix() for path in files]
+    for pattern in (*lists["SLOW_FILES"], *lists["QUICK_NOTEBOOKS"]):
+        assert fnmatch.filter(names, pattern), pattern
+
+
+@pytest.mark.slow
+def test_ci_runs_each_test_of_test_all_once(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Uses the selections of the Makefile and of .ci/run on a small project."""
+    commands = "".join((ROOT / name).read_text("utf-8") for name in ("Makefile", ".ci/run"))
+    quick, whole, rest = re.findall(r"-m '(.*?)'", commands)
+    pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
+    pytester.makeini("[pytest]\nmarkers = slow\n soak")
+    tests = """
+        import pytest
+        def test_plain(): pass
+        def test_page(browser): pass
+        @pytest.mark.slow
+        def test_slow(): pass
+        @pytest.mark.soak
+        def test_soak(): pass
+    """
+    pytester.makepyfile(**{"tests/rules/test_a": tests, "tests/interop/test_b": tests})
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+    def selected(marks: str) -> list[str]:
+        lines = pytester.runpytest_subprocess("--collect-only", "-q", "-m", marks).outlines
+        return sorted(line for line in lines if "::" in line)
+
+    assert selected(quick) == ["tests/rules/test_a.py::test_plain"]
+    assert len(both := sorted(selected(quick) + selected(rest))) == 6
+    assert both == selected(whole)
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)

@@ -93,6 +93,7 @@ def address(tmp_path: Path) -> Iterator[str]:
         yield listening
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("kcat"), reason="kcat is not installed")
 def test_kcat_reads_what_it_has_written(address: str, tmp_path: Path) -> None:
     lines = block("kcat -P")

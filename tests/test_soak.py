@@ -38,7 +38,7 @@ FILES = {
 }
 
 
-pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs nice")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform == "win32", reason="needs nice")]
 
 
 @pytest.fixture

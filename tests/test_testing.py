@@ -18,6 +18,8 @@ import minikafka as mk
 from minikafka.engine.properties import read_properties
 from minikafka.testing import run_broker, run_cluster
 
+pytestmark = pytest.mark.slow
+
 PAGE = (Path(__file__).parent.parent / "docs" / "testing.md").read_text(encoding="utf-8")
 TIMEOUT_S = 120
 

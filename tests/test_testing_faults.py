@@ -103,6 +103,7 @@ def wait_until(is_done: Callable[[], object], step: Callable[[float], object] = 
         step(0.01)
 
 
+@pytest.mark.slow
 def test_an_idempotent_producer_survives_all_faults_but_fencing(
     cluster: RunningBroker, send: Send
 ) -> None:
@@ -190,6 +191,7 @@ def test_faults_spare_replication_and_the_commands_of_the_test(cluster: RunningB
 PROTOCOLS = {"classic": {"heartbeat.interval.ms": 50}, "consumer": {}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_member_loses_its_partitions_with_its_session_and_not_with_its_connections(
     cluster: RunningBroker, protocol: str

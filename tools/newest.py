@@ -47,10 +47,11 @@ def main(tests: list[str]) -> int:
 
 
 def failing(python: str, tests: list[str]) -> set[str]:
-    """Run these tests, or all of them. Returns those that fail."""
+    """Run these tests, or those of `make test-all`. Returns those that fail."""
     last = CACHE / "v" / "cache" / "lastfailed"  # where pytest keeps them
     last.unlink(missing_ok=True)
-    options = ["--nbval", "-n2", "--dist=loadfile", "-q", "--tb=no", "-o", f"cache_dir={CACHE}"]
+    options = ["--nbval", "-n2", "--dist=loadfile", "-m", "not soak", "-q", "--tb=no"]
+    options += ["-o", f"cache_dir={CACHE}"]
     subprocess.run([python, "-m", "pytest", *options, *tests], stdout=sys.stderr)
     return set(json.loads(last.read_text())) if last.exists() else set()
 

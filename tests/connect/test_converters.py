@@ -58,6 +58,7 @@ def test_json_in_both_directions(value, schema, payload):
     assert JSON.from_bytes(json.dumps(json.loads(data), sort_keys=True).encode()) == (value, schema)
 
 
+@pytest.mark.slow
 def test_apache_reads_our_records_and_we_read_its_records():
     needs("java", "javac")
     try:
@@ -104,6 +105,7 @@ def test_a_value_that_does_not_fit_is_refused(value, schema, message):
         JSON.to_bytes(value, schema)
 
 
+@pytest.mark.slow
 @given(st.sampled_from(EXAMPLES), st.integers(0, 300), st.binary(max_size=3))
 def test_a_damaged_record_raises_only_data_errors(example, place, noise):
     data = JSON.to_bytes(*example[:2])

@@ -83,6 +83,7 @@ def copy_with_faults(seed, folder):
     return sim.now
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1])
 def test_the_tables_end_equal_under_faults(seed, tmp_path):
     copy_with_faults(seed, tmp_path)

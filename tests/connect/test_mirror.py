@@ -14,6 +14,8 @@ from minikafka.connect.connectors.mirror import MAX_RUNS, Progress
 from minikafka.engine.config import ConfigError
 from minikafka.lab.invariants import Invariants
 
+pytestmark = pytest.mark.slow
+
 PACKAGE = "org.apache.kafka.connect.mirror"
 SMALL = {
     "offsets_topic_num_partitions": 1,

@@ -24,6 +24,7 @@ from tests.connect.test_settings import CAPTURE, JDBC, SOURCE
 HINT = "Apache Kafka's worker with the original connector, which works on a minikafka broker"
 
 
+@pytest.mark.slow
 def test_a_sample_of_the_cases(tmp_path):
     sample = [each for kind in cases.KINDS[:-1] for each in list(kind())[::7]]
     counts = judge.check([*sample, *cases.files()], tmp_path)
@@ -37,6 +38,7 @@ def test_a_sample_for_the_older_settings_of_deletes(tmp_path):
     assert counts["same"] > 0.7 * len(sample)
 
 
+@pytest.mark.slow
 def test_the_cases_cover_every_setting():
     every = [each for kind in (*cases.KINDS[:-1], cases.older_unwraps) for each in kind()]
     steps = [step for each in every for step in (*each["transforms"], each["write"] or {})]
@@ -54,6 +56,7 @@ def refusal(config):
     return ""
 
 
+@pytest.mark.slow
 def test_no_setting_of_an_original_is_taken_for_a_misspelling(tmp_path):
     classes = [apache.POSTGRES, *TRANSFORMS]
     found = judge.originals([{"settings_of": each} for each in classes], tmp_path)

@@ -123,6 +123,7 @@ def test_sqlite_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, tm
     assert ("field v: SQLite would round" in str(messages)) == (stored is REFUSED)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("declared", "value", "stored"), IN_POSTGRES)
 def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, server):
     db = server.database()

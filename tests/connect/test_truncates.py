@@ -67,6 +67,7 @@ def test_a_topic_that_two_tables_feed_is_not_truncated(tmp_path):
     assert ids == [1, 101] and f"would also remove the rows of {US}" in trace
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("topics", [(EU, US), ("shop.a.eu", "shop.b.us")])
 def test_a_table_with_one_origin_is_truncated(topics, tmp_path):
     elsewhere = {"topics": topics[1], "connection.url": f"jdbc:sqlite:{tmp_path / 'c.db'}"}

@@ -14,6 +14,8 @@ from minikafka.connect import DataError, Record, RetriableError, Sink, Source, W
 from minikafka.connect.api import Conflict
 from minikafka.engine.config import ConfigError
 
+pytestmark = pytest.mark.slow
+
 NUMBERS = {"connector.class": "Numbers", "tasks.max": 2}
 COLLECT = {"connector.class": "Collect", "topics": "numbers", "tasks.max": 2}
 

@@ -119,6 +119,7 @@ PIECES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_java_reads_the_same_from_thousands_of_files(tmp_path: Path) -> None:
     if shutil.which("java") is None:
@@ -144,6 +145,7 @@ def test_java_reads_the_same_from_thousands_of_files(tmp_path: Path) -> None:
     assert read > 1000
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(min_size=1), st.text()))
 @example({"log.dirs": "C:\\Users\\민수 🍵\\tom", "#a b=c": " d\\"})
 def test_what_we_write_is_ascii_and_is_read_back(settings: dict[str, str]) -> None:

@@ -12,6 +12,8 @@ from minikafka.engine.producer.producer import Producer
 from minikafka.lab.exercises import check
 from minikafka.wire.errors import KafkaError
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("answer", "hint"), [(1_000_000, "one second"), (20_000, "Multiply"), ("10 MB", "not '10")]

@@ -58,6 +58,7 @@ def one_partition(consumer: Consumer) -> list[Any]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "hint"),
     [

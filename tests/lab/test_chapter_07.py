@@ -43,6 +43,7 @@ def test_one_vote(answer: Any, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("exercise", "seed", "acts", "hint"),
     [

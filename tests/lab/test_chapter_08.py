@@ -47,6 +47,7 @@ def test_unclean_loss(acts: list[str], hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("token", "hint"),
     [

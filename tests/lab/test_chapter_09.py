@@ -13,6 +13,8 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
 from minikafka.viz.group_run import GroupRun
 
+pytestmark = pytest.mark.slow
+
 
 def commit_last(consumer: Any, records: Any, bill: Any) -> None:
     for record in records:

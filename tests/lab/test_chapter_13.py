@@ -9,6 +9,8 @@ from minikafka.lab import check
 from minikafka.lab.databases import Database
 from minikafka.lab.processes import http_server
 
+pytestmark = pytest.mark.slow
+
 TIMED = {"mode": "timestamp", "timestamp.column.name": "changed"}
 BY_ITEM = {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "item"}
 

@@ -20,6 +20,8 @@ from minikafka.lab.copies import copy_chapters
 from minikafka.simulator.process import closing_programs
 from tests.lab.chapter_15 import NOTEBOOKS, SCRIPT, SERVICE, definitions
 
+pytestmark = pytest.mark.slow
+
 INSERT = "INSERT INTO bills VALUES (?, ?) ON CONFLICT (id) DO NOTHING"
 UPDATE = "UPDATE total SET cents = cents + ?"
 

@@ -51,6 +51,7 @@ def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_missing_chapters_are_copied_and_changed_ones_stay(course: Path, tmp_path: Path) -> None:
     mine = tmp_path / "new" / "mine"
     assert copy_chapters(mine) == []

@@ -71,6 +71,7 @@ def limits(everybody: float | None, vip: float | None, shared: bool = False) -> 
     return limit
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "hint"),
     [

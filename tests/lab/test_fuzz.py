@@ -20,6 +20,8 @@ from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.security.authorizer import Authorizer
 from minikafka.lab import fuzz
 
+pytestmark = pytest.mark.slow
+
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 """What was once found; the names say how it was made."""
 

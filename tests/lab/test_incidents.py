@@ -14,7 +14,11 @@ from minikafka.lab.incidents.outcome import HARMS, harms_after
 from minikafka.lab.incidents.views import VIEWS
 from minikafka.lab.incidents.views import progress as places
 
-pytestmark = [pytest.mark.simulated, pytest.mark.sample(where=lambda seed=0: seed == 0)]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.simulated,
+    pytest.mark.sample(where=lambda seed=0: seed == 0),
+]
 each_seed = pytest.mark.parametrize("seed", range(20))
 Remedy = Callable[[Incident], object]
 

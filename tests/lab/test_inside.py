@@ -45,6 +45,7 @@ def answer(chapter: str, name: str) -> Any:
     return names[name]
 
 
+@pytest.mark.slow
 def test_the_bytes_of_a_search_are_those_that_the_picture_counts() -> None:
     pytest.importorskip("quickjs", reason="needs quickjs-ng for the picture's search")
     names = variables("02")
@@ -93,6 +94,7 @@ def test_zigzag_covers_64_bits() -> None:
     assert [*map(answer("03", "zigzag"), (2**63 - 1, -(2**63)))] == [2**64 - 2, 2**64 - 1]
 
 
+@pytest.mark.slow
 def test_the_corrupt_bytes_of_chapter_03() -> None:
     order = variables("03")["order"]
     frame = bytes.fromhex(order.frames[-1]["hex"])
@@ -102,6 +104,7 @@ def test_the_corrupt_bytes_of_chapter_03() -> None:
     assert variables("03")["broker"].ask(frame[:4] + b"\1" + frame[5:]).closed
 
 
+@pytest.mark.slow
 def test_a_killed_leader_of_chapter_06_is_replaced_only_after_its_session() -> None:
     sim = play(variables("06")["orders"], 7, ["3.3 s: kill broker-3"])
     assert sim.trace is not None
@@ -118,6 +121,7 @@ def test_the_open_question_of_chapter_08(restarted: int | None) -> None:
     assert {e.node for e in leads} == ({"broker-2"} if restarted else set())
 
 
+@pytest.mark.slow
 def test_a_minimum_of_two_prevents_the_loss_of_chapter_08() -> None:
     names = variables("08")
     sim = play(with_settings(names["orders"], {"unclean": True, "min_isr": 2}), 7, names["faults"])
@@ -132,6 +136,7 @@ def test_a_table_skips_null_keys_and_keeps_empty_ones() -> None:
     assert table([(0, None, b"1"), (1, b"", b""), (2, b"jam", None), (3, None, None)]) == {b"": b""}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ratio", "row"),
     [(0.1, (99, 152_278, 25)), (0.5, (18, 26_370, 45)), (0.9, (3, 3_452, 205))],

@@ -14,6 +14,7 @@ def bars(count, kind=go.Bar, is_large=False):
     return go.Figure([kind(y=[6 // count]) for _ in range(count or 1)], {"title": f"{count} bars"})
 
 
+@pytest.mark.slow
 def test_each_control_redraws_the_figure_and_an_error_is_shown():
     count, kind = IntSlider(2), Dropdown(options=[("bars", go.Bar), ("dots", go.Scatter)])
     _, problem, figure = (

@@ -7,6 +7,8 @@ from minikafka.lab import search, sweep
 from minikafka.viz import Theatre
 from minikafka.viz.replay import Take, play
 
+pytestmark = pytest.mark.slow
+
 
 def shop(sim, linger_ms=0, requests=None, acks="all"):
     sim.cluster(brokers=3)

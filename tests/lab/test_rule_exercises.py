@@ -153,6 +153,7 @@ def test_right_rules_pass_however_they_are_written(exercise):
     assert exercise in progress.done().exercises
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("exercise", "rule", "words"), WRONG)
 def test_a_typical_mistake_gets_its_story(exercise, rule, words):
     verdict = check(exercise, rule=rule)
@@ -160,6 +161,7 @@ def test_a_typical_mistake_gets_its_story(exercise, rule, words):
     assert f"The call that did it: {RULES[exercise].name}(" in verdict.why
 
 
+@pytest.mark.slow
 def test_a_verdict_names_the_wrong_call_and_not_a_harmless_one():
     why = check("07.1", rule=lambda _, its, own, *__: its >= own).why
     assert re.search(r"candidate=(\d), .*voted_for=(?!\1)\d.*\) returned True\.$", why), why
@@ -210,10 +212,12 @@ def test_a_rule_that_cannot_be_carried_out_is_explained(exercise, rule, words):
     assert not verdict.is_accepted and words in verdict.why and RULES[exercise].name in verdict.why
 
 
+@pytest.mark.slow
 def test_a_rule_that_makes_the_cluster_spin_is_told_so():
     assert "makes the cluster spin" in check("09.1", rule=lambda *_: 0.001).why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("timeout_ms", [0, 100])
 def test_an_answer_that_never_returns_gets_a_verdict(timeout_ms, monkeypatch):
     def poll_forever(consumer):

@@ -23,6 +23,7 @@ from minikafka.lab import scenarios
 from minikafka.simulator.simulator import Simulator
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bytes_on_wire", [False, True], ids=["objects", "bytes"])
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
 def test_a_scenario_plays(name: str, bytes_on_wire: bool) -> None:
@@ -44,6 +45,7 @@ def test_a_scenario_takes_the_same_course_in_objects_and_in_bytes(name: str) -> 
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_producers_that_race_finish_in_the_same_order_in_objects_and_in_bytes(seed: int) -> None:
     worlds = []
@@ -64,6 +66,7 @@ def test_producers_that_race_finish_in_the_same_order_in_objects_and_in_bytes(se
     assert course(worlds[0]) == course(worlds[1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("name", ["crash", "lossy"])
 def test_the_stories_of_failure_hold_for_other_seeds(name: str, seed: int) -> None:
@@ -91,6 +94,7 @@ def digests(hash_seed: str) -> str:
     ).stdout
 
 
+@pytest.mark.slow
 def test_same_seed_same_trace_in_another_process_with_another_hash_seed() -> None:
     first = digests("1")
     assert first == digests("4242") and len(first.splitlines()) == len(scenarios.SCENARIOS)

@@ -70,11 +70,13 @@ def untimed(sim, acks):
     mk.Producer(sim.broker().address, world=sim, acks=acks).send("t", b"tea").result()
 
 
+@pytest.mark.slow
 def test_a_wrong_rule_gets_one_act_and_a_sentence(found):
     assert found.harm.kind == "lost" and len(found.acts) == 1
     assert repr(found).startswith("At ") and "acknowledged record" in repr(found)
 
 
+@pytest.mark.slow
 def test_a_consumer_confirms_the_loss():
     sent = []
 
@@ -121,6 +123,7 @@ def test_the_theatre_opens_a_story_whose_assertion_fails():
     assert found.theatre().at_ms >= found.harm.at_ms
 
 
+@pytest.mark.slow
 def test_the_pasted_test_fails_and_passes_with_our_rule(found, pytester, monkeypatch):
     text = found.pytest()
     mended = text.replace("return True", "return high_watermark >= end_offset")
@@ -146,6 +149,7 @@ def test_the_pasted_test_has_lists_of_objects_and_the_values_of_defaults():
         variables["test_no_harm"]()
 
 
+@pytest.mark.slow
 def test_a_deleted_topic_loses_nothing_but_its_successor_can():
     def twice(sim):
         sim.cluster(brokers=2, controllers=1)
@@ -287,6 +291,7 @@ def test_a_sweep_times_each_record_and_counts_the_harm(cell, found):
     assert row["lost"] > 0 and row["unavailable_s"] > 0
 
 
+@pytest.mark.slow
 def test_our_workers_give_the_same_results_and_end(cell, rows, found):
     import psutil
 
@@ -296,6 +301,7 @@ def test_our_workers_give_the_same_results_and_end(cell, rows, found):
     assert not [each for each in children if "LokyProcess" in each]
 
 
+@pytest.mark.slow
 def test_spawned_workers_give_the_same_rows(cell, rows):
     with ProcessPoolExecutor(2, get_context("spawn")) as pool:
         assert sweep(cell.shop, GRID, seeds=2, workers=pool) == rows

@@ -41,6 +41,7 @@ def test_the_losses_of_an_only_replica_are_counted():
     assert losses(trace)[0] == scene(trace).lost != []
 
 
+@pytest.mark.slow
 def test_shrinking_plays_only_its_result_twice(monkeypatch):
     played = []
 

@@ -138,6 +138,7 @@ def test_handle_skips_nothing_and_repeats_at_most_one(protocol: str, trouble: st
     assert set(billed) == set(range(8)) and len(billed) <= 9
 
 
+@pytest.mark.slow
 def test_the_playground_has_the_answers_that_the_chapter_gives() -> None:
     def play(*acts: tuple[int, str, str]) -> GroupView:
         return GroupView(acts, members=3, protocols=["eager"], seconds=15, at_ms=14_000)
@@ -271,6 +272,7 @@ def test_each_order_counts_once_despite_null_values_and_a_long_outage(name: str)
     assert [*bank.values(), *(each.value for each in invoices)] == ODD * 2
 
 
+@pytest.mark.slow
 def test_the_copy_is_exact_after_a_null_column_and_a_long_outage() -> None:
     assert answer("13", "sink_settings") == UPSERT
     pipeline = Pipeline(answer("13", "source_settings"), UPSERT)
@@ -334,6 +336,7 @@ def test_which_records_are_too_late(moved: dict[int, Any], grace_s: int, late: s
 # --- 20 and 21 ---
 
 
+@pytest.mark.slow
 def test_quotas_and_retention_can_be_set_twice_and_survive_a_restart() -> None:
     sim, broker = start("audit")
     for name in "limit", "keep", "limit", "keep":

@@ -163,6 +163,7 @@ def test_the_workshop_fits_90_minutes_and_25_screens() -> None:
     assert len(minutes) == len(re.findall(r"^##? ", text, re.MULTILINE)) <= 25
 
 
+@pytest.mark.slow
 def test_each_cell_of_the_contents_page_runs_alone() -> None:
     for cell in cells(NOTEBOOKS[0].parent / CONTENTS):
         if cell["cell_type"] == "code":
@@ -177,6 +178,7 @@ def text_of(cell: dict[str, Any]) -> str:
     )
 
 
+@pytest.mark.slow
 @each_chapter
 def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
     chapter: Chapter, monkeypatch: pytest.MonkeyPatch

@@ -74,6 +74,7 @@ def test_the_same_records_as_one_by_one() -> None:
         assert by_columns == one_by_one, seed
 
 
+@pytest.mark.slow
 def test_the_same_refusals_as_one_by_one() -> None:
     for seed in range(1_500):
         random = Random(seed)

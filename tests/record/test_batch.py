@@ -227,6 +227,7 @@ contents = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(contents, st.sampled_from(list(Compression)), st.integers(0, 2**50))
 def test_round_trip(
     content: list[tuple[int, bytes | None, bytes | None, tuple[Header, ...]]],

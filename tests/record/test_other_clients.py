@@ -110,6 +110,7 @@ records = st.lists(
 ).map(lambda rows: [Record(i, *row[:3], tuple(row[3])) for i, row in enumerate(rows)])
 
 
+@pytest.mark.slow
 @given(records, st.integers(0, 2**40), st.integers(0, 2**15 - 1), st.integers(0, 2**31 - 1))
 def test_uncompressed_bytes_are_the_same(
     batch: list[Record], producer_id: int, producer_epoch: int, base_sequence: int

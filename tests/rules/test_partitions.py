@@ -1,9 +1,13 @@
 """Each story runs with our rules, and with wrong ones. Several of those were once Kafka's."""
 
+import pytest
+
 from minikafka import Link
 from minikafka.lab.museum import compare_offsets, one_step
 
 from .shop import Shop, harm_of
+
+pytestmark = pytest.mark.slow
 
 
 def leader_dies_alone(rules):

@@ -1,5 +1,7 @@
 """Each story runs with our rules, and with wrong ones. The controllers are nodes 4, 5 and 6."""
 
+import pytest
+
 import minikafka as mk
 
 from .shop import Shop, harm_of
@@ -98,5 +100,6 @@ def test_resigns_in_ms_never_keeps_the_brokers_with_an_isolated_leader():
     assert not story({"resigns_in_ms": lambda *given: float("inf")})
 
 
+@pytest.mark.slow
 def test_committed_offset_by_counting_an_older_epoch_commits_what_is_overwritten():
     assert harm_of("committing an older term by counting") == "ConsistentCommittedData"

@@ -46,6 +46,7 @@ def viz():
     return viz
 
 
+@pytest.mark.slow
 def test_a_theatre_keeps_its_rules_in_forks_and_says_that_its_token_needs_them(viz):
     theatre = viz.Theatre(shop, acts=ACTS, rules=EAGER)
     assert theatre.price.lost > 0
@@ -65,6 +66,7 @@ def test_a_checkpoint_shares_the_rules():
     assert events(forks.play(late)) == events(play(shop, 7, late, rules=rules))
 
 
+@pytest.mark.slow
 def test_a_theatre_of_a_simulator_has_its_rules(viz):
     sim = mk.Simulator(7, rules=EAGER)
     shop(sim)
@@ -86,6 +88,7 @@ def test_a_fork_of_a_recorded_program_does_not_hide_a_rule_error():
         Forks(sim, 7).play((Act(sim.now // 1_000 - 1_500, "kill", 1),))
 
 
+@pytest.mark.slow
 def test_each_side_may_have_its_own_rules(viz):
     both = viz.TwoTheatres(shop, {}, {}, acts=ACTS, rules=(None, EAGER))
     assert both.names == ["the default", "high_watermark = eager"]

@@ -49,6 +49,7 @@ def tasks(program, name):
     return [task.id for task in program[name].statistics().tasks if task.is_running]
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(3))
 def test_exactly_once_gives_the_serial_results_under_faults(seed, tmp_path):
@@ -329,6 +330,7 @@ def test_restoring_needs_no_memory_for_windows_that_have_expired():
     assert size_bytes < 300_000
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.parametrize("seed", range(2))
 def test_at_least_once_loses_nothing(seed, tmp_path):
@@ -344,6 +346,7 @@ def test_committed_records_leave_the_repartition_topic():
         assert [*consumer.beginning_offsets([("app-words-repartition", 0)]).values()] == [10]
 
 
+@pytest.mark.slow
 def test_on_sockets_a_cancelled_program_commits_so_nothing_is_repeated():
     async def run_until(count):
         program = counter()

@@ -272,6 +272,7 @@ def test_a_join_whose_sides_agree_finds_every_row(build, users, orders, warns, c
     assert ("unless all its inputs are partitioned alike" in caplog.text) == warns
 
 
+@pytest.mark.slow
 def test_a_record_that_never_reaches_the_join_may_be_in_any_partition(caplog):
     sim, builder = world(orders=3, users=3, out=1), StreamsBuilder()
     orders = builder.stream("orders", **JSON).filter(lambda key, value: key != "heartbeat")

@@ -10,6 +10,7 @@ from minikafka.viz.replay import play
 from . import stories
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("story", [stories.group, stories.own_clients, stories.roaming_reader])
 def test_faults_do_no_harm(story):
     """tests/soak/test_tiny_seeds.py plays 2,000 seeds of the first."""
@@ -32,6 +33,7 @@ WRONG = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda name: name in ("batch_verdict", "high_watermark"))
 @pytest.mark.parametrize("name", WRONG)
 def test_a_wrong_rule_does_harm(name):

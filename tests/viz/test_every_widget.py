@@ -143,7 +143,7 @@ def opened(tab: Opened) -> Opened:
 
 
 def turn(number: int) -> Any:
-    """`make test` gives each widget one of the six checks in a browser, and `make soak` all."""
+    """`make test-all` gives each widget one of the six checks, and `make soak` the others."""
     return pytest.mark.sample(where=lambda widget: [*WIDGETS].index(widget) % 6 == number)
 
 

@@ -63,6 +63,7 @@ def deposed() -> Theatre:
     return Theatre(hasty, acts=[f"4 s: isolate {leader}", f"9 s: reconnect {leader}"], at_ms=8_500)
 
 
+@pytest.mark.slow
 def test_the_point_of_divergence_and_the_end_are_both_in_view(deposed: Theatre) -> None:
     first = deposed.sim.trace.of("leads")[1].what["offset"]
     (written,) = {e.node for e in deposed.sim.trace.of("truncate")}
@@ -156,6 +157,7 @@ def test_a_message_has_an_arrowhead_in_front() -> None:
     assert tip > max(corners) > 0
 
 
+@pytest.mark.slow
 def test_the_reasons_are_the_calls_of_a_replaced_rule() -> None:
     calls = []
 
@@ -170,12 +172,14 @@ def test_the_reasons_are_the_calls_of_a_replaced_rule() -> None:
     assert len(calls) == count, "a picture calls no rule"
 
 
+@pytest.mark.slow
 def test_an_isr_change_is_explained_by_the_call_for_its_own_partition() -> None:
     theatre = Theatre("failover", acts=["5 s: kill broker-1", "7 s: restart broker-1"])
     rows = reasons(theatre, "joins_isr")
     assert len(rows) == 2 and all(int(row[6]) > 10 for row in rows), "not __consumer_offsets"
 
 
+@pytest.mark.slow
 def test_a_fork_has_the_decisions_of_a_run_from_the_start(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 300)
     acts = tuple(map(Act.parse, ["5 s: send a record", "7 s: send a record", "8 s: kill node-3"]))
@@ -267,6 +271,7 @@ def test_a_client_may_have_the_name_of_a_javascript_property(names: tuple[str, s
         assert "NaN" not in theatre.svg() + theatre.text()
 
 
+@pytest.mark.slow
 def test_a_dead_leader_is_not_called_the_leader() -> None:
     story = Theatre("failover", acts=["5 s: kill broker-3"]).stories[-1]
     fields = "({ story, time }) => nodeFields(lookAt(story, time), 'broker-3', ['orders-0'])"

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from figures import figures
+
+pytestmark = pytest.mark.slow
 
 FOLDER = Path(__file__).parent.parent.parent / "figures"
 

@@ -108,6 +108,7 @@ def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
     assert said[4_401].endswith("No node is left.")
 
 
+@pytest.mark.slow
 def test_a_refused_fetch_does_not_reset_a_timer():
     """Node 1 last hears from the leader at 2.98 s. Node 2 refuses its fetches after that."""
     assert "timer: 0.4 s left" in Election(at_ms=4_600).svg()

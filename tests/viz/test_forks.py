@@ -59,6 +59,7 @@ def compacted(sim: mk.Simulator) -> None:
     sim.arrivals(0.02, reader.poll)
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda story: story is failover)
 @pytest.mark.parametrize("story", [failover, compacted])
 @pytest.mark.parametrize("seed", SEEDS)

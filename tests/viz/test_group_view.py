@@ -43,6 +43,7 @@ def test_a_slow_member_loses_its_partitions_and_work_is_repeated(protocol: str) 
     assert "B polls too late" in view.text()
 
 
+@pytest.mark.slow
 def test_a_calm_run_costs_nothing_and_undo_returns_to_it() -> None:
     view = GroupView([], seconds=2)
     assert {cost[:3] for cost in view.costs.values()} == {(0, 0, 0)}

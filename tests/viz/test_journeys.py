@@ -336,6 +336,7 @@ def test_a_story_stays_small(monkeypatch: pytest.MonkeyPatch) -> None:
     assert all(size > 0 for size, _ in kept)
 
 
+@pytest.mark.slow
 def test_alike_messages_share_their_names() -> None:
     told = journeys(a_world(5_000, 5, 3, 3))
     assert len(told.messages) > 1_000 and len(told.layouts) < 40

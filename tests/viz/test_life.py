@@ -46,6 +46,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Run]:
     InteractiveShell.clear_instance()
 
 
+@pytest.mark.slow
 def test_a_widget_is_closed_when_no_cell_uses_it(run: Run) -> None:
     run("a", "view = Pipelines()")
     first = run("b", "view")
@@ -58,6 +59,7 @@ def test_a_widget_is_closed_when_no_cell_uses_it(run: Run) -> None:
     assert first not in run("d", "list(Out.values())")
 
 
+@pytest.mark.slow
 def test_a_closed_widget_can_be_displayed_again_and_a_box_keeps_it_open(run: Run) -> None:
     kept = run("a", "kept = Pipelines(); kept")
     run("a", "pass")
@@ -95,6 +97,7 @@ def test_too_many_arrivals_are_refused() -> None:
         Microscope({}, arrivals=Arrivals(per_ms=100, window_ms=10_000))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in WIDGETS if " " not in name])
 def test_without_quickjs_only_the_still_picture_is_missing(
     name: str, trace: Trace, monkeypatch: pytest.MonkeyPatch

@@ -238,6 +238,7 @@ def test_what_is_sent_twice_is_not_shown_as_sent_once(monkeypatch: pytest.Monkey
         look({}, BURST)
 
 
+@pytest.mark.slow
 def test_a_run_that_does_not_end_is_refused() -> None:
     with pytest.raises(ValueError, match="not read"):
         look({"mb_per_s": 0.02}, Arrivals(record_bytes=1_000_000, per_ms=0.02))
@@ -309,6 +310,7 @@ def test_a_contradiction_is_told_and_the_run_stays() -> None:
     assert view.story == before
 
 
+@pytest.mark.slow
 def test_the_stored_grid_holds_what_the_simulator_says() -> None:
     view = Microscope(a={"acks": "1"}, b={"acks": "0"}, arrivals=SHORT, latency_ms=1)
     view.store()
@@ -320,6 +322,7 @@ def test_the_stored_grid_holds_what_the_simulator_says() -> None:
     assert len(json.dumps(view.stored)) < 1_000_000
 
 
+@pytest.mark.slow
 def test_the_numbers_in_the_picture_are_those_of_the_result() -> None:
     view = a_microscope()
     words = [shape.text for shape in view._still(720).shapes if shape.tag == "text"]

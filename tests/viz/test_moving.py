@@ -78,6 +78,7 @@ def test_where_nothing_is_animated_the_last_frame_stands() -> None:
         assert part.get("class") == ("s" if words[-1] == "visible" else "c")
 
 
+@pytest.mark.slow
 def test_all_frames_of_the_figure_are_seen() -> None:
     pictures = as_it_happens(a_lost_acknowledgement())
     svg = moving_svg(pictures, tokens=DARK)

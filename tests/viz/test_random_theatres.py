@@ -23,6 +23,8 @@ from minikafka.viz.replay import FOR_LINKS, Act, begin, play
 
 from .opened import Opened
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(*map(int, os.environ.get("THEATRE_SEEDS", "4-8").split("-")))
 FAULTS = ("kill", "power", "pause", "isolate", "isolate", "mend", *FOR_LINKS)
 

@@ -30,6 +30,7 @@ def test_an_act_changes_nothing_before_it() -> None:
     assert after[0] != after[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ACTS)
 def test_a_token_opens_the_same_moment(what: str) -> None:
     take = Take(name_of(racked), 3, (Act(2_500, what, 1, 2), Act(2_900, "mend", 1)), 3_000)
@@ -74,6 +75,7 @@ def test_acts_on_brokers_that_are_not_there_do_nothing() -> None:
     assert lines(Act(2_500, "cut", 1, 2)) != lines()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leaves", ["kill", "pause"])
 def test_aligned_controllers_split_the_vote_until_they_are_spread(leaves: str) -> None:
     def elections(*acts: Act) -> list[tuple[str, int]]:

@@ -147,6 +147,7 @@ def test_a_file_that_goes_while_the_directory_is_read() -> None:
 # -- what is found ------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda interval: interval == 500)
 @pytest.mark.parametrize("interval", [0, 500, 1_000_000], ids=["dense", "sparse", "empty"])
 def test_each_offset_is_found_where_the_log_finds_it(interval: int) -> None:
@@ -173,6 +174,7 @@ def test_each_offset_is_found_where_the_log_finds_it(interval: int) -> None:
         assert place is not None and answer["found"]["position"] == place.position
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda interval: interval == 500)
 @pytest.mark.parametrize("interval", [0, 500, 1_000_000], ids=["dense", "sparse", "empty"])
 def test_each_timestamp_is_found_where_the_log_finds_it(interval: int) -> None:
@@ -288,6 +290,7 @@ def test_a_lying_time_entry_is_noticed() -> None:
 # -- what is torn -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_cut_is_where_recovery_cuts() -> None:
     """This holds for any remainder of the tail and any position of a corrupt byte."""
     random = Random(3)
@@ -331,6 +334,7 @@ def lose(files: MemoryFiles, log: Log, random: Random) -> None:
             files.replace(path, data[:begin] + data[begin + sizes[which] :])
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda point: point == 60)
 @pytest.mark.parametrize("point", [None, 0, 60])
 def test_above_a_recovery_point_a_gap_is_a_hole(point: int | None) -> None:

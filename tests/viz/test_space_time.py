@@ -74,12 +74,14 @@ def test_no_words_leave_the_picture_or_hit_each_other(
             seen.append((left, y, wide, high, words))
 
 
+@pytest.mark.slow
 def test_five_brokers_and_six_clients_fit() -> None:
     picture = drawn(told(5_000, 5, 3))
     assert picture.height < 760
     assert sum(1 for each in boxes(picture) if each[4].startswith("broker-")) == 5
 
 
+@pytest.mark.slow
 def test_a_long_run_shows_a_window_of_it_and_the_whole_above() -> None:
     story = told(5_000, 1, 1)
     picture = drawn(story)

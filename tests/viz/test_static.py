@@ -189,6 +189,7 @@ def test_what_is_out_of_sight_is_said_at_the_edge(long_story: LogColumns) -> Non
     assert f"LEO {lane.log_end.last}" in shown, "a window stands at the end of its log"
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda offsets: offsets == 40)
 @pytest.mark.parametrize("offsets", [5, 12, 40, 130, 600, 3_000])
 def test_nothing_leaves_the_picture_at_any_zoom(long_story: LogColumns, offsets: int) -> None:
@@ -260,6 +261,7 @@ def test_many_lanes_fold_around_the_one_that_the_moment_is_about(
     assert names <= set(words(picture))
 
 
+@pytest.mark.slow
 def test_many_lanes_and_a_long_log_stay_a_picture() -> None:
     trace = Trace()
     for offset in range(3_000):

@@ -28,6 +28,7 @@ def theatre() -> Theatre:
     return Theatre(failover, acts=["5000k3", "7000m3", "9000i1"], at_ms=5_060)
 
 
+@pytest.mark.slow
 def test_it_says_what_is_about_to_be_decided(theatre: Theatre) -> None:
     def told(fork: int, at_ms: int) -> str:
         words: str = run("theatre", "inWords", story=theatre.stories[fork], time=at_ms * 1_000)
@@ -45,6 +46,7 @@ def test_runs_are_the_same_until_they_fork(theatre: Theatre) -> None:
     assert second[: len(common)] == common and second != first
 
 
+@pytest.mark.slow
 def test_an_act_forks_the_run_that_is_looked_at() -> None:
     theatre = Theatre(failover, at_ms=5_000)
     theatre.request = {"id": 1, "act": "5000k1"}
@@ -87,6 +89,7 @@ def a_produce_request(theatre: Theatre, after_ms: int) -> list[Any]:
     return next(m for m in messages if m[0] > after_ms * 1_000 and m[8] == "Produce" and not m[5])
 
 
+@pytest.mark.slow
 def test_a_message_is_lost_or_late() -> None:
     theatre = Theatre(failover)
     sent, arrived, *_, number = a_produce_request(theatre, 5_000)
@@ -171,6 +174,7 @@ def test_controllers_that_are_no_brokers_are_rings_without_boxes() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_without_a_moment_four_of_them_tell_the_run() -> None:
     theatre = Theatre(failover, acts=["5000k3"])
     drawn = theatre.svg()

@@ -36,6 +36,7 @@ def both() -> TwoTheatres:
     return TwoTheatres(till, {"acks": 1}, {"acks": "all"}, acts=["4000i3"], quorum=False)
 
 
+@pytest.mark.slow
 def test_only_the_setting_differs(both: TwoTheatres) -> None:
     assert both.names == ["acks = 1", "acks = all"]
     a, b = both.prices
@@ -46,6 +47,7 @@ def test_only_the_setting_differs(both: TwoTheatres) -> None:
     assert repr(both).startswith(f"TwoTheatres(acks = 1: {a.lost} of {a.acknowledged} lost; ")
 
 
+@pytest.mark.slow
 def test_what_a_reader_does_happens_in_both() -> None:
     both = TwoTheatres(till, {"acks": 1}, {"acks": "all"})
     assert [price.lost for price in both.prices] == [0, 0]
@@ -64,6 +66,7 @@ def test_a_call_out_warns_before_records_are_lost(both: TwoTheatres) -> None:
     assert "acknowledged" not in b and "The leader of orders-0 is isolated." in b
 
 
+@pytest.mark.slow
 def test_a_token_reopens_both_runs_or_one(both: TwoTheatres) -> None:
     assert both.token == f"{__name__}:till~acks=1~acks=all.7..4000i3"
     again = TwoTheatres(both.token)
@@ -81,6 +84,7 @@ def test_a_setting_survives_its_token(value: Any) -> None:
     assert settings_in(Take.parse(token).story) == [{"x": value, "y": 1}, {}]
 
 
+@pytest.mark.slow
 def test_an_act_that_cannot_be_done_changes_nothing() -> None:
     both = TwoTheatres(till, {"acks": 1}, {"acks": "all"}, acts=["4000k1"])
     told = both.stories

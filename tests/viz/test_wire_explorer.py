@@ -117,6 +117,7 @@ def test_a_megabyte_opens_as_fast_as_a_small_frame(browser: Any, tmp_path: Path)
     opened.close()
 
 
+@pytest.mark.slow
 def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
     _, broker, frame = asked_about()
     before = broker.statistics()
@@ -152,6 +153,7 @@ def test_a_broker_is_asked_about_wrong_bytes_and_stays_as_it_is() -> None:
         WireExplorer(Captured(True, 0, 9, 7, frame), ask=broker.ask)
 
 
+@pytest.mark.slow
 def test_with_a_kernel_each_version_that_is_turned_to_is_asked(messages: dict[str, Any]) -> None:
     _, broker, _ = asked_about()
     widget = WireExplorer(messages["ProduceRequest"], ask=broker.ask)

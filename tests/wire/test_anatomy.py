@@ -156,6 +156,7 @@ def unread(root: Piece) -> str:
     return last.value if last.name == "unread" else ""
 
 
+@pytest.mark.slow
 def test_a_frame_that_is_cut_or_lies_is_told_as_far_as_it_goes() -> None:
     frame = produce()
     assert unread(dissect_request(frame)) == ""

@@ -142,6 +142,7 @@ def assert_same(ours, theirs, version):
         assert ours == plain(theirs)
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda cls, version: version == cls.VERSIONS.max)
 @pytest.mark.parametrize(("cls", "version"), EVERY_VERSION)
 @settings(max_examples=15, deadline=None, database=None, suppress_health_check=list(HealthCheck))

@@ -161,6 +161,7 @@ def test_a_denial_is_logged_but_cannot_flood_the_log(broker):
     assert [e["principal"] for e in broker.happened("denied")[-2:]] == ["User:eve", "User:bob"]
 
 
+@pytest.mark.slow
 def test_decisions_stay_cheap_and_small_with_ten_thousand_acls(broker):
     add(broker, *(acl(f"u{number}", f"READ TOPIC u{number}-…") for number in range(10_000)))
     authorizer, started = broker.broker.access.authorizer, time.process_time()

@@ -173,6 +173,7 @@ def test_configs_of_another_version_in_the_log_do_not_keep_a_broker_from_startin
     assert again.produce(b"v").error_code == 0
 
 
+@pytest.mark.slow
 def test_too_much_for_the_log_at_once_changes_nothing(broker: Conversation) -> None:
     for number in range(300):
         broker.create(f"t{number}")

@@ -83,6 +83,7 @@ def test_only_the_strongest_of_several_names_has_to_make_sense() -> None:
     assert BrokerConfig.of(ignored).topic({}).flush_ms == 5
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda name: name.startswith("log."))
 @pytest.mark.parametrize("name", sorted(BrokerConfig.TABLE.keys.keys() - {"listeners", "log.dirs"}))
 def test_a_broker_lives_with_every_value_that_it_starts_with(start: Start, name: str) -> None:
@@ -114,6 +115,7 @@ def use(broker: Conversation, topic: str) -> None:
 
 
 # --- what is set while it runs ---
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda resource: resource == "1")
 @pytest.mark.parametrize("resource", ["", "1"])
 @pytest.mark.parametrize("name", sorted(DYNAMIC))

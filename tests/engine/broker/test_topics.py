@@ -256,6 +256,7 @@ def test_too_much_at_once_is_refused_whole(broker: Conversation, validate_only: 
     assert not broker.happened("topic_created")
 
 
+@pytest.mark.slow
 def test_more_than_the_metadata_log_takes_at_once_is_refused_whole(broker: Conversation) -> None:
     configs = config("leader.replication.throttled.replicas", "1:" + "1" * 30_000)
     results = create(broker, *(wish(f"t{n}", configs=configs) for n in range(300)))

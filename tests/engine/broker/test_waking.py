@@ -33,6 +33,7 @@ def test_an_answer_is_caused_by_what_it_waited_for(broker: Conversation) -> None
     assert {topic: sent[reader.channel] for topic, reader in readers.items()} == causes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("min_bytes", "appends", "is_answered"), [(1, 1, True), (5_000, 9, False)])
 def test_a_thousand_quiet_partitions_are_not_read_again(
     broker: Conversation,

@@ -40,6 +40,8 @@ from minikafka.wire.messages.produce import (
 from .scripted import Cluster
 from .test_producer import BATCH_BYTES, ProducerBench
 
+pytestmark = pytest.mark.slow
+
 PARTITIONS = 3
 BATCHES_REMEMBERED = 5  # of each producer, per partition
 

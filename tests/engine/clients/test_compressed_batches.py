@@ -38,6 +38,7 @@ def test_the_first_batch_is_not_expected_to_become_smaller() -> None:
     assert closed(b) == [34] == [fits(1.0, 4_000)]
 
 
+@pytest.mark.slow
 def test_better_than_expected_comes_slowly_until_batches_are_as_large_as_they_may() -> None:
     b = ProducerBench(batch_size=4_000, compression_type="gzip", linger_ms=100_000)
     while len(closed(b)) < 200:

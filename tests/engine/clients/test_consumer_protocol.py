@@ -138,6 +138,7 @@ def test_the_assignment_follows_topics_and_subscriptions(group: ConsumerGroup) -
     group.deliver(4)
 
 
+@pytest.mark.slow
 def test_the_broker_matches_a_subscription_pattern(group: ConsumerGroup) -> None:
     calls, consumer = Calls(), group.consumer()
     consumer.subscribe("t", **calls.listeners)

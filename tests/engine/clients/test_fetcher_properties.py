@@ -16,6 +16,7 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -34,6 +35,8 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
 
 from .reading import ConsumerBench, batch, listed
 from .scripted import Cluster
+
+pytestmark = pytest.mark.slow
 
 PARTITIONS, BROKERS, LIMIT_BYTES = 4, (1, 2, 3), 600
 EVERY = [TopicPartition("t", index) for index in range(PARTITIONS)]

@@ -22,6 +22,8 @@ from minikafka.engine.consumer.membership import CommitFailed
 from minikafka.simulator.simulator import Simulator
 from tests.engine.group.world import SEEDS, consumer_times
 
+pytestmark = pytest.mark.slow
+
 PARTITIONS = 5
 STEPS = 120
 CLASSIC = {"heartbeat_interval_ms": 100, "session_timeout_ms": 1_000}

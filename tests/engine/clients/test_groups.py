@@ -136,6 +136,7 @@ def _has_read(group: Group, count: int) -> bool:
 # --- sharing partitions --------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("assignor", ["range", "roundrobin", "sticky", "cooperative-sticky"])
 def test_members_share_the_partitions_and_read_every_record_once(
     group: Group, assignor: str
@@ -247,6 +248,7 @@ def test_a_subscribed_topic_may_be_created_later(group: Group) -> None:
 # --- time ----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda seed: seed < 2)
 @pytest.mark.parametrize("seed", range(12))
 def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
@@ -270,6 +272,7 @@ def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
     group.close()
 
 
+@pytest.mark.slow
 def test_poll_waits_its_time_when_the_wall_clock_jumps(monkeypatch: pytest.MonkeyPatch) -> None:
     """This happens when a virtual machine resumes or a time server corrects the clock."""
     now_ns = time.time_ns
@@ -418,6 +421,7 @@ def test_who_is_not_a_member_gets_a_clear_error(group: Group) -> None:
 # --- ends and interruptions ----------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_wakeup_of_another_thread_ends_the_call_that_waits() -> None:
     with local_broker(**PROMPT) as broker:
         group = Group(broker.address or "", None)
@@ -464,6 +468,7 @@ def test_a_forgotten_consumer_leaves_its_group() -> None:
         assert [read(address) for _ in range(3)] == [1, 1, 1]
 
 
+@pytest.mark.slow
 def test_a_notebook_cell_that_was_interrupted_can_run_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -488,6 +493,7 @@ def interrupt(*arguments: object) -> bool:
     raise KeyboardInterrupt
 
 
+@pytest.mark.slow
 def test_a_long_wait_for_other_members_is_explained(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

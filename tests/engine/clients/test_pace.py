@@ -96,6 +96,7 @@ def world() -> Simulator:
     return sim
 
 
+@pytest.mark.slow
 @EVENTS
 @pytest.mark.parametrize(
     "configs",

@@ -25,6 +25,8 @@ from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 
+pytestmark = pytest.mark.slow
+
 
 def serve(data: Path, listen: str) -> Driver:
     """A broker that can be started again on the same files and port."""

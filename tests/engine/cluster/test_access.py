@@ -15,6 +15,8 @@ from tests.engine.broker.permissions import build, envelope, named
 from tests.engine.broker.secured import AUTHORIZER, acl
 from tests.engine.broker.test_request_path import ask
 
+pytestmark = pytest.mark.slow
+
 JAAS = (
     'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" '
     'password="pw" user_node="pw" user_teacher="pw" user_alice="pw" user_bob="pw";'

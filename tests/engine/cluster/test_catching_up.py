@@ -4,6 +4,8 @@ import pytest
 
 import minikafka as mk
 
+pytestmark = pytest.mark.slow
+
 
 def change_something(admin, random, topics):
     name = random.choice("abc")

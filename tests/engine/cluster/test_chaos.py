@@ -23,6 +23,8 @@ from minikafka.lab.chaos import Chaos, Fault, invent, shrink
 from minikafka.record.batch import BatchHeader
 from minikafka.wire.errors import ErrorCode
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "200")))
 
 

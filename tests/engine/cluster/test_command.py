@@ -42,6 +42,7 @@ def test_wrong_seeds_are_refused(seeds: str) -> None:
     assert "Invalid value for '--seeds'" in done.output
 
 
+@pytest.mark.slow
 def test_the_default_swarm_uses_every_feature(monkeypatch):
     runs = []
     monkeypatch.setattr(Chaos, "outcome", lambda self: runs.append((self.setup, self.faults)))

@@ -95,6 +95,7 @@ def ends(disk: MemoryFiles) -> dict[str, int]:
     return {f"{each.topic}-{each.partition}": each.log_end_offset for each in found}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["closed", "killed"])
 def test_a_crash_leaves_a_directory_as_it_was_or_converted(how: str) -> None:
     before, outcomes = ends(stored(how)), []

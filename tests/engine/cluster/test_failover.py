@@ -29,6 +29,7 @@ def logs(brokers):
     return [each.node.replicas.partition(*T0).log for each in brokers if each.alive]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["kill", "close"])
 @pytest.mark.parametrize("starts", [1, 2])
 @pytest.mark.parametrize(
@@ -81,6 +82,7 @@ def test_records_are_deleted_on_all_live_replicas_before_the_response(dead):
     assert [log.log_start_offset for log in logs(brokers)] == [8] * (3 - dead)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [2, 3])
 def test_committed_offsets_get_their_replicas_while_brokers_are_down(replicas):
     sim, brokers, image = cluster(offsets_topic_replication_factor=replicas)

@@ -66,6 +66,7 @@ def lose(host, which, how="log file"):
             host.files.remove(f"t-0/{name}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize(
     ("stop", "which", "how"),
@@ -88,6 +89,7 @@ def test_the_replica_copies_the_segment_again(policy, stop, which, how):
     assert [(each.node, each.what["topic"]) for each in cluster.reports()] == [("broker-2", "t")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("min_isr", [1, 2])
 @pytest.mark.parametrize("which", [0, 2])
 @pytest.mark.parametrize("policy", ["delete", "compact"])
@@ -178,6 +180,7 @@ def stop_all(cluster):
         host.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize(("first", "second"), [(2, 1), (2, 2), (0, 0), (1, 2)])
 def test_two_damaged_replicas_wait_for_the_intact_one(policy, first, second):
@@ -231,6 +234,7 @@ def test_a_repair_never_deletes_the_last_copy_of_a_segment(policy):
     assert sorted(cluster.partition().in_sync_replicas) == [1, 2]
 
 
+@pytest.mark.slow
 def test_a_leader_without_an_abort_marker_shows_no_aborted_record():
     cluster = Cluster(min_isr=1)
     sim, first = cluster.sim, cluster.hosts[0]

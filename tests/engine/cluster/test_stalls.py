@@ -147,6 +147,7 @@ def deletion(name: str) -> Any:
     return DeleteTopicsRequest([DeleteTopicState(name)], [], 10_000)
 
 
+@pytest.mark.slow
 def test_a_topic_is_recreated_at_once_whenever_the_broker_is_killed(small_slices: None) -> None:
     """Every state of the disk between two file operations opens, and holds no old record."""
     sim = mk.Simulator(1, trace=False)

@@ -36,12 +36,14 @@ def of_seed(seed):
     return Chaos(seed, faults, setup=setup)
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda seed: seed < 4 or seed == TRANSACTION_SEED)
 @pytest.mark.parametrize("seed", [*range(20), *range(TRANSACTION_SEED, TRANSACTION_SEED + 5)])
 def test_a_cluster_survives(seed):
     assert of_seed(seed).outcome() is None, f"minikafka chaos --swarm --seeds {seed}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(path.stem for path in STORIES.glob("*.txt")))
 def test_a_shrunk_story_passes(name):
     assert of_file(name).outcome() is None
@@ -64,6 +66,7 @@ def test_stories_can_be_printed_and_read_and_use_every_step():
     assert used == STEPS.keys()
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_run():
     def play():
         run = of_seed(5)

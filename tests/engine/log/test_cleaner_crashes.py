@@ -21,6 +21,8 @@ from minikafka.simulator.disk import MemoryFiles
 from .cleaning import Table
 from .helpers import everything
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "4")))
 
 

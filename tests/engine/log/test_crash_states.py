@@ -25,6 +25,8 @@ from minikafka.simulator.disk import MemoryFiles
 
 from .helpers import NOW, NOW_MS, SMALL, Place, values
 
+pytestmark = pytest.mark.slow
+
 RECORDS = 45
 
 

@@ -176,6 +176,7 @@ def test_a_hole_that_begins_below_the_recovery_point_is_one_too() -> None:
     assert log.log_end_offset == bases[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tail", [bytes(1), bytes(61), bytes(3_000), b"\xff" * 100, b"2" * 700])
 @pytest.mark.parametrize("clean", [True, False])
 def test_whatever_lies_behind_the_cut_the_log_ends_with_its_last_whole_batch(
@@ -198,6 +199,7 @@ def test_whatever_lies_behind_the_cut_the_log_ends_with_its_last_whole_batch(
         assert place.append(1).base_offset == whole
 
 
+@pytest.mark.slow
 def test_any_damage_to_any_file_leaves_a_log_that_opens_and_grows() -> None:
     for seed in range(400):
         random = Random(seed)

@@ -60,6 +60,7 @@ def run_with_faults(seed, protocol, version):
     return [e for e in sim.trace.of("marker") if "abort" in str(e.what).lower()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "version"), [("classic", 1), ("classic", 2), ("consumer", 2)])
 def test_two_instances_write_each_record_once(protocol, version):
     assert run_with_faults(0, protocol, version)  # the faults have aborted transactions

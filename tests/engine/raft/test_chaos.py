@@ -15,6 +15,8 @@ from minikafka.wire.messages.vote import VoteRequest
 from minikafka.wire.schema import Message
 from tests.engine.raft.chaos import Chaos
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("MINIKAFKA_SEEDS", "25")))
 
 

@@ -6,6 +6,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import pytest
+
 from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.disk.files import RealFiles
@@ -89,6 +91,7 @@ def test_values_are_those_of_apache_kafka() -> None:
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_a_log_longer_than_one_read_is_replayed_whole(tmp_path: Path) -> None:
     broker = opened(tmp_path)
     for number in range(300):
@@ -107,6 +110,7 @@ def test_what_no_record_can_say_is_refused_and_changes_nothing(tmp_path: Path) -
     assert (broker.image.topics, broker.quorum.log_end_offset) == ({}, 3)
 
 
+@pytest.mark.slow
 def test_a_long_log_is_replaced_by_a_snapshot(tmp_path: Path) -> None:
     broker = opened(tmp_path)
     broker.quorum.config = broker.quorum.config.replace(

@@ -43,6 +43,7 @@ class CopiesNoEpochs(LeaderEpochs):
         self.saved = epoch
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "bug", "invariants"),
     [

@@ -30,6 +30,7 @@ def read(sim: Simulator) -> list[tuple[bytes, tuple[int, bytes]]]:
     return [(each.key, (each.offset, each.value)) for each in records]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_replica_keeps_the_last_acknowledged_values(seed: int) -> None:
     """Brokers fail in turn. One that returns copies a log with gaps, and may then lead."""

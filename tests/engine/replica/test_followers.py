@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from minikafka.engine.broker.settings.config import RACK_SELECTOR
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.list_offsets import (
@@ -142,6 +144,7 @@ def test_after_a_crash_the_high_watermark_is_what_was_written_down() -> None:
     assert machine.partition.log.log_end_offset == 4, "and nothing is cut"
 
 
+@pytest.mark.slow
 def test_many_partitions_share_one_request_at_a_time() -> None:
     world = World(nodes=2, min_isr=1)
     topic_id = b"m" * 16

@@ -21,6 +21,8 @@ from minikafka.record.batch import batches
 
 from .world import CONTROLLER, World, log_of
 
+pytestmark = pytest.mark.slow
+
 SEEDS = int(os.environ.get("MINIKAFKA_SEEDS", "60"))
 """Seeds of each property; there are as many as one likes."""
 

@@ -20,7 +20,10 @@ from minikafka.engine.admin import Admin, NewTopic
 from minikafka.testing.cluster import cluster_drivers
 from minikafka.testing.faults import Rules
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="names the system calls of Linux")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(sys.platform != "linux", reason="names the system calls of Linux"),
+]
 
 RECORDS = 25
 

@@ -86,6 +86,7 @@ with mk.local_broker(listeners=sys.argv[1], **configs) as broker:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("listener", "by_ipv6"),
     [

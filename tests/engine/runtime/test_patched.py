@@ -66,6 +66,7 @@ def place() -> Iterator[list[str]]:
         yield [str(broker), broker.topic()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [FROZEN, WITHOUT_EPOLL], ids=["frozen", "without epoll"])
 def test_clients_work(program: str, place: list[str]) -> None:
     code = f"import sys\naddress, topic, now_ms = sys.argv[1:]\n{ROUND_TRIP}{program}"

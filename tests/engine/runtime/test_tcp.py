@@ -186,6 +186,7 @@ def test_a_defect_closes_its_connection_alone(
     assert (told.levelname, "a defect" in told.getMessage()) == ("ERROR", True)
 
 
+@pytest.mark.slow
 def test_a_client_that_does_not_read_stops_being_read(
     serve: Callable[[Server], Driver],
 ) -> None:

@@ -122,6 +122,7 @@ def test_a_large_frame_is_refused_before_the_login(listeners):
         assert line.response() is None
 
 
+@pytest.mark.slow
 def test_a_login_has_a_time_limit(pem, monkeypatch):
     monkeypatch.setattr(logins, "LOGIN_US", 1_500 * MS)
     with mk.local_broker(**listener_configs(pem)) as broker:
@@ -172,6 +173,7 @@ def test_a_handshake_may_arrive_a_few_bytes_at_a_time(secured, pem):
         assert until_done(lambda: tls.read(8))[4:] == struct.pack(">i", 77)
 
 
+@pytest.mark.slow
 def test_large_requests_share_a_small_memory_budget(pem):
     configs = listener_configs(pem) | {"queued.max.request.bytes": 300_000}
     values = [Random(size).randbytes(size) for size in (70_000, 90_000, 250_000, 10, 900_000) * 4]

@@ -24,6 +24,7 @@ def listeners(request):
     return addresses(request.getfixturevalue("secured"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "mechanism"), SECURE)
 def test_records_travel_both_ways(listeners, pem, protocol, mechanism):
     configs, topic = client_configs(pem, protocol, mechanism), next(names)
@@ -80,6 +81,7 @@ def test_a_wrong_protocol_is_named(listeners, pem, used, needed, caplog):
     assert ("TLS" if ("SSL" in used) != ("SSL" in needed) else "SASL") in error.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keystore", [None, "expired", "stranger"])
 def test_a_listener_refuses_a_bad_client_certificate(listeners, pem, keystore):
     configs = client_configs(pem, "SSL")
@@ -102,6 +104,7 @@ def test_a_client_refuses_a_bad_broker_certificate(pem, keystore, reason):
                 assert admin.list_topics() == {}
 
 
+@pytest.mark.slow
 def test_every_waiting_call_raises_and_closing_does_not(secured, pem):
     address = addresses(secured)["SASL_SSL"]
     configs = client_configs(pem, "SASL_SSL") | {"sasl_password": "wrong"}

@@ -18,6 +18,8 @@ from minikafka.testing import run_broker
 from tests.interop.calls import needs
 from tests.interop.conftest import kafka_tool  # noqa: F401
 
+pytestmark = pytest.mark.slow
+
 USERS = {"root": "a secret", "alice": "wonderland"}
 WAYS = [(False, each) for each in MECHANISMS] + [(True, each) for each in (*MECHANISMS, None)]
 """With or without TLS, and a mechanism. None stands for a client certificate."""

@@ -10,6 +10,8 @@ import minikafka as mk
 from minikafka.engine.security.config import MECHANISMS
 from minikafka.testing import run_broker, run_cluster
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("trustme")
 
 

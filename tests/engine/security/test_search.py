@@ -7,6 +7,8 @@ from minikafka.engine.broker import forwarding
 from minikafka.lab.chaos import Chaos
 from minikafka.lab.schedules import SECURITY_SEED
 
+pytestmark = pytest.mark.slow
+
 QUIET = {"security": "true", "tail.ms": "1000"}
 
 

@@ -14,6 +14,8 @@ from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import jaas_text
 
+pytestmark = pytest.mark.slow
+
 CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw"
 FIRST_USERS = [
     f"--add-scram=SCRAM-SHA-512=[name={name},password={name}-pw]" for name in ("node", "root")

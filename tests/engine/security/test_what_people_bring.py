@@ -63,6 +63,7 @@ def certificate(subject):
     return x509.CertificateBuilder(issuer, name, key.public_key(), 1, day, day).sign(key, None)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("java") is None, reason="needs Java")
 def test_a_certificate_has_the_principal_that_java_gives_it(tmp_path):
     ours = []

@@ -79,6 +79,7 @@ class Model:
         assert reader.read(offset, partition_max_bytes=limit) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, 10])
 def test_a_consumer_reads_the_committed_records_from_any_offset(tmp_path, seed):
     model = Model(tmp_path, seed)

@@ -60,6 +60,7 @@ def test_all_indexes_are_missing(endings, hours):
     assert read(sim, broker) == COMMITTED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["close", "kill"])
 @pytest.mark.parametrize("which", [0, 1, -1])
 @pytest.mark.parametrize("damage", ["remove", "empty", "one entry less", "another producer"])
@@ -90,6 +91,7 @@ def test_a_wrong_offset_index_hides_no_abort():
     assert [each.first_offset for each in log.aborted_transactions(0, 200)][:1] == [2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_any_derived_files_are_damaged(seed):
     random = Random(seed)

@@ -77,6 +77,7 @@ def test_only_committed_records_are_read(shop):
     assert shop.state() in ("CompleteAbort", "Empty")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_offsets_count_with_their_transaction_and_only_for_a_member(shop, protocol):
     producer, consumer = shop.producer(), shop.sim.consumer(group_id="g", group_protocol=protocol)
@@ -148,6 +149,7 @@ def test_a_commit_that_times_out_must_be_repeated(shop):
     assert shop.read() == [b"a", b"a"]
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda delay_ms: delay_ms == 0)
 @pytest.mark.parametrize("result", ["Commit", "Abort"])
 @pytest.mark.parametrize("state", ["Ongoing", "Prepare", "Complete"])

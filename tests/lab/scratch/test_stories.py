@@ -17,6 +17,8 @@ from minikafka.lab.scratch.lessons import judge
 from .mistakes import MISTAKES
 from .mutants import mutants
 
+pytestmark = pytest.mark.slow
+
 NOTEBOOKS = Path(__file__).parents[3] / "notebooks"
 each_function = pytest.mark.parametrize("name", FUNCTIONS.values())
 

@@ -243,6 +243,7 @@ def test_a_class_of_confluent_kafka_is_refused_under_any_name():
     assert "confluent-kafka" in str(ended(main).error)
 
 
+@pytest.mark.slow
 def test_it_is_paused_and_killed_like_any_program():
     effects = []
 
@@ -266,6 +267,7 @@ def test_it_is_paused_and_killed_like_any_program():
     assert (effects, freed()) == ([1, 2, 5, 6, 7], None)
 
 
+@pytest.mark.slow
 def test_a_running_program_does_not_keep_its_simulator():
     async def main(servers):
         async with AIOKafkaConsumer("orders", bootstrap_servers=servers, group_id="g") as consumer:

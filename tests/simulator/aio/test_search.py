@@ -23,7 +23,11 @@ from minikafka.lab import count_work, search, sweep, verify
 from minikafka.viz.replay import Act, play, replay
 from tests.simulator.aio.services import SERVICES, billing, with_aiokafka
 
-pytestmark = [pytest.mark.simulated, pytest.mark.filterwarnings("ignore::ResourceWarning")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.simulated,
+    pytest.mark.filterwarnings("ignore::ResourceWarning"),
+]
 ROOT = Path(__file__).parents[3]
 HARMS = {"commit, then work": "lost work", "work, then commit": "repeated work"}
 CHECKED = "lost work, repeated work.\nNot checked: reordered work, kills between"
