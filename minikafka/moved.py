@@ -37,7 +37,7 @@ MODULES = {
 }
 MODULES["minikafka.viz.trade"] = "minikafka.bench.trade_chart"
 MODULES["minikafka.viz.story"] = "minikafka.viz.log_events"
-MODULES["minikafka.lab.story"] = "minikafka.lab.schedules"
+MODULES["minikafka.lab.story"] = "minikafka.lab.chaos.schedules"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
 
 # The folders and modules that have then moved down, with their new parents.
@@ -46,7 +46,22 @@ _ENGINE = (
     "metadata peers producer program properties raft rates replica runtime security timers "
     "transaction watch"
 )
-PARENTS = {**dict.fromkeys(_ENGINE.split(), "engine"), "web": "cli"}
+_COURSE = (
+    "billing copies databases exercises incidents inside librdkafka live opening predictions "
+    "processes progress scratch source using"
+)
+_EXPERIMENTS = (
+    "museum pasting rehearsal repeating scenarios searching strikes sweeping work workers"
+)
+_CHAOS = "clerks faults fuzz history invariants operations schedules secured workload"
+PARENTS = {
+    "minikafka": {**dict.fromkeys(_ENGINE.split(), "engine"), "web": "cli"},
+    "minikafka.lab": {
+        **dict.fromkeys(_COURSE.split(), "course"),
+        **dict.fromkeys(_EXPERIMENTS.split(), "experiments"),
+        **dict.fromkeys(_CHAOS.split(), "chaos"),
+    },
+}
 
 # The names that have changed together with their modules.
 NAMES = {
@@ -63,9 +78,24 @@ REMOVED_PACKAGE = "minikafka.quorum"
 
 def new_name(name: str) -> str:
     """A module's name today."""
-    package, _, rest = (name := MODULES.get(name, name)).partition(".")
-    parent = PARENTS.get(rest.partition(".")[0]) if package == "minikafka" else None
-    return f"{package}.{parent}.{rest}" if parent else name
+    name = MODULES.get(name, name)
+    for package, parents in PARENTS.items():
+        rest = name.removeprefix(f"{package}.")
+        if rest != name and (parent := parents.get(rest.partition(".")[0])):
+            return f"{package}.{parent}.{rest}"
+    return name
+
+
+def attribute(package: str, file: str, name: str) -> object:
+    """The `__getattr__` of a folder that was a module. That module is now its `file`.
+
+    The file is imported on first use, so the folder's other files load without it.
+    """
+    from importlib.util import find_spec
+
+    if name.startswith("__") or find_spec(f"{package}.{name}"):
+        raise AttributeError(f"module {package!r} has no attribute {name!r}")
+    return getattr(import_module(f"{package}.{file}"), name)
 
 
 class Finder:

@@ -14,7 +14,8 @@ LAYERS = """
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
     engine/program.py streams connect connect/connectors engine/broker/settings
     engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
-    __init__.py testing pytest_plugin.py viz lab bench cli/web cli __main__.py
+    __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/course lab bench cli/web
+    cli __main__.py
 """.split()  # noqa: SIM905
 """A folder or file imports only those that come before it. The top-level modules that are not
 listed, such as node.py, share a layer with wire/."""
@@ -32,8 +33,8 @@ BY_NAME = {
     "cli/main.py": "the commands",
     "bench/apart.py": "the function that a child process runs",
     "viz/trust.py": "the story that a token names",
-    "lab/scratch/lessons.py": "the stories",
-    "lab/librdkafka.py": "another package",
+    "lab/course/scratch/lessons.py": "the stories",
+    "lab/course/librdkafka.py": "another package",
     "simulator/aio/world.py": "other packages",
     "record/compression.py": "other packages",
 }

@@ -16,7 +16,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from minikafka.lab.copies import CONTENTS
+from minikafka.lab.course.copies import CONTENTS
 
 ROOT = Path(__file__).parent.parent
 CHAPTERS = sorted((ROOT / "notebooks" / "src").glob("[0-9]*.py"))
@@ -39,7 +39,7 @@ import json
 import linecache
 import sys
 from pathlib import Path
-from minikafka.lab.copies import copy_chapters
+from minikafka.lab.course.copies import copy_chapters
 
 assert copy_chapters(Path("course")) == []
 assert Path("course/from_scratch/8_failover.ipynb").exists()

@@ -31,13 +31,13 @@ MAY_USE_WORLD = (
         "cli/",
         "bench/",
         "viz/",
-        "lab/progress.py",
+        "lab/course/progress.py",
     ),
     "tiny/__main__.py",
     "testing/",  # starts a broker process
-    "lab/processes.py",  # starts servers for the chapters
+    "lab/course/processes.py",  # starts servers for the chapters
     "simulator/aio/",  # replaces them for a user's program
-    "lab/repeating.py",  # starts a process
+    "lab/experiments/repeating.py",  # starts a process
     "connect/connectors/",  # files and databases
 )
 
@@ -131,6 +131,12 @@ def test_a_broker_loads_only_what_it_needs() -> None:
         "simulator",
     )
     unused = tuple(f"minikafka.{name}" for name in (*clients, "testing"))
+    assert not [name for name in modules if name.startswith(unused)]
+
+
+def test_a_search_loads_no_picture_and_no_course() -> None:
+    modules = loaded("from minikafka.lab import search")
+    unused = "minikafka.viz", "minikafka.lab.course", "minikafka.lab.chaos.chaos"
     assert not [name for name in modules if name.startswith(unused)]
 
 

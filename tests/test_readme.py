@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import size
 
-from minikafka.lab.course import IN_READING_ORDER
+from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.ruleset import NAMES
 
 ROOT = Path(__file__).parent.parent

@@ -27,7 +27,7 @@ from typing import Any
 import jupytext
 from nbformat import NotebookNode
 
-from minikafka.lab.course import IN_READING_ORDER, PARTS
+from minikafka.lab.course.chapters import IN_READING_ORDER, PARTS
 
 ENGLISH = "en"
 

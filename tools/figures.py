@@ -22,13 +22,15 @@ from minikafka.bench.charts import stored
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
 from minikafka.engine.group.classic_states import TRANSITIONS
+from minikafka.simulator.acts import Act
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import play
 from minikafka.viz.engine import run, still
 from minikafka.viz.journeys import Journeys, journeys
 from minikafka.viz.log_columns import LogColumns
 from minikafka.viz.log_events import tell
-from minikafka.viz.replay import Act, kafka_failover, play, scene_of
+from minikafka.viz.replay import kafka_failover, scene_of
 from minikafka.viz.scene import Row, Scene
 from minikafka.viz.shapes import Picture, Shape
 from minikafka.viz.static import MARGIN, log_strip_svg, space_time_svg, svg

@@ -63,7 +63,7 @@ def main(arguments: list[str] | None = None) -> int:
         sys.exit(str(error))
     for source in stale:
         print(f"{_target(source).relative_to(ROOT)} is out of date: run `make notebooks`")
-    if not options.check:  # the animation in the opening cells (minikafka/lab/opening.py)
+    if not options.check:  # the animation in the opening cells (minikafka/lab/course/opening.py)
         animation = (ROOT / "figures/opening.svg").read_text(encoding="utf-8")
         (NOTEBOOKS / "failover.svg").write_text(themed(animation), encoding="utf-8")
     return 1 if stale else 0

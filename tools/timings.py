@@ -16,11 +16,11 @@ from typing import NamedTuple
 import jupytext
 
 from minikafka import viz
-from minikafka.lab.course import CHAPTERS, LESSONS, Chapter
-from minikafka.lab.exercises import RULES
-from minikafka.lab.scratch import FUNCTIONS
-from minikafka.lab.scratch.lessons import show_tiny
-from minikafka.lab.source import show_rule
+from minikafka.lab.course.chapters import CHAPTERS, LESSONS, Chapter
+from minikafka.lab.course.exercises import RULES
+from minikafka.lab.course.scratch import FUNCTIONS
+from minikafka.lab.course.scratch.lessons import show_tiny
+from minikafka.lab.course.source import show_rule
 
 SOURCES = Path(__file__).parent.parent / "notebooks/src"
 WIDGETS = {*viz.__all__, "LiveChart"} - {"picture"}

@@ -24,8 +24,8 @@ from nbformat.v4 import new_markdown_cell, new_notebook
 from pages import reference
 from pages.page import Place, start
 
-from minikafka.lab.copies import CONTENTS
-from minikafka.lab.course import IN_READING_ORDER
+from minikafka.lab.course.chapters import IN_READING_ORDER
+from minikafka.lab.course.copies import CONTENTS
 from notebooks import NOTEBOOKS, ROOT, run
 
 

@@ -16,7 +16,7 @@ from random import Random
 from typing import NamedTuple
 
 from minikafka.bench.line import Line
-from minikafka.lab.fuzz import cases
+from minikafka.lab.chaos.fuzz import cases
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 
 

@@ -20,7 +20,7 @@ import click
 from minikafka.cli.common import as_json, in_words, progress
 
 if TYPE_CHECKING:
-    from minikafka.lab.schedules import Fault, Setup
+    from minikafka.lab.chaos.schedules import Fault, Setup
 
 
 class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
@@ -41,14 +41,14 @@ class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 
 
 
 def schedule_of(seed: int, is_swarm: bool) -> tuple[Setup, list[Fault]]:
-    from minikafka.lab.schedules import invent, invent_swarm
+    from minikafka.lab.chaos.schedules import invent, invent_swarm
 
     return invent_swarm(seed) if is_swarm else ({}, invent(seed).faults)
 
 
 def play(seed: int, is_swarm: bool = False) -> tuple[int, str | None]:
     """Run one seed. Returns the seed, and the failure if there is one."""
-    from minikafka.lab.chaos import Chaos
+    from minikafka.lab.chaos.chaos import Chaos
 
     setup, faults = schedule_of(seed, is_swarm)
     return seed, Chaos(seed, faults, setup=setup).outcome()
@@ -97,7 +97,7 @@ def chaos(
         raise click.UsageError("--faults and --shrink need one seed, such as --seeds 17")
     from multiprocessing import get_context
 
-    from minikafka.lab.schedules import DEFAULT_SWARM_SEEDS
+    from minikafka.lab.chaos.schedules import DEFAULT_SWARM_SEEDS
 
     seeds = seeds or (DEFAULT_SWARM_SEEDS if swarm else range(100))
     failed = 0
@@ -124,8 +124,8 @@ def play_and_print(
     seed: int | None, is_swarm: bool, file: IO[bytes] | None, should_shrink: bool
 ) -> None:
     """Run one seed, and print its schedule as a fault file."""
-    from minikafka.lab.chaos import Chaos
-    from minikafka.lab.schedules import read_schedule, schedule_text, shrink
+    from minikafka.lab.chaos.chaos import Chaos
+    from minikafka.lab.chaos.schedules import read_schedule, schedule_text, shrink
 
     try:
         if file is not None:

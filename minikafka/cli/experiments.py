@@ -46,7 +46,7 @@ def sim(
 
     The same seed gives the same run, event for event.
     """
-    from minikafka.lab import scenarios
+    from minikafka.lab.experiments import scenarios
 
     if at is not None:
         show_moment(at, trace, story)
@@ -123,7 +123,7 @@ def fuzz(seed: int, frames: int, live: bool, corpus: str | None, json_: bool) ->
     """
     from pathlib import Path
 
-    from minikafka.lab import fuzz
+    from minikafka.lab.chaos import fuzz
 
     row: dict[str, Any] = {"seed": seed, "frames": frames}
     if live:

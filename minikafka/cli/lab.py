@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from minikafka.lab.copies import CONTENTS, copy_chapters
+from minikafka.lab.course.copies import CONTENTS, copy_chapters
 
 PACKAGE = Path(__file__).parent.parent
 REQUIRED_MODULES = ("jupyterlab", "anywidget", "plotly")
@@ -70,7 +70,7 @@ def find_missing() -> list[str]:
 
 def _open(folder: Path, arguments: tuple[str, ...]) -> None:
     # Add our settings to the reader's. They turn off news, update checks and their pop-up.
-    paths = [str(PACKAGE / "lab" / "jupyter"), os.environ.get("JUPYTER_CONFIG_PATH", "")]
+    paths = [str(PACKAGE / "lab" / "course" / "jupyter"), os.environ.get("JUPYTER_CONFIG_PATH", "")]
     os.environ["JUPYTER_CONFIG_PATH"] = os.pathsep.join(filter(None, paths))
     from jupyterlab.labapp import LabApp
 

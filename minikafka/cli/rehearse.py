@@ -40,7 +40,7 @@ def rehearse(
     is only read. The exit code is 1 if a weakness is found.
     """
     from minikafka.engine.admin import Admin
-    from minikafka.lab import rehearsal
+    from minikafka.lab.experiments import rehearsal
     from minikafka.simulator.snapshot import Snapshot
 
     names = [name.strip() for name in topics.split(",") if name.strip()]

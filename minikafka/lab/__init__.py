@@ -1,4 +1,4 @@
-"""The course and its exercises, and tools for experiments: scenarios, faults and invariants.
+"""The course (course/), experiments with a story (experiments/), and our own search (chaos/).
 
 from minikafka.lab import check, predict, reveal      what a chapter needs
 from minikafka.lab import show_rule, show_tiny        source code of the rules and the tiny Kafka
@@ -13,20 +13,24 @@ from minikafka.lab.chaos import Chaos                 the fault search with a bu
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from minikafka import moved
+
 if TYPE_CHECKING:
-    from minikafka.lab.course import Progress, contents
-    from minikafka.lab.exercises import check
-    from minikafka.lab.incidents import Incident
-    from minikafka.lab.predictions import predict, reveal
-    from minikafka.lab.rehearsal import rehearse
-    from minikafka.lab.scratch.folder import export_kafka
-    from minikafka.lab.scratch.lessons import my_kafka, show_tiny
-    from minikafka.lab.searching import search, verify
-    from minikafka.lab.source import show_rule
-    from minikafka.lab.sweeping import sweep
-    from minikafka.lab.work import count_work
+    from minikafka.lab.course.chapters import Progress, contents
+    from minikafka.lab.course.exercises import check
+    from minikafka.lab.course.incidents import Incident
+    from minikafka.lab.course.predictions import predict, reveal
+    from minikafka.lab.course.scratch.folder import export_kafka
+    from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
+    from minikafka.lab.course.source import show_rule
+    from minikafka.lab.experiments import museum as museum
+    from minikafka.lab.experiments.rehearsal import rehearse
+    from minikafka.lab.experiments.searching import search, verify
+    from minikafka.lab.experiments.sweeping import sweep
+    from minikafka.lab.experiments.work import count_work
 
 __all__ = [
     "Incident",
@@ -47,30 +51,30 @@ __all__ = [
 ]
 
 _WHERE = {
-    "check": "exercises",
-    "predict": "predictions",
-    "reveal": "predictions",
-    "show_rule": "source",
-    "show_tiny": "scratch.lessons",
-    "my_kafka": "scratch.lessons",
-    "export_kafka": "scratch.folder",
-    "contents": "course",
-    "Progress": "course",
-    "search": "searching",
-    "verify": "searching",
-    "count_work": "work",
-    "sweep": "sweeping",
-    "rehearse": "rehearsal",
-    "Incident": "incidents",
+    "check": "course.exercises",
+    "predict": "course.predictions",
+    "reveal": "course.predictions",
+    "show_rule": "course.source",
+    "show_tiny": "course.scratch.lessons",
+    "my_kafka": "course.scratch.lessons",
+    "export_kafka": "course.scratch.folder",
+    "contents": "course.chapters",
+    "Progress": "course.chapters",
+    "search": "experiments.searching",
+    "verify": "experiments.searching",
+    "count_work": "experiments.work",
+    "sweep": "experiments.sweeping",
+    "rehearse": "experiments.rehearsal",
+    "Incident": "course.incidents",
 }
 
 
 def __getattr__(name: str) -> Any:
     """Import on first use, because widgets are slow to import and scenarios do not need them."""
     if name in _WHERE:
-        from importlib import import_module
-
         return getattr(import_module(f"minikafka.lab.{_WHERE[name]}"), name)
+    if (module := moved.new_name(f"{__name__}.{name}")) != f"{__name__}.{name}":
+        return import_module(module)  # such as `museum`
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

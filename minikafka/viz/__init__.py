@@ -5,7 +5,7 @@
     log_events.py, log_columns.py   a trace as columns of drawing data: the state after each event
     journeys.py a trace as messages, waits and marks, for the space-time diagram
     microscope.py the timeline of every record in a run, for the timing microscope
-    replay.py   a run that accepts faults and can be restored from a short string
+    replay.py   the short strings that restore a run with faults, and the built-in stories
     scene.py    the state of a cluster at each moment of a trace, for the theatre
     alarms.py   Kafka's alarms at each moment of a trace, for the theatre
     twins.py    two settings under the same faults, over many seeds

@@ -26,14 +26,16 @@ from typing import Any
 
 from minikafka.node import MS, Request
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.simulator.acts import Act
 from minikafka.simulator.checkpoint import CannotCopy, Checkpoint
 from minikafka.simulator.playback import Playback, ms_of
 from minikafka.simulator.process import is_kafka_error
 from minikafka.simulator.recording import Call
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import LINK, Reached, Story, begin, stop
 from minikafka.trace import Event, Trace
 from minikafka.viz.decisions import Decision, Witness
-from minikafka.viz.replay import ENDINGS, LINK, Act, Reached, Story, begin, stop
+from minikafka.viz.replay import ENDINGS
 
 CHECKPOINT_EVENTS = 1_000
 """The interval between checkpoints. In a long run, it grows to a tenth of the events so far."""

@@ -11,7 +11,7 @@ state at any time. *Beats* are the events that the step buttons stop at, such as
 a new leader. A scene is built only from trace events.
 
 Not done: discovery requests (ApiVersions, Metadata, …), empty fetches and fetches of internal
-topics are not shown. The loss of records that were sent with acks=0 is not counted.
+topics are not shown.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
+from minikafka.simulator.losses import Tally, partition_of, sending_of
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
     FOLLOWER_FETCH,
@@ -38,8 +39,6 @@ from minikafka.viz.labels import records_text
 from minikafka.viz.log_columns import LogColumns
 from minikafka.viz.log_events import find_logs, tell
 from minikafka.viz.programs import Programs
-from minikafka.viz.transactions import not_committed
-from minikafka.wire.messages.produce import ProduceRequest
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
 """The kinds of log strip moments that count as beats, with their colours."""
@@ -159,14 +158,6 @@ def scene(trace: Trace) -> Scene:
     return _SceneBuilder(trace).build()
 
 
-def losses(trace: Trace) -> tuple[list[Row], list[Row]]:
-    """Only `lost` and `duplicates` of a trace's scene. They depend on few kinds of event."""
-    builder = _SceneBuilder(trace)
-    for event in trace.of("append", "leads", "recovered", "topic_deleted", "batch_acknowledged"):
-        getattr(builder, f"on_{event.kind}")(event, event.what)
-    return builder.scene.lost, builder.scene.duplicates
-
-
 class _SceneBuilder:
     """Reads a trace once. The method `on_<kind>` handles each kind of event."""
 
@@ -177,21 +168,15 @@ class _SceneBuilder:
             for topic, partition, broker in find_logs(trace)
         }
         self._copies = Counter(name for _, name in self._replicas)
-        self._safe: dict[str, list[Row]] = {}  # [offset, epoch] of acknowledged records
         self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
         self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
         self._leaders: dict[str, str] = {}
         self._epochs: dict[str, int] = {}
-        self._logs: dict[tuple[str, str], dict[int, int]] = {}  # the epoch at each offset
         self._trace = trace
-        self._void = not_committed(trace)
-        self._losses: dict[int, Row] = {}  # the beats of lost records, by time
         self._min_isr: dict[str, str] = {}  # by topic
         self._deleted: set[str] = set()  # topic ids
-        self._counts = dict.fromkeys(("acknowledged", "lost", "duplicates"), 0)
         self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
         self._read: dict[str, int] = {}  # partition -> the highest consumer position
-        self._places: dict[tuple[str, int], int] = {}  # partition and batch -> its offset
 
     def build(self) -> Scene:
         scene, trace = self.scene, self._trace
@@ -227,10 +212,20 @@ class _SceneBuilder:
             self._reads(name, scene.end, self._written.get(name, []))
         for cut in (*scene.cuts, *scene.slow):
             cut[1] = scene.end + 1 if cut[1] is None else cut[1]
-        for beat in [*self._losses.values()][:-1]:
-            beat[2] += " so far"
-        scene.beats = sorted([*scene.beats, *self._losses.values()], key=lambda beat: beat[0])
+        self._read_tally(Tally(trace))
+        scene.beats.sort(key=lambda beat: beat[0])
         return scene
+
+    def _read_tally(self, tally: Tally) -> None:
+        self.scene.acknowledged = tally.acknowledged
+        self.scene.lost = tally.lost
+        self.scene.duplicates = tally.duplicates
+        for time, name, count in tally.repeats:
+            self._beat(time, "write", f"{records_text(count)} of {name} {_is(count)} written again")
+        totals = {row[0]: row[1] for row in tally.lost}  # one beat for each instant
+        for time, total in totals.items():
+            words = f"{records_text(total, 'acknowledged ')} {_is(total)} lost"
+            self._beat(time, "lost", words if time == tally.lost[-1][0] else f"{words} so far")
 
     # --- logs ---
     def _read_logs(self, story: LogColumns) -> None:
@@ -267,38 +262,14 @@ class _SceneBuilder:
         self.scene.beats.append([time, idea, text])
 
     def on_append(self, event: Event, what: dict[str, Any]) -> None:
-        name = _name(what)
+        name = partition_of(what)
         replica = self._replicas.get((event.node, name))
         if replica is None:
             return
         base, end, epoch = what["base_offset"], what["last_offset"] + 1, what["leader_epoch"]
         replica.appends.append([event.time, base, end, epoch])
-        log = self._logs.setdefault((event.node, name), {})
-        _truncate(log, base)
-        log.update(dict.fromkeys(range(base, end), epoch))
         if event.node == self._leaders.setdefault(name, event.node):
             self._written.setdefault(name, []).append([end, event.time])
-            if (name, base, epoch) not in self._void:
-                self._maybe_duplicate(event, name, what)
-
-    def _maybe_duplicate(self, event: Event, name: str, what: dict[str, Any]) -> None:
-        """A producer builds a batch once. The same bytes in two requests are the same records."""
-        body = getattr(self._sending(event).what, "body", None)
-        if not isinstance(body, ProduceRequest):
-            return
-        base, count = what["base_offset"], what["last_offset"] + 1 - what["base_offset"]
-        for topic in body.topic_data:
-            for data in topic.partition_data:
-                if (topic.name, data.index) != (what["topic"], what["partition"]):
-                    continue
-                if self._places.setdefault((name, id(data.records)), base) != base:
-                    self._count("duplicates", count, event.time)
-                    words = f"{records_text(count)} of {name} {_is(count)} written again"
-                    self._beat(event.time, "write", words)
-
-    def _sending(self, event: Event) -> Event:
-        """The "sent" event of the message whose delivery has caused this event."""
-        return self._trace.events[self._trace.events[event.cause].cause]
 
     # --- nodes and links ---
     def _find_clients(self, trace: Trace) -> None:
@@ -319,7 +290,7 @@ class _SceneBuilder:
 
     def on_recovered(self, event: Event, what: dict[str, Any]) -> None:
         """A partition's only replica emits no "leads" event after a restart, so check it here."""
-        if self._copies[_name(what)] == 1:
+        if self._copies[partition_of(what)] == 1:
             self._check_leader(event, what)
 
     def on_resumed(self, event: Event, _: Any) -> None:
@@ -402,7 +373,7 @@ class _SceneBuilder:
             self._beat(event.time, "rule", f"{event.node} {words}")
 
     def on_leads(self, event: Event, what: dict[str, Any]) -> None:
-        name = _name(what)
+        name = partition_of(what)
         if name.startswith("__") or what["leader_epoch"] < self._epochs.get(name, 0):
             return
         self._leaders[name], self._epochs[name] = event.node, what["leader_epoch"]
@@ -411,38 +382,21 @@ class _SceneBuilder:
             self._check_isolation(event.time)
 
     def _check_leader(self, event: Event, what: dict[str, Any]) -> None:
-        """Acknowledged records are lost if the new leader does not have them."""
-        name = _name(what)
+        """A partition has a leader again. Nobody will read the records that this one lacks."""
+        name = partition_of(what)
         kept = [row for row in self._written.get(name, []) if row[0] <= what["offset"]]
         self._written[name] = kept
-        for key in [key for key, base in self._places.items() if base >= what["offset"]]:
-            if key[0] == name:
-                del self._places[key]
         since = self._dead.pop(name, None)
         if since is not None:
             self.scene.leaderless.append([since, event.time])
-        _truncate(self._logs.setdefault((event.node, name), {}), what["offset"])
-        self._count_lost(name, self._safe.pop(name, []), event.time)
-
-    def _count_lost(self, name: str, records: list[Row], time: int) -> None:
-        """Count the records that the leader lacks. An offset and an epoch identify a record."""
-        log = self._logs.get((self._leaders.get(name, ""), name), {})
-        records = [row for row in records if (name, *row) not in self._void]
-        safe = [[offset, epoch] for offset, epoch in records if log.get(offset) == epoch]
-        self._safe.setdefault(name, []).extend(safe)
-        if lost := len(records) - len(safe):
-            self._count("lost", lost, time)
-            total = self._counts["lost"]  # as on the counter, and one beat for each instant
-            words = f"{records_text(total, 'acknowledged ')} {_is(total)} lost"
-            self._losses[time] = [time, "lost", words]
 
     def on_topic_deleted(self, event: Event, what: dict[str, Any]) -> None:
-        """Its records are not lost, and a new topic may take its name. Each broker reports it."""
+        """A new topic may take its name. Each broker reports it."""
         if what["topic_id"] in self._deleted:
             return
         self._deleted.add(what["topic_id"])
         for name in [each for each in self._leaders if each.rpartition("-")[0] == what["topic"]]:
-            for table in self._safe, self._epochs, self._leaders:
+            for table in self._epochs, self._leaders:
                 table.pop(name, None)
             for outages in self._dead, self._isolated:
                 if name in outages:
@@ -463,10 +417,6 @@ class _SceneBuilder:
         if [event.time, "rule", words] not in self.scene.beats:  # one event for each controller
             self._beat(event.time, "rule", words)
 
-    def _count(self, which: str, more: int, time: int) -> None:
-        self._counts[which] += more
-        getattr(self.scene, which).append([time, self._counts[which]])
-
     # --- clients ---
     def on_batch_opened(self, event: Event, what: dict[str, Any]) -> None:
         self._batches(event, what, is_open=True)
@@ -477,14 +427,10 @@ class _SceneBuilder:
 
     def on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
         self._finish_batch(event, what)
-        self._count("acknowledged", what["records"], event.time)
-        name, base, sent = _name(what), what["base_offset"], self._sending(event)
-        if base >= 0 and isinstance(sent.what, Response):  # acks=0 gives no offset
-            log = self._logs.get((sent.node, name), {})
-            records = [[offset, log.get(offset)] for offset in range(base, base + what["records"])]
-            self._count_lost(name, records, event.time)  # the sender may be a deposed leader
-            if replica := self._replicas.get((sent.node, name)):
-                replica.acknowledged.append([event.time, base + what["records"]])
+        name, base, sent = partition_of(what), what["base_offset"], sending_of(self._trace, event)
+        replica = self._replicas.get((sent.node, name))
+        if replica and base >= 0 and isinstance(sent.what, Response):  # acks=0 gives no offset
+            replica.acknowledged.append([event.time, base + what["records"]])
 
     def _server(self, message: Request | Response) -> str:
         server = message.channel.server
@@ -505,14 +451,14 @@ class _SceneBuilder:
         self, event: Event, what: dict[str, Any], is_open: bool | None = None
     ) -> list[int]:
         """Start a new row of a producer's unacknowledged batches, for the caller to change."""
-        rows = self.scene.waiting.setdefault(event.node, {}).setdefault(_name(what), [])
+        rows = self.scene.waiting.setdefault(event.node, {}).setdefault(partition_of(what), [])
         waiting, was_open = ([*rows[-1][1]], rows[-1][2]) if rows else ([], False)
         rows.append([event.time, waiting, was_open if is_open is None else is_open])
         return waiting
 
     def on_position(self, event: Event, what: dict[str, Any]) -> None:
         """A consumer has read all records before its position, or starts there."""
-        name, position = _name(what), what["offset"]
+        name, position = partition_of(what), what["offset"]
         written = self._written.get(name, [])
         read = [row for row in written if row[0] <= position]
         self._written[name] = [row for row in written if row[0] > position]
@@ -615,15 +561,6 @@ def _end(intervals: list[Row], event: Event, to: str) -> None:
 
 def _is(count: int) -> str:
     return "is" if count == 1 else "are"
-
-
-def _name(what: dict[str, Any]) -> str:
-    return f"{what['topic']}-{what['partition']}"
-
-
-def _truncate(log: dict[int, int], end: int) -> None:
-    while log and next(reversed(log)) >= end:
-        log.popitem()
 
 
 def _merged(intervals: list[Row]) -> list[Row]:

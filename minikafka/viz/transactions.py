@@ -10,9 +10,6 @@ from minikafka.trace import Trace
 from minikafka.viz.index import Index
 from minikafka.wire.messages.produce import ProduceRequest
 
-Place = tuple[str, int, int]
-"""A partition, an offset and a leader epoch. They identify a record on all replicas."""
-
 
 def states_at(rows: Sequence[Sequence[Any]], now: int, high: int) -> tuple[dict[int, str], int]:
     """The state of each transactional offset in one log, and the log's last stable offset.
@@ -55,27 +52,3 @@ def deliveries(trace: Trace, index: Index) -> dict[int, int]:
             if key in waiting:
                 found[ident] = waiting.pop(key)
     return found
-
-
-def not_committed(trace: Trace) -> set[Place]:
-    """The markers, and the records whose transaction is aborted or still open at the end.
-
-    Nothing is promised about them, so they are never lost or duplicated. A leader appends a batch
-    before its followers do, so only the first append of each batch counts.
-    """
-    seen: set[Place] = set()
-    committed: set[Place] = set()
-    ongoing: dict[tuple[str, int], list[Place]] = {}  # by partition and producer id
-    is_first = False
-    for _, _, kind, _, what in trace.of("append", "marker"):
-        name = f"{what['topic']}-{what['partition']}"
-        if kind == "append" and "transaction" in what:
-            offsets = range(what["base_offset"], what["last_offset"] + 1)
-            places = [(name, offset, what["leader_epoch"]) for offset in offsets]
-            if is_first := places[0] not in seen:
-                seen.update(places)
-                ongoing.setdefault((name, what["transaction"]), []).extend(places)
-        elif kind == "marker" and is_first:  # it follows its own append
-            records = ongoing.pop((name, what["producer_id"]), [])[:-1]
-            committed.update(records if what["result"] == "commit" else ())
-    return seen - committed

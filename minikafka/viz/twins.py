@@ -30,7 +30,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.extras import needs
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.viz.replay import Act, check_acts, parse_acts, play, scene_of
+from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.stories import check_acts, play
+from minikafka.viz.replay import scene_of
 from minikafka.viz.scene import Price
 from minikafka.viz.theme import LIGHT
 

@@ -165,7 +165,7 @@ predict(
 )
 
 # %%
-from minikafka.lab.using import librdkafka_partitions
+from minikafka.lab.course.using import librdkafka_partitions
 
 theirs = librdkafka_partitions(customers, 3) or [2, 2, 2, 2, 0, 2]  # if it is not installed
 same = sum(a == b for a, b in zip(ours, theirs, strict=True))
@@ -232,7 +232,7 @@ producer.send("orders", b"no cake", key=b"carol").result()
 from ipywidgets import IntSlider
 from plotly.graph_objects import Figure
 
-from minikafka.lab.live import LiveChart
+from minikafka.lab.course.live import LiveChart
 
 
 def offsets(partitions: int, customers: int) -> Figure:

@@ -26,7 +26,7 @@
 # %%
 import minikafka as mk
 from minikafka.lab import predict, reveal, show_rule
-from minikafka.lab.inside import bytes_to_find, folder, offsets
+from minikafka.lab.course.inside import bytes_to_find, folder, offsets
 from minikafka.viz import SegmentBrowser
 
 sim = mk.Simulator(seed=4)

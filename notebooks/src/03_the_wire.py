@@ -107,7 +107,7 @@ struct.unpack(">iihihhh", response)
 # The shop sends one order. These are the types of request that it needs:
 
 # %%
-from minikafka.lab.inside import sent
+from minikafka.lab.course.inside import sent
 
 sim.admin().create_topics([mk.NewTopic("orders")])
 shop = sim.producer(client_id="shop", enable_idempotence=False)  # saves a request (chapter 08)

@@ -70,7 +70,7 @@ predict("04.b", "213 records arrived. A sent 213 requests for them. How many did
         [5, 20, 107, 213])  # fmt: skip
 
 # %%
-from minikafka.lab.using import measure
+from minikafka.lab.course.using import measure
 
 a, b = (measure(per_ms=2, linger_ms=ms)["producer"] for ms in (0, 20))
 reveal("04.b", b["requests"])
@@ -215,7 +215,7 @@ except mk.KafkaError as error:
 # %%
 import minikafka as mk
 from minikafka.lab import check, show_rule
-from minikafka.lab.using import measure
+from minikafka.lab.course.using import measure
 
 # %% [markdown]
 # ### 1 · Write the rule: linger

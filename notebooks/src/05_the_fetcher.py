@@ -99,7 +99,7 @@ reveal("05.a", round((sim.now - began) / 1_000, -2))
 predict("05.b", "A needs 48 fetches for 50 records. How many does B need?", [6, 24, 48])
 
 # %%
-from minikafka.lab.using import measure
+from minikafka.lab.course.using import measure
 
 load = {"per_ms": 0.5, "record_bytes": 400, "linger_ms": 0, "fetch_max_wait_ms": 50}
 a, b = (measure(**load, fetch_min_bytes=size)["consumer"] for size in (1, 5_000))
@@ -143,7 +143,7 @@ predict(
 )
 
 # %%
-from minikafka.lab.using import count_fetches
+from minikafka.lab.course.using import count_fetches
 
 world = mk.Simulator(seed=5)
 world.broker()

@@ -27,7 +27,7 @@
 # %%
 import minikafka as mk
 from minikafka.lab import predict, reveal, show_rule
-from minikafka.lab.inside import offsets, reads
+from minikafka.lab.course.inside import offsets, reads
 from minikafka.viz import Theatre, TwoTheatres
 
 

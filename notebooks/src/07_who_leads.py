@@ -46,7 +46,7 @@ Election()
 # %%
 import minikafka as mk
 from minikafka.lab import predict, reveal, show_rule
-from minikafka.lab.inside import leaders_at, metadata_log, terms
+from minikafka.lab.course.inside import leaders_at, metadata_log, terms
 from minikafka.viz import Theatre
 
 predict("07.a", "Who leads term 2?", ["node 2", "node 3", "both", "nobody"])

@@ -22,7 +22,7 @@
 # %%
 import minikafka as mk
 from minikafka.lab import predict, reveal, show_rule
-from minikafka.lab.inside import offsets
+from minikafka.lab.course.inside import offsets
 from minikafka.viz import Theatre, TwoTheatres
 
 predict(

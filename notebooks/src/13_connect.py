@@ -57,8 +57,8 @@ import json
 import minikafka as mk
 from minikafka.connect import Worker
 from minikafka.lab import predict, reveal, show_rule
-from minikafka.lab.databases import Database
-from minikafka.lab.processes import http_server
+from minikafka.lab.course.databases import Database
+from minikafka.lab.course.processes import http_server
 from minikafka.viz import LogStrip
 
 SOURCE = {"connector.class": "JdbcSourceConnector", "mode": "incrementing", "poll.interval.ms": 500}

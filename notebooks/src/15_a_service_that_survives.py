@@ -50,7 +50,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.errors import CommitFailedError, IllegalStateError, KafkaError
 
 from minikafka.lab import search
-from minikafka.lab.billing import run, shop
+from minikafka.lab.course.billing import run, shop
 
 GROUP = {"group_id": "billing", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
 log = logging.getLogger("billing")

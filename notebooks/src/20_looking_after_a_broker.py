@@ -320,7 +320,7 @@ said, heard[-4:]
 # `minikafka watch -b ADDRESS` shows it as a web page.
 
 # %% tags=["nbval-ignore-output"]
-from minikafka.lab.processes import RealCluster
+from minikafka.lab.course.processes import RealCluster
 from minikafka.viz import ClusterWatch
 
 cluster = RealCluster()
@@ -500,7 +500,7 @@ check("20.3", keep)
 
 # %%
 from minikafka.lab import rehearse
-from minikafka.lab.exercises.chapter_20 import SHOP
+from minikafka.lab.course.exercises.chapter_20 import SHOP
 
 mended = SHOP
 

@@ -272,7 +272,7 @@ def order_with_tls(certified_host: str) -> bytes:
 # %%
 import logging
 
-from minikafka.lab.librdkafka import has_trustme
+from minikafka.lab.course.librdkafka import has_trustme
 
 logging.disable(logging.WARNING)  # the refused connection below would trigger warnings
 if has_trustme():

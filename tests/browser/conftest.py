@@ -40,7 +40,7 @@ def lab_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def lab(lab_folder: Path, progress_file: Path) -> Iterator[str]:
     """JupyterLab in `lab_folder`. Its URL has a placeholder for a notebook's path."""
     own = {
-        "JUPYTER_CONFIG_PATH": str(ROOT / "minikafka/lab/jupyter"),
+        "JUPYTER_CONFIG_PATH": str(ROOT / "minikafka/lab/course/jupyter"),
         "MINIKAFKA_PROGRESS": str(progress_file),
     }
     with jupyterlab(lab_folder, lab_folder.parent, **own) as address:

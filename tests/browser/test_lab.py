@@ -18,8 +18,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.lab import copies
-from minikafka.lab.scratch.kafka import our_code
+from minikafka.lab.course import copies
+from minikafka.lab.course.scratch.kafka import our_code
 
 ROOT = Path(__file__).parent.parent.parent
 INSIDE = re.compile(r"((https?|wss?)://(127\.0\.0\.1|localhost)[:/]|data:|blob:|about:)")

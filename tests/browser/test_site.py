@@ -26,7 +26,7 @@ from website import places
 
 import minikafka as mk
 from minikafka import lab
-from minikafka.lab.course import CHAPTERS, LESSONS
+from minikafka.lab.course.chapters import CHAPTERS, LESSONS
 from minikafka.ruleset import NAMES
 from minikafka.trace import KINDS
 
@@ -287,7 +287,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert run(right + 'check("06.1", rule=high_watermark)').startswith("accepted")
     assert "def rolls(" in run('from minikafka.lab import show_rule\nshow_rule("rolls")')
     assert_linked(folder, PAGES[1], [cell.get_by_role("link").get_attribute("href")])
-    sliders = "from ipywidgets import IntSlider\nfrom minikafka.lab.live import LiveChart\n"
+    sliders = "from ipywidgets import IntSlider\nfrom minikafka.lab.course.live import LiveChart\n"
     draw = "lambda n: {'layout': {'title': {'text': f'{n} partitions'}}}"
     assert "3 partitions" in run(f"{sliders}LiveChart({draw}, n=IntSlider(3))")
     printed = run('print("<b>text</b>")\n1 / 0')

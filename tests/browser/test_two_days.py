@@ -89,7 +89,7 @@ def write(path: Path, *cells: str) -> None:
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {
-        "JUPYTER_CONFIG_PATH": str(ROOT / "minikafka/lab/jupyter"),
+        "JUPYTER_CONFIG_PATH": str(ROOT / "minikafka/lab/course/jupyter"),
         "MINIKAFKA_PROGRESS": str(progress),
     }
     cells = [SETUP, THEATRE, GROUP, MICROSCOPE, QUESTION, "LogStrip(sim.trace)", "len(runs)"]

@@ -13,7 +13,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Unavailable
 from minikafka.lab import search
-from minikafka.lab.billing import NAMES, shop
+from minikafka.lab.course.billing import NAMES, shop
 from tests.lab.chapter_15 import SCRIPT, SERVICE, definitions
 
 IMPORTS = "import asyncio, json, os, signal, sqlite3, sys\nfrom aiokafka import AIOKafkaConsumer"

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 from minikafka.wire.errors import KafkaError
 
 

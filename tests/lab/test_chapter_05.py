@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from minikafka.engine.consumer.consumer import Consumer
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,10 @@ from typing import Any
 
 import pytest
 
-from minikafka.lab.exercises import check
-from minikafka.viz.replay import Act, failover, play
+from minikafka.lab.course.exercises import check
+from minikafka.simulator.acts import Act
+from minikafka.simulator.stories import play
+from minikafka.viz.replay import failover
 
 Facts = dict[str, Any]
 

@@ -7,9 +7,10 @@ from typing import Any
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
+from minikafka.simulator.acts import parse_acts
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.replay import parse_acts, play
+from minikafka.simulator.stories import play
 
 
 @pytest.mark.parametrize(

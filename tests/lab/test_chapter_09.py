@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
 from minikafka.viz.group_run import GroupRun

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 
 COMPACT = {"cleanup.policy": "compact"}
 PROMPT = COMPACT | {"max.compaction.lag.ms": 300_000}

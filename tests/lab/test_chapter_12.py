@@ -6,7 +6,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import check
-from minikafka.lab.exercises.chapter_12 import ORDERS, Billing
+from minikafka.lab.course.exercises.chapter_12 import ORDERS, Billing
 
 GROUP = {"group_id": "any", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from minikafka.lab import check
-from minikafka.lab.databases import Database
-from minikafka.lab.processes import http_server
+from minikafka.lab.course.databases import Database
+from minikafka.lab.course.processes import http_server
 
 TIMED = {"mode": "timestamp", "timestamp.column.name": "changed"}
 BY_ITEM = {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "item"}

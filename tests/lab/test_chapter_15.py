@@ -16,7 +16,7 @@ from searches import batches
 
 import minikafka as mk
 from minikafka.lab import check, search
-from minikafka.lab.copies import copy_chapters
+from minikafka.lab.course.copies import copy_chapters
 from minikafka.simulator.process import closing_programs
 from tests.lab.chapter_15 import NOTEBOOKS, SCRIPT, SERVICE, definitions
 

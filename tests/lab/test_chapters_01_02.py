@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 
 
 @pytest.mark.parametrize(

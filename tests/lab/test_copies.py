@@ -13,8 +13,8 @@ from click.testing import CliRunner
 from nbformat.sign import NotebookNotary
 
 from minikafka.cli import lab as cli
-from minikafka.lab import copies
-from minikafka.lab.copies import copy_chapters
+from minikafka.lab.course import copies
+from minikafka.lab.course.copies import copy_chapters
 
 
 def write(path: Path, *code: str, output: str = "") -> None:

@@ -7,7 +7,7 @@ import pytest
 from minikafka.engine.admin import Admin
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab.exercises import check
+from minikafka.lab.course.exercises import check
 from minikafka.simulator.simulator import Simulator
 
 

@@ -18,7 +18,7 @@ from minikafka.engine.broker.broker import HANDLERS
 from minikafka.engine.broker.settings.config import AUTHORIZER, BrokerConfig
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.security.authorizer import Authorizer
-from minikafka.lab import fuzz
+from minikafka.lab.chaos import fuzz
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 """What was once found; the names say how it was made."""
@@ -27,7 +27,7 @@ CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 def test_the_same_seed_gives_the_same_cases_in_another_process() -> None:
     program = (
         "from itertools import islice; from hashlib import sha256;"
-        "from minikafka.lab.fuzz import cases;"
+        "from minikafka.lab.chaos.fuzz import cases;"
         "print(sha256(b''.join(c.frame for c in islice(cases(3), 2000))).hexdigest())"
     )
     told = {

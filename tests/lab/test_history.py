@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.lab.history import History
+from minikafka.lab.chaos.history import History
 
 TP = "t", 0
 A, B, C = ((b"k", b"%d" % number) for number in range(3))

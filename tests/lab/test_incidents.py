@@ -8,11 +8,12 @@ from typing import Any
 import pytest
 
 import minikafka as mk
-from minikafka.lab import Incident, check, progress
-from minikafka.lab.incidents.faults import CAUSES
-from minikafka.lab.incidents.outcome import HARMS, harms_after
-from minikafka.lab.incidents.views import VIEWS
-from minikafka.lab.incidents.views import progress as places
+from minikafka.lab import Incident, check
+from minikafka.lab.course import progress
+from minikafka.lab.course.incidents.faults import CAUSES
+from minikafka.lab.course.incidents.outcome import HARMS, harms_after
+from minikafka.lab.course.incidents.views import VIEWS
+from minikafka.lab.course.incidents.views import progress as places
 
 pytestmark = [pytest.mark.simulated, pytest.mark.sample(where=lambda seed=0: seed == 0)]
 each_seed = pytest.mark.parametrize("seed", range(20))

@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab import inside
+from minikafka.lab.course import inside
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import play, with_settings
 from minikafka.viz.corruption import kinds_of
-from minikafka.viz.replay import failover, play, with_settings
+from minikafka.viz.replay import failover
 from minikafka.viz.scene import scene
 
 SCRIPTS = Path(__file__).parents[2] / "notebooks/src"

@@ -7,7 +7,7 @@ pytest.importorskip("plotly", reason="needs the lab extra")
 import plotly.graph_objects as go
 from ipywidgets import Checkbox, Dropdown, IntSlider
 
-from minikafka.lab.live import LiveChart
+from minikafka.lab.course.live import LiveChart
 
 
 def bars(count, kind=go.Bar, is_large=False):

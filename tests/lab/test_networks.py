@@ -4,8 +4,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import search, sweep
+from minikafka.simulator.stories import play
 from minikafka.viz import Theatre
-from minikafka.viz.replay import Take, play
+from minikafka.viz.replay import Take
 
 
 def shop(sim, linger_ms=0, requests=None, acks="all"):

@@ -8,7 +8,8 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.lab import check, predict, progress, reveal
+from minikafka.lab import check, predict, reveal
+from minikafka.lab.course import progress
 
 CHOICES = ["(0,1) and (0,2)", "(0,1) and (1,1)"]
 

@@ -6,7 +6,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import search, sweep
-from minikafka.viz.replay import Act, Take, play, replay, scene_of
+from minikafka.simulator.acts import Act
+from minikafka.simulator.stories import play
+from minikafka.viz.replay import Take, replay, scene_of
 
 CELL = """
 import minikafka as mk

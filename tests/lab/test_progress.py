@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.lab import progress
+from minikafka.lab.course import progress
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_what_another_notebook_wrote_is_not_lost(file: Path) -> None:
 
 def test_notebooks_that_write_at_the_same_time_lose_nothing(file: Path) -> None:
     program = (
-        "import sys; from minikafka.lab import progress\n"
+        "import sys; from minikafka.lab.course import progress\n"
         "for i in range(60): progress.note(f'{sys.argv[1]}.{i}', answer='x')"
     )
     kernels = [subprocess.Popen([sys.executable, "-c", program, name]) for name in ("00", "01")]

@@ -13,8 +13,9 @@ from types import SimpleNamespace
 import pytest
 
 from minikafka import Simulator
-from minikafka.lab import check, exercises, progress
-from minikafka.lab.exercises import RULES, loops
+from minikafka.lab import check
+from minikafka.lab.course import exercises, progress
+from minikafka.lab.course.exercises import RULES, loops
 from minikafka.ruleset import RuleSet
 
 

@@ -19,7 +19,7 @@ from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.producer.producer import Producer
 from minikafka.files import Files
-from minikafka.lab import scenarios
+from minikafka.lab.experiments import scenarios
 from minikafka.simulator.simulator import Simulator
 
 
@@ -74,7 +74,7 @@ def test_the_stories_of_failure_hold_for_other_seeds(name: str, seed: int) -> No
 
 TRACE_DIGEST = """
 import hashlib, sys
-from minikafka.lab import scenarios
+from minikafka.lab.experiments import scenarios
 for name in sys.argv[2:]:
     trace = scenarios.run(name, int(sys.argv[1]), bytes_on_wire=True).trace
     print(name, hashlib.sha256("\\n".join(trace.lines()).encode()).hexdigest())

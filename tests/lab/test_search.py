@@ -9,7 +9,8 @@ from multiprocessing import get_context
 import pytest
 
 import minikafka as mk
-from minikafka.lab import search, sweep, verify, workers
+from minikafka.lab import search, sweep, verify
+from minikafka.lab.experiments import workers
 
 CELL = '''
 import minikafka as mk

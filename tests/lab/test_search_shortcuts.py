@@ -7,9 +7,10 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import museum, search, sweep
+from minikafka.simulator.losses import Tally
 from minikafka.simulator.simulator import YOUNG_OBJECTS
-from minikafka.viz.replay import play
-from minikafka.viz.scene import losses, scene
+from minikafka.simulator.stories import play
+from minikafka.viz.scene import scene
 
 
 def alone(sim, after=id):
@@ -33,12 +34,13 @@ def test_the_losses_are_those_of_the_whole_scene(name):
     exhibit = museum.EXHIBITS[name]
     trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace
     whole = scene(trace)
-    assert losses(trace) == (whole.lost, whole.duplicates) != ([], [])
+    tally = Tally(trace)
+    assert (tally.lost, tally.duplicates) == (whole.lost, whole.duplicates) != ([], [])
 
 
 def test_the_losses_of_an_only_replica_are_counted():
     trace = play(alone, 7, ["500 ms: power off broker-1", "510 ms: restart broker-1"]).trace
-    assert losses(trace)[0] == scene(trace).lost != []
+    assert Tally(trace).lost == scene(trace).lost != []
 
 
 def test_shrinking_plays_only_its_result_twice(monkeypatch):
@@ -48,7 +50,7 @@ def test_shrinking_plays_only_its_result_twice(monkeypatch):
         played.extend([acts] if acts else [])
         return play(story, seed, acts, **options)
 
-    monkeypatch.setattr("minikafka.lab.searching.play", noted)
+    monkeypatch.setattr("minikafka.lab.experiments.searching.play", noted)
     found = museum.EXHIBITS["retries without sequence numbers"].search(workers=1)
     assert played.pop() == found.trial.acts and len(played) == len({*played})
 

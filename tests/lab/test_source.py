@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.lab import copies, show_rule
+from minikafka.lab import show_rule
+from minikafka.lab.course import copies
 from minikafka.ruleset import NAMES, RuleSet
 
 NOTEBOOKS = Path(__file__).parent.parent.parent / "notebooks"

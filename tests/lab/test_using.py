@@ -19,9 +19,9 @@ from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.engine.security.config import jaas_text
 from minikafka.lab import rehearse
-from minikafka.lab.exercises.chapter_13 import UPSERT, Pipeline
-from minikafka.lab.exercises.chapter_20 import SHOP
-from minikafka.lab.using import count_fetches, librdkafka_partitions, measure
+from minikafka.lab.course.exercises.chapter_13 import UPSERT, Pipeline
+from minikafka.lab.course.exercises.chapter_20 import SHOP
+from minikafka.lab.course.using import count_fetches, librdkafka_partitions, measure
 from minikafka.streams import StreamsBuilder, TimeWindows, TopologyTestDriver
 from minikafka.viz import EventTime, GroupView
 

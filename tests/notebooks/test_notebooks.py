@@ -17,9 +17,9 @@ from typing import Any
 
 import pytest
 
-from minikafka.lab.copies import CONTENTS
-from minikafka.lab.course import CHAPTERS, IN_READING_ORDER, LESSONS, Chapter
-from minikafka.lab.exercises import EXERCISES, RULES
+from minikafka.lab.course.chapters import CHAPTERS, IN_READING_ORDER, LESSONS, Chapter
+from minikafka.lab.course.copies import CONTENTS
+from minikafka.lab.course.exercises import EXERCISES, RULES
 
 ROOT = Path(__file__).parent.parent.parent
 NOTEBOOKS = sorted(path for path in ROOT.glob("notebooks/*.ipynb") if "." not in path.stem)

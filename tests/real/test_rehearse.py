@@ -9,8 +9,8 @@ import pytest
 import minikafka as mk
 from minikafka.engine.client.connections import Connections
 from minikafka.lab import rehearse
-from minikafka.lab.processes import RealCluster
-from minikafka.lab.rehearsal import failures, rehearse_case
+from minikafka.lab.course.processes import RealCluster
+from minikafka.lab.experiments.rehearsal import failures, rehearse_case
 from minikafka.simulator.snapshot import NodeLayout, Snapshot, TopicLayout
 from minikafka.viz import Theatre
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest

@@ -1,7 +1,7 @@
 """Each story runs with our rules, and with wrong ones. Several of those were once Kafka's."""
 
 from minikafka import Link
-from minikafka.lab.museum import compare_offsets, one_step
+from minikafka.lab.experiments.museum import compare_offsets, one_step
 
 from .shop import Shop, harm_of
 

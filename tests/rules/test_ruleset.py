@@ -101,6 +101,24 @@ def test_a_module_that_has_moved_keeps_its_old_path(old):
     assert import_module(old) is import_module(moved.MODULES[old])
 
 
+@pytest.mark.parametrize(
+    ("old", "name", "new"),
+    [
+        ("lab", "museum", "lab.experiments"),
+        ("lab.chaos", "Chaos", "lab.chaos.chaos"),
+        ("lab.chaos", "invent", "lab.chaos.schedules"),
+        ("lab.course", "CHAPTERS", "lab.course.chapters"),
+        ("lab.searching", "Finding", "lab.experiments.searching"),
+        ("lab.scratch.stories.failover", "shop", "lab.course.scratch.stories.failover"),
+        ("viz.replay", "ACTS", "simulator.acts"),
+        ("viz.replay", "begin", "simulator.stories"),
+    ],
+)
+def test_a_pickle_finds_a_name_that_has_moved(old, name, new):
+    found = pickle.loads(f"cminikafka.{old}\n{name}\n.".encode())
+    assert found is getattr(import_module(f"minikafka.{new}"), name)
+
+
 def test_a_program_that_has_moved_runs_under_its_old_path(tmp_path):
     command = [sys.executable, "-m", "minikafka.viz.trade", str(tmp_path / "missing.json")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)

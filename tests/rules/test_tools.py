@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.lab.chaos import Chaos
-from minikafka.lab.schedules import invent_swarm
+from minikafka.lab.chaos.chaos import Chaos
+from minikafka.lab.chaos.schedules import invent_swarm
 from minikafka.ruleset import NAMES, RuleError, RuleSet
+from minikafka.simulator.acts import Act
+from minikafka.simulator.stories import play
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import Act, play, replay, scene_of, then_runs
+from minikafka.viz.replay import replay, scene_of, then_runs
 from minikafka.viz.twins import twins
 
 ACTS = (Act(3_000, "isolate", 1),)

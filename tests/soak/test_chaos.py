@@ -8,7 +8,12 @@ from multiprocessing import get_context
 import pytest
 
 from minikafka.cli.chaos import play
-from minikafka.lab.schedules import SHORTAGE_SEED, TRANSACTION_SEED, invent_swarm, schedule_text
+from minikafka.lab.chaos.schedules import (
+    SHORTAGE_SEED,
+    TRANSACTION_SEED,
+    invent_swarm,
+    schedule_text,
+)
 from tests.engine.cluster import bugs
 
 pytestmark = pytest.mark.simulated

@@ -15,7 +15,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster
-from minikafka.lab.history import History
+from minikafka.lab.chaos.history import History
 from minikafka.record.batch import batches
 from minikafka.record.records import decode
 from minikafka.wire.errors import KafkaError

@@ -7,7 +7,8 @@ import subprocess
 import sys
 
 from minikafka.engine.launch.child import start_child
-from minikafka.lab import export_kafka, progress
+from minikafka.lab import export_kafka
+from minikafka.lab.course import progress
 from tests.interop.calls import needs
 from tests.interop.clients import Kcat
 from tests.interop.test_tiny import free_row

@@ -11,11 +11,13 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
-from minikafka.lab.scenarios import read_all
+from minikafka.lab.experiments.scenarios import read_all
+from minikafka.simulator.acts import Act
+from minikafka.simulator.stories import play
 from minikafka.viz import Theatre, forks
 from minikafka.viz.engine import run
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import Act, play, then_runs
+from minikafka.viz.replay import then_runs
 from minikafka.viz.theme import LIGHT
 
 from .opened import Opened

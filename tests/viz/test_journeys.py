@@ -10,7 +10,7 @@ import pytest
 from figures import a_lost_acknowledgement
 from minikafka.bench.widgets import a_world
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.scenarios import run as run_scenario
+from minikafka.lab.experiments.scenarios import run as run_scenario
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace

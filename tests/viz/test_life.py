@@ -15,7 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from IPython.core.interactiveshell import InteractiveShell
 
-from minikafka.lab.librdkafka import has_librdkafka
+from minikafka.lab.course.librdkafka import has_librdkafka
 from minikafka.trace import Trace
 from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre, engine, journeys
 from minikafka.viz.microscope import Arrivals

@@ -16,10 +16,11 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.scenarios import read_all
+from minikafka.lab.experiments.scenarios import read_all
+from minikafka.simulator.acts import FOR_LINKS, Act
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import begin, play
 from minikafka.viz import Theatre
-from minikafka.viz.replay import FOR_LINKS, Act, begin, play
 
 from .opened import Opened
 

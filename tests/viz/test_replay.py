@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from minikafka.engine.admin import NewTopic
+from minikafka.simulator.acts import ACTS, FOR_LINKS, Act
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.replay import ACTS, FOR_LINKS, Act, Take, failover, name_of, play, replay
+from minikafka.simulator.stories import play
+from minikafka.viz.replay import Take, failover, name_of, replay
 
 
 def short(sim: Simulator) -> None:

@@ -15,7 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from figures import a_lost_acknowledgement
 from minikafka.bench.widgets import a_world
-from minikafka.lab.scenarios import run
+from minikafka.lab.experiments.scenarios import run
 from minikafka.trace import Trace
 from minikafka.viz import SpaceTime
 from minikafka.viz.engine import still

@@ -11,10 +11,12 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.scenarios import read_all
+from minikafka.lab.experiments.scenarios import read_all
+from minikafka.simulator.acts import ACTS, Act
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import play
 from minikafka.viz.engine import run
-from minikafka.viz.replay import ACTS, Act, failover, play, replay
+from minikafka.viz.replay import failover, replay
 from minikafka.viz.scene import scene
 from minikafka.viz.widgets.theatre import Theatre
 from minikafka.viz.widgets.theatre_stage import MAX_FORKS

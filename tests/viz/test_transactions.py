@@ -11,9 +11,9 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
+from minikafka.simulator.stories import play
 from minikafka.viz import LogStrip, SegmentBrowser, Theatre, picture
 from minikafka.viz.log_events import tell
-from minikafka.viz.replay import play
 
 from .opened import Opened
 from .test_theatre import KERNEL, RESPOND

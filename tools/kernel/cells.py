@@ -26,9 +26,9 @@ import comm
 from comm.base_comm import BaseComm
 
 from kernel.standins import NeedsSockets
-from minikafka.lab import progress
-from minikafka.lab.exercises.verdict import Verdict
-from minikafka.lab.source import link_to_pages
+from minikafka.lab.course import progress
+from minikafka.lab.course.exercises.verdict import Verdict
+from minikafka.lab.course.source import link_to_pages
 from minikafka.viz.page import own_state
 
 MAX_CHARACTERS = 100_000

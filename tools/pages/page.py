@@ -29,8 +29,8 @@ from urllib.parse import urlsplit
 
 from kernel.markup import code, markdown, plain
 
-from minikafka.lab.opening import is_opening, without_animation
-from minikafka.lab.source import COPIES, FILES, PACKAGE, SOURCES, link_to_pages, linked_files
+from minikafka.lab.course.opening import is_opening, without_animation
+from minikafka.lab.course.source import COPIES, FILES, PACKAGE, SOURCES, link_to_pages, linked_files
 from minikafka.viz import theme
 from minikafka.viz.page import MOUNT, in_script, own_state
 
@@ -223,7 +223,7 @@ class _Page:
     sources: list[str] = field(default_factory=list)
 
     def cell(self, cell: Cell) -> str:
-        """A cell as HTML. The widget of an opening (lab/opening.py) comes before its code."""
+        """A cell as HTML. An opening's widget (lab/course/opening.py) comes before its code."""
         if cell.cell_type == "markdown":
             return f'<div class="prose">{markdown(without_animation(cell), self.site.link)}</div>'
         # The browser stores a reader's edit under this key, which survives changes to other cells.

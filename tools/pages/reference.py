@@ -27,10 +27,10 @@ from minikafka.engine.config import CONFIGS_HEADING, Config
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.raft.config import QuorumConfig
-from minikafka.lab import scenarios
-from minikafka.lab.museum import Exhibit
-from minikafka.lab.searching import Finding
-from minikafka.lab.sweeping import Rows
+from minikafka.lab.experiments import scenarios
+from minikafka.lab.experiments.museum import Exhibit
+from minikafka.lab.experiments.searching import Finding
+from minikafka.lab.experiments.sweeping import Rows
 from minikafka.loggers import EVENTS
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.streams.config import StreamsConfig

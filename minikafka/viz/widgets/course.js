@@ -4,7 +4,7 @@
 //     ● (0,1) and (1,1)    ≠   it is       (0,1) and (0,2)        03  □ □ □
 //
 // The three share one module, because each shows the answers given in the others on the same page.
-// In Jupyter, a file stores the answers (lab/progress.py). On the site, the browser stores them.
+// In Jupyter, a file stores the answers (lab/course/progress.py). On the site, the browser stores them.
 // Only this module decides whether an answer is right.
 //
 // `still` draws the static picture. drawing.js and glyphs.js come before this file.

@@ -1,8 +1,8 @@
 """The course's own widgets: a question before a run, its outcome, and the reader's progress.
 
-    predict("01.a", "Where does it go?", ["0", "1"])    lab/predictions.py makes the first two,
+    predict("01.a", "Where does it go?", ["0", "1"])    lab/course/predictions.py makes two,
     reveal("01.a", record.partition)                     and saves the answers
-    Progress()                                           lab/course.py makes the third
+    Progress()                                           lab/course/chapters.py makes the third
 
 The browser passes answers between the widgets of a page, and decides whether they are right
 (course.js), so predictions also work without a kernel.

@@ -20,13 +20,15 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
+from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.hardware import links_of
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import Story
 from minikafka.trace import Trace
 from minikafka.viz.details import add_details
 from minikafka.viz.engine import run, still
 from minikafka.viz.forks import CannotFork, Forks
-from minikafka.viz.replay import Act, Story, Take, find, name_of, parse_acts
+from minikafka.viz.replay import Take, find, name_of
 from minikafka.viz.scene import Price, scene
 from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.widgets.theatre_stage import Run, Stage, detailed_scene, scope_of

@@ -16,7 +16,7 @@ const STAGE_PX = 600, STAGE_WINDOW_PX = 1280; // the height of the picture and t
 const isSame = (a, b) => ["node", "program", "from", "to", "message", "replicas"].every(name => a?.[name] === b?.[name]);
 const keyButton = (words, key, act, more = {}) => button(words, act, { label: words, "aria-keyshortcuts": key, ...more });
 
-// The acts available for a selection: [label, key, token notation (viz/replay.py)].
+// The acts available for a selection: [label, key, token notation (simulator/acts.py)].
 function actsFor({ node, program, from, to, message, isResponse, replicas }, state) {
   if (program) return programActs(programAt(state, program), encodeURIComponent(program).replace(/[!'()*.~]/g, sign => `%${sign.charCodeAt(0).toString(16)}`));
   if (replicas) return Array.from({ length: Math.min(9, replicas) }, (_, i) => [`set to ${i + 1}`, `${i + 1}`, `n${i + 1}`]);

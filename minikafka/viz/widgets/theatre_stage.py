@@ -18,20 +18,13 @@ from typing import Any, NamedTuple
 
 import traitlets
 
+from minikafka.simulator.acts import FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.simulator.stories import check_acts
 from minikafka.viz.decisions import Decision
 from minikafka.viz.details import add_details
 from minikafka.viz.forks import Acts, Forks
-from minikafka.viz.replay import (
-    FOR_MESSAGES,
-    Act,
-    Take,
-    check_acts,
-    find,
-    name_of,
-    parse_acts,
-    scene_of,
-)
+from minikafka.viz.replay import Take, find, name_of, scene_of
 from minikafka.viz.scene import Scene
 from minikafka.viz.widgets.base import Widget
 

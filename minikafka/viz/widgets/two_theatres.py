@@ -20,18 +20,11 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
+from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.stories import with_settings
 from minikafka.viz.engine import WIDGETS, run, still
 from minikafka.viz.forks import Forks
-from minikafka.viz.replay import (
-    Act,
-    Take,
-    find,
-    name_of,
-    parse_acts,
-    settings_in,
-    settings_text,
-    with_settings,
-)
+from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
 from minikafka.viz.scene import Price
 from minikafka.viz.static import MARGIN, svg
 from minikafka.viz.twins import sides_of

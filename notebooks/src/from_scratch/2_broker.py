@@ -204,7 +204,7 @@ show_tiny("Log.read", folded=True)
 from contextlib import closing
 from tempfile import TemporaryDirectory
 
-from minikafka.lab.librdkafka import has_librdkafka
+from minikafka.lab.course.librdkafka import has_librdkafka
 
 kafka = my_kafka()
 broker = kafka.Broker(1, [""], kafka.Config(), parts=[kafka.Coordinator])

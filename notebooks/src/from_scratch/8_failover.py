@@ -207,7 +207,7 @@ Theatre(orders, acts=["2 s: kill broker-1"], at_ms=9_000, view="replicas", title
 # `found.theatre()` shows it.
 
 # %%
-from minikafka.lab.scratch.stories.failover import shop
+from minikafka.lab.course.scratch.stories.failover import shop
 
 found = search(shop, {"kafka": kafka}, seeds=10, workers=1)
 found

@@ -10,8 +10,8 @@ import pytest
 from click.testing import CliRunner
 
 from minikafka.cli.chaos import chaos
-from minikafka.lab.chaos import Chaos
-from minikafka.lab.schedules import STEPS, invent_swarm
+from minikafka.lab.chaos.chaos import Chaos
+from minikafka.lab.chaos.schedules import STEPS, invent_swarm
 
 
 def test_one_seed_prints_its_faults(tmp_path: Path) -> None:
@@ -53,7 +53,7 @@ def test_the_default_swarm_uses_every_feature(monkeypatch):
     settings = {name for seed in range(0, 10_000, 20) for name in invent_swarm(seed)[0]}
     assert {name for setup, _ in runs for name in setup} >= settings | {"clerks", "security"}
     assert any({"idle.ms", "cluster.offsets.retention.minutes"} <= {*setup} for setup, _ in runs)
-    monkeypatch.setattr("minikafka.lab.schedules.SHORTAGE_SHARE", 0)
+    monkeypatch.setattr("minikafka.lab.chaos.schedules.SHORTAGE_SHARE", 0)
     assert any(faults != invent_swarm(int(setup["seed"]))[1] for setup, faults in runs)
 
 

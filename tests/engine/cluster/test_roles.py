@@ -8,7 +8,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine.metadata.image import changed
-from minikafka.lab.chaos import Chaos, invent
+from minikafka.lab.chaos.chaos import Chaos, invent
 from minikafka.node import Channel, Closed, Message, Node, Request
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.wire.errors import ErrorCode

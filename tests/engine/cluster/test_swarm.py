@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab import chaos
-from minikafka.lab.chaos import Chaos
-from minikafka.lab.schedules import (
+from minikafka.lab.chaos import chaos
+from minikafka.lab.chaos.chaos import Chaos
+from minikafka.lab.chaos.schedules import (
     STEPS,
     TRANSACTION_SEED,
     Fault,

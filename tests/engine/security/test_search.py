@@ -4,8 +4,8 @@ import pytest
 
 from minikafka.cli.chaos import play
 from minikafka.engine.broker import forwarding
-from minikafka.lab.chaos import Chaos
-from minikafka.lab.schedules import SECURITY_SEED
+from minikafka.lab.chaos.chaos import Chaos
+from minikafka.lab.chaos.schedules import SECURITY_SEED
 
 QUIET = {"security": "true", "tail.ms": "1000"}
 

@@ -8,8 +8,9 @@ import sys
 import pytest
 
 from minikafka import tiny
-from minikafka.lab import export_kafka, my_kafka, progress
-from minikafka.lab.scratch.kafka import our_code
+from minikafka.lab import export_kafka, my_kafka
+from minikafka.lab.course import progress
+from minikafka.lab.course.scratch.kafka import our_code
 from minikafka.viz import Batching
 
 from .test_stories import run_cell

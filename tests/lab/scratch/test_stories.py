@@ -9,10 +9,10 @@ from textwrap import dedent
 import pytest
 
 from minikafka.lab import check, show_tiny
-from minikafka.lab.course import LESSONS
-from minikafka.lab.scratch import FUNCTIONS
-from minikafka.lab.scratch.kafka import Kafka, definitions, our_code, texts_with
-from minikafka.lab.scratch.lessons import judge
+from minikafka.lab.course.chapters import LESSONS
+from minikafka.lab.course.scratch import FUNCTIONS
+from minikafka.lab.course.scratch.kafka import Kafka, definitions, our_code, texts_with
+from minikafka.lab.course.scratch.lessons import judge
 
 from .mistakes import MISTAKES
 from .mutants import mutants

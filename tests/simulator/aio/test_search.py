@@ -20,7 +20,9 @@ from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.viz.replay import Act, play, replay
+from minikafka.simulator.acts import Act
+from minikafka.simulator.stories import play
+from minikafka.viz.replay import replay
 from tests.simulator.aio.services import SERVICES, billing, with_aiokafka
 
 pytestmark = [pytest.mark.simulated, pytest.mark.filterwarnings("ignore::ResourceWarning")]
@@ -74,7 +76,7 @@ def test_nothing_is_repeated_after_a_former_leader_has_reset_aiokafkas_offset():
 def test_another_process_gives_the_same_trace(library):
     code = f"""if True:
         import functools, hashlib
-        from minikafka.viz.replay import play
+        from minikafka.simulator.stories import play
         from tests.simulator.aio.services import billing
         story = functools.partial(billing, library="{library}", version="transactional")
         acts = "3 s: kill broker-1", "4 s: kill program billing", "5 s: restart program billing"
@@ -197,7 +199,7 @@ def short(sim, program):
 
 @pytest.mark.parametrize("program", [read_with_our_client, mk.asyncio_program(read_with_aiokafka)])
 def test_a_search_keeps_no_killed_program(program, monkeypatch):
-    monkeypatch.setattr("minikafka.lab.searching.doubt", lambda trial: "")
+    monkeypatch.setattr("minikafka.lab.experiments.searching.doubt", lambda trial: "")
     monkeypatch.setattr(logging.getLogger("aiokafka"), "propagate", False)  # pytest keeps records
 
     def objects_after(seeds):

@@ -1,0 +1,15 @@
+"""Our own search for the engine's bugs: `minikafka chaos` and `minikafka fuzz`.
+
+chaos.py       `Chaos` plays one schedule, and looks for harm
+schedules.py   invents schedules, writes them down and shrinks them
+faults.py, operations.py, secured.py   what a schedule does to the cluster
+workload.py, clerks.py                 its clients
+invariants.py, history.py              its judges
+fuzz.py        malformed frames
+"""
+
+from functools import partial
+
+from minikafka import moved
+
+__getattr__ = partial(moved.attribute, __name__, "chaos")

@@ -1,0 +1,116 @@
+"""The story of chapter 15: a shop sends 20 orders, and the reader's service bills them.
+
+    async def service(db, servers): ...           ordinary asyncio code
+    search(shop, {"service": service})            invents faults
+    run(service, poison=True)                     plays one run, and reports what became of it
+
+The database is SQLite, in memory. It is outside of the service's process, so it survives a kill.
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import closing
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.program import asyncio_program
+from minikafka.lab.course.exercises.chapter_15 import supervise
+from minikafka.lab.experiments.searching import Harm, Trial
+from minikafka.lab.experiments.work import count_work
+from minikafka.simulator.acts import parse_acts
+from minikafka.simulator.process import closing_programs
+from minikafka.simulator.simulator import Simulator
+
+Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
+
+NAMES = [f"{name}-{number}" for number in range(1, 6) for name in ("ann", "bob", "cho", "dev")]
+POISON = {5: b"{oops", 9: None}
+"""The values that follow these orders, counted from 0. They have no key."""
+OUTAGE = {4: "ON", 14: "OFF"}
+"""The database is read-only from the first of these orders to the second."""
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """What became of the orders. `errors` has the name of each exception that ended the service."""
+
+    bill_count: int
+    dead_letter_count: int
+    errors: list[str]
+    longest_wait_s: float
+    harm: Harm | None = None
+
+    def __repr__(self) -> str:
+        crashes = f"{len(self.errors)} ({self.errors[0]})" if self.errors else "0"
+        text = (
+            f"Bills: {self.bill_count} of {len(NAMES)}. Dead letters: {self.dead_letter_count}. "
+            f"Crashes: {crashes}. Longest wait for a bill: {self.longest_wait_s:.1f} s."
+        )
+        if self.harm is None:
+            return f"{text}\nNo harm."
+        return f"{text}\nHarm: {self.harm.words}."
+
+
+def shop(
+    sim: Simulator,
+    service: Service,
+    unique: bool = True,
+    poison: bool = False,
+    outage: bool = False,
+    receipts: bool = False,
+    new_schema: bool = False,
+) -> Report:
+    """Count the bills, and the receipts if they are wanted.
+
+    With `unique`, the table refuses a second bill with the same id. With `new_schema`, the second
+    half of the orders has `price` in place of `cents`.
+    """
+    sim.cluster(
+        3, min_insync_replicas=2, offsets_topic_num_partitions=1, group_initial_rebalance_delay_ms=0
+    )
+    topics = ["orders", "dead-letters", *["receipts"] * receipts]
+    sim.admin().create_topics([NewTopic(name, 1, 3) for name in topics])
+    till, sent_at, billed = sim.producer(client_id="shop"), dict[str, int](), list[str]()
+    waits = [0]
+
+    def note(name: str) -> None:
+        billed.append(name)
+        waits.append(sim.now - sent_at.get(name, sim.now))
+
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.create_function("note", 1, note)
+        db.execute(f"CREATE TABLE bills (id TEXT{' UNIQUE' * unique}, cents INTEGER)")
+        db.execute("CREATE TRIGGER noted AFTER INSERT ON bills BEGIN SELECT note(new.id); END")
+        errors = supervise(sim, sim.process(asyncio_program(partial(service, db)), "billing"))
+        sim.run(1_000)
+        for number, name in enumerate(NAMES):
+            if outage and number in OUTAGE:
+                db.execute(f"PRAGMA query_only = {OUTAGE[number]}")
+            is_new = new_schema and number >= len(NAMES) // 2
+            price = {"price": {"cents": 300, "currency": "EUR"}} if is_new else {"cents": 300}
+            till.send("orders", json.dumps({"id": name, **price}).encode(), key=name[:3].encode())
+            sent_at[name] = sim.now
+            if poison and number in POISON:
+                till.send("orders", POISON[number])
+            sim.run(200)
+        count_work(sim, NAMES, billed, key=lambda name: name[:3])
+        if receipts:
+            count_work(sim, [name.encode() for name in NAMES], "receipts", may_repeat=True)
+    (letters,) = sim.consumer().end_offsets([("dead-letters", 0)]).values()
+    return Report(len(billed), letters, [type(each).__name__ for each in errors], max(waits) / 1e6)
+
+
+@closing_programs()
+def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: Any) -> Report:
+    """Play `shop` once, with these acts and settings."""
+    reports: list[Report] = []
+    trial = Trial.of(lambda sim: reports.append(shop(sim, service, **settings)), None, None, seed)
+    _, harm, error = replace(trial, acts=parse_acts(acts)).play()
+    if error is not None:
+        raise error
+    return replace(reports[0], harm=harm)

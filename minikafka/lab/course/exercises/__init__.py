@@ -1,0 +1,124 @@
+"""Self-checking exercises: `check("00.1", answer)` accepts an answer or gives a hint.
+
+    >>> check("00.1", (10, 4, ...))
+    not yet: the lag is missing. It is the high watermark minus the position.
+
+A check never shows the solution, and it tests what an answer does, not how it is written. It runs
+the learner's function in a separate simulator, so an attempt cannot break anything. For every
+exercise, a test checks that the unchanged cell is rejected and the folded solution is accepted.
+
+`check("06.1", rule=function)` runs the engine with a learner's rule (harm.py). Most of these
+exercises have taken the place and the number of an earlier one. The earlier check still answers a
+call without `rule=`, so readers keep their copies of the chapters, and their progress.
+
+Each chapter has a file with its checks and hints. Those of *Build Kafka* are in scratch/.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+from minikafka.extras import MissingExtra
+from minikafka.lab.course import progress
+from minikafka.lab.course.exercises import (
+    chapter_00,
+    chapter_01,
+    chapter_02,
+    chapter_03,
+    chapter_04,
+    chapter_05,
+    chapter_06,
+    chapter_07,
+    chapter_08,
+    chapter_09,
+    chapter_10,
+    chapter_11,
+    chapter_12,
+    chapter_13,
+    chapter_14,
+    chapter_15,
+    chapter_16,
+    chapter_20,
+    chapter_21,
+)
+from minikafka.lab.course.exercises.loops import EndlessLoop, limited
+from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
+from minikafka.lab.course.scratch import FUNCTIONS
+from minikafka.simulator.budget import OverBudget, budget
+
+
+def _check_function(name: str, function: Any) -> Verdict:
+    from minikafka.lab.course.scratch.lessons import check_function  # it imports this package
+
+    return check_function(name, function)
+
+
+EXERCISES: dict[str, Judge] = {
+    **chapter_00.EXERCISES,
+    **chapter_01.EXERCISES,
+    **chapter_02.EXERCISES,
+    **chapter_03.EXERCISES,
+    **chapter_04.EXERCISES,
+    **chapter_05.EXERCISES,
+    **chapter_06.EXERCISES,
+    **chapter_07.EXERCISES,
+    **chapter_08.EXERCISES,
+    **chapter_09.EXERCISES,
+    **chapter_10.EXERCISES,
+    **chapter_11.EXERCISES,
+    **chapter_12.EXERCISES,
+    **chapter_13.EXERCISES,
+    **chapter_14.EXERCISES,
+    **chapter_15.EXERCISES,
+    **chapter_16.EXERCISES,
+    **chapter_20.EXERCISES,
+    **chapter_21.EXERCISES,
+    **{exercise: partial(_check_function, name) for exercise, name in FUNCTIONS.items()},
+}
+
+
+RULES: dict[str, Judge] = {
+    "02.1": chapter_02.RULE,
+    "04.1": chapter_04.RULE,
+    "05.1": chapter_05.RULE,
+    "06.1": chapter_06.RULE,
+    "07.1": chapter_07.RULE,
+    "08.3": chapter_08.RULE,
+    "09.1": chapter_09.RULE,
+    "10.2": chapter_10.RULE,
+    "12.1": chapter_12.RULE,
+}
+
+
+def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
+    """Check an answer or a rule for an exercise, identified by chapter and number ("00.1").
+
+        check("00.1", (10, 4, ...))  # not yet: the lag is missing
+
+    Raises KeyError for an exercise that does not exist. An answer that raises is rejected with its
+    error. Accepted answers are recorded (progress.py).
+    """
+    judge = EXERCISES[exercise]
+    if rule is not ...:
+        if exercise not in RULES:
+            return not_yet(f"exercise {exercise} takes no rule. Leave out rule=.")
+        judge, answer = RULES[exercise], rule
+    runs_as_it_is = rule is ... and exercise not in FUNCTIONS  # the others guard their own loops
+    try:
+        with budget(MAX_EVENTS), limited(answer if runs_as_it_is else None):
+            verdict = judge(answer)
+    except EndlessLoop as loop:
+        return not_yet(f"your code does not end. Is there an endless loop in {loop}?")
+    except OverBudget:
+        return not_yet(
+            f"the simulation is still running after {MAX_EVENTS:,} events. "
+            "Does your code loop forever, or wait much longer than it must?"
+        )
+    except MissingExtra:  # not the learner's mistake
+        raise
+    except Exception as error:  # a learner's code may raise anything
+        return not_yet(f"your code raised {type(error).__name__}: {error}")
+    if verdict.is_accepted:
+        progress.accept(exercise)
+    return verdict

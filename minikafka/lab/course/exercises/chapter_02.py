@@ -1,0 +1,162 @@
+"""Exercises for chapter 02: segments and indexes."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+from minikafka import viz
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
+from minikafka.lab.course.exercises.harm import TITLE, Harm, Replaced, RuleJudge
+from minikafka.lab.course.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.errors import KafkaError
+
+
+def which_file(answer: Callable[[int, list[int]], str]) -> Verdict:
+    """02.1: the file that holds an offset."""
+    bases = [0, 526, 1051, 1576]
+    for offset in (0, 1, 525, 526, 527, 1050, 1051, 1234, 1575, 1576, 9_999):
+        base = bases[bisect_right(bases, offset) - 1]
+        wanted = f"{base:020}.log"
+        found = answer(offset, list(bases))
+        if found in (f"{base}.log", f"{base:020}", f"{base}"):
+            return not_yet(f"{found!r} is the right file, but its name is {wanted!r}.")
+        if found != wanted:
+            return not_yet(
+                f"offset {offset} with base offsets {bases}: {found!r} is the wrong file. "
+                "A file starts at its base offset and ends before the next one's."
+            )
+    return accepted("all eleven offsets map to the right file.")
+
+
+def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdict:
+    """02.2: the last entry that is not beyond the offset."""
+    entries = [(9, 700), (29, 2_900), (38, 5_100), (60, 7_400)]
+    ends = [0, *(position for _, position in entries)]
+    for offset in range(70):
+        wanted = ends[bisect_right([last for last, _ in entries], offset)]
+        found = answer(offset, list(entries))
+        if found != wanted:
+            late = "skips the batch" if found > wanted else "reads more than necessary"
+            return not_yet(f"offset {offset} with {entries}: {found} {late}.")
+    if answer(5, []) != 0:
+        return not_yet("an index may be empty; then the file is read from its beginning.")
+    return accepted("all 70 searches start at the best position.")
+
+
+def hour_of_retention(answer: Mapping[str, Any]) -> Verdict:
+    """02.3: keep records for an hour, and delete them within 80 minutes."""
+    sim = Simulator(seed=22)
+    broker = sim.broker()
+    try:
+        sim.admin().create_topics([NewTopic("t", configs=dict(answer))])
+    except (ConfigError, KafkaError) as error:
+        return not_yet(f"the broker rejects that: {error}.")
+    producer = sim.producer(linger_ms=0)
+    oldest = 0
+    for minute in range(6 * 60):
+        producer.send("t", b"still here")
+        sim.run(MINUTE_MS)
+        (log,) = [each for each in broker.statistics().partitions if each.topic == "t"]
+        age = minute + 1 - log.log_start_offset  # one record per minute, so offset = minute
+        if log.log_start_offset and age < 60:
+            return not_yet(f"a record was deleted when it was {age} minutes old.")
+        oldest = max(oldest, age)
+    if oldest >= 80:
+        return not_yet(f"a record is still there after {oldest} minutes. Which file is it in?")
+    return accepted(f"every record was kept for an hour, and none for over {oldest} minutes.")
+
+
+EXERCISES: dict[str, Judge] = {
+    "02.1": which_file,
+    "02.2": where_to_begin,
+    "02.3": hour_of_retention,
+}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+ORDER_BYTES = 170  # with the header of its batch
+GRACE_ORDERS = 4  # a file holds two orders, and the broker checks once per second
+
+
+def _retain(rules: Replaced, retention_ms: int, retention_bytes: int) -> None:
+    """Write one order per second. Either limit may delete an order, and then it must."""
+    sim = Simulator(seed=2, rules=rules)
+    broker = sim.broker(log_retention_check_interval_ms=1_000)
+    configs = {"retention.ms": retention_ms, "retention.bytes": retention_bytes}
+    sim.admin().create_topics([NewTopic("orders", configs={**configs, "segment.ms": 1_500})])
+    producer, trace = sim.producer(client_id="shop", linger_ms=0), sim.trace
+    assert trace is not None
+    limits = retention_ms / 1_000, retention_bytes / ORDER_BYTES  # in orders
+    draw = partial(viz.LogStrip, trace, title=TITLE, look_for=[])
+    for written in range(1, 15):
+        producer.send("orders", b"tea".ljust(100))
+        sim.run(1_000)
+        (log,) = broker.statistics().partitions
+        start, kept = log.log_start_offset, written - log.log_start_offset
+        size = f"the log has {log.size_bytes:,} bytes"
+        is_young = not 0 <= retention_ms <= (kept + 1) * 1_000
+        if start and is_young and not 0 <= retention_bytes <= log.size_bytes:
+            raise Harm(f"order {start - 1} is gone after only {kept + 1} s, and {size}", draw)
+        if any(0 <= limit < kept - GRACE_ORDERS for limit in limits):
+            raise Harm(f"order {start} is still there after {kept} s, and {size}", draw)
+
+
+def _by_time(rules: Replaced) -> None:
+    """retention.ms is 6,000, and retention.bytes is -1. An order arrives every second."""
+    _retain(rules, 6_000, -1)
+
+
+def _by_size(rules: Replaced) -> None:
+    """retention.ms is -1, and retention.bytes is 1,000. An order arrives every second."""
+    _retain(rules, -1, 1_000)
+
+
+def _time_first(rules: Replaced) -> None:
+    """retention.ms is 4,000, and retention.bytes is 50,000. An order arrives every second."""
+    _retain(rules, 4_000, 50_000)
+
+
+def _size_first(rules: Replaced) -> None:
+    """retention.ms is 60,000, and retention.bytes is 600. An order arrives every second."""
+    _retain(rules, 60_000, 600)
+
+
+def _exactly(rules: Replaced) -> None:
+    """retention.bytes is 340. The log has exactly that much without its oldest file."""
+    sim = Simulator(seed=2, rules=rules)
+    broker = sim.broker(log_retention_check_interval_ms=1_000)
+    configs = {"retention.ms": -1, "retention.bytes": 2 * ORDER_BYTES, "segment.ms": 500}
+    sim.admin().create_topics([NewTopic("orders", configs=configs)])
+    shop, trace = sim.producer(client_id="shop"), sim.trace
+    assert trace is not None
+    for _ in range(3):
+        shop.send("orders", b"tea".ljust(100))
+        sim.run(3_000)
+    if not broker.statistics().partitions[0].log_start_offset:
+        draw = partial(viz.LogStrip, trace, title=TITLE, look_for=[])
+        raise Harm("order 0 is still there, although the log is large enough without it", draw)
+
+
+def _no_limit(rules: Replaced) -> None:
+    """retention.ms and retention.bytes are both -1. An order arrives every second."""
+    _retain(rules, -1, -1)
+
+
+def _zero(rules: Replaced) -> None:
+    """One limit is 0, which keeps nothing, and the other is -1. An order arrives every second."""
+    _retain(rules, 0, -1)
+    _retain(rules, -1, 0)
+
+
+RULE = RuleJudge(
+    "retention_reason",
+    (_by_time, _by_size, _time_first, _size_first, _no_limit, _zero, _exactly),
+    "Each limit deleted old files, and none too early.",
+)

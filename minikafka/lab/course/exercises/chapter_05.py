@@ -1,0 +1,163 @@
+"""Exercises for chapter 05: the fetcher."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
+from minikafka.engine.consumer.consumer import Consumer
+from minikafka.lab.course.exercises.harm import Replaced, RuleJudge, Shop
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.messages.fetch import FetchRequest
+
+TIME_LIMIT_MS, WRITE_EVERY_MS = 1_000, 0.4  # faster than a request for the end offsets
+MAX_FETCHES, MAX_P99_MS = 10, 30
+
+
+def when(answer: Any) -> Verdict:
+    """05.1: the timeout comes first."""
+    if answer is ...:
+        return not_yet("enter a number. Which comes first: enough bytes, or the end of the wait?")
+    if answer == 1_000:
+        return not_yet(
+            "there would be enough bytes by then, but the fetch does not wait that long."
+        )
+    if answer == 100:
+        return not_yet("there are only 1,000 bytes by then, and the fetch needs 10,000.")
+    if answer != 500:
+        return not_yet(f"it is not {answer!r}. Enough bytes or a timeout will end the wait.")
+    return accepted("after 500 ms, the broker returns the bytes that it has.")
+
+
+def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
+    """05.2: read to the end, even though polls are small and a producer keeps writing."""
+    sim = Simulator(seed=25)
+    sim.broker()
+    sim.admin().create_topics([NewTopic("notes", partitions=2)])
+    producer = sim.producer(linger_ms=0, batch_size=0)
+    for number in range(60):
+        producer.send("notes", b"%d" % number, partition=min(number % 3, 1))
+    producer.flush()
+    consumer = sim.consumer(
+        auto_offset_reset="earliest", max_poll_records=7, max_partition_fetch_bytes=500
+    )
+    consumer.assign([("notes", 0), ("notes", 1)])
+
+    def keep_writing() -> None:
+        producer.send("notes", b"later", partition=1)
+        sim.call_later(WRITE_EVERY_MS, keep_writing)
+
+    def end() -> None:
+        raise TimeoutError
+
+    keep_writing()
+    sim.call_later(TIME_LIMIT_MS, end)
+    try:
+        found = [record.value for record in answer(consumer)]
+    except TimeoutError:
+        return not_yet("it ran for more than a second, because a producer kept writing.")
+    missing = sorted({b"%d" % number for number in range(60)} - set(found))
+    if missing:
+        return not_yet(f"{len(missing)} of 60 records are missing; one poll returns at most 7.")
+    if len(set(found)) < len(found) - found.count(b"later"):
+        return not_yet("some records were read twice.")
+    return accepted("it read all 60 records and stopped, even though a producer kept writing.")
+
+
+def meet_goal(answer: Mapping[str, Any]) -> Verdict:
+    """05.3: few fetches and a low p99."""
+    from minikafka.viz.microscope import Arrivals, look, settings_of
+
+    if still_open := [name for name, value in answer.items() if value is ...]:
+        return not_yet(f"fill in {' and '.join(still_open)}. Which setting ends the wait?")
+    try:
+        settings = settings_of({"linger_ms": 0, **answer})
+        run = look(settings, Arrivals(per_ms=0.5, record_bytes=400), 7).measured()
+    except (ConfigError, ValueError) as error:
+        return not_yet(f"{error}.")
+    p99 = run.polled.p99
+    found = f"{run.fetches} fetches, p99 {p99:.1f} ms"
+    if run.fetches > MAX_FETCHES:
+        return not_yet(f"{found}: you need fewer fetches. Make each one wait for more bytes.")
+    if p99 > MAX_P99_MS:
+        return not_yet(f"{found}: p99 is too high. What ends the wait when few records arrive?")
+    return accepted(f"{found}.")
+
+
+EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+def _fetch(rules: Replaced, size_bytes: int, *, is_closed: bool = False, **configs: Any) -> Shop:
+    """The log has an order of this size. Poll for it, for at most 300 ms."""
+    shop = Shop(rules, configs={"segment.ms": 1})
+    producer = shop.sim.producer(client_id="shop")
+    for value in [bytes(size_bytes), b"jam"][: 1 + is_closed]:
+        producer.send("orders", value).result()
+    billing = shop.sim.consumer(client_id="billing", fetch_max_wait_ms=200, **configs)
+    billing.assign([("orders", 0)])
+    billing.seek(("orders", 0), 0)
+    shop.begin()
+    billing.poll(300)
+    return shop
+
+
+def _require_prompt(shop: Shop) -> None:
+    if shop.elapsed_ms > 50:
+        raise shop.harm(f"billing has waited {shop.elapsed_ms} ms for an order that was there")
+
+
+def _idle(rules: Replaced) -> None:
+    """The log is empty, and billing polls for 100 ms."""
+    shop = Shop(rules)
+    billing = shop.sim.consumer(client_id="billing")
+    billing.assign([("orders", 0)])
+    billing.poll(100)
+    assert shop.sim.trace is not None
+    sent = [event.what.body for event in shop.sim.trace.of("sent")]
+    if (count := sum(isinstance(body, FetchRequest) for body in sent)) > 1:
+        raise shop.harm(f"billing has sent {count} fetches, although there is nothing to read")
+
+
+def _enough(rules: Replaced) -> None:
+    """fetch.min.bytes is 1,000, and the log has an order of 1,500 bytes."""
+    _require_prompt(_fetch(rules, 1_500, fetch_min_bytes=1_000))
+
+
+def _any_size(rules: Replaced) -> None:
+    """fetch.min.bytes is 1, the default, and the log has an order of 10 bytes."""
+    _require_prompt(_fetch(rules, 10))
+
+
+def _exactly(rules: Replaced) -> None:
+    """fetch.min.bytes is 1,000, and the log has exactly 1,000 bytes."""
+    _require_prompt(_fetch(rules, 930, fetch_min_bytes=1_000))  # a batch adds 70 bytes
+
+
+def _too_little(rules: Replaced) -> None:
+    """billing wants few, large responses: fetch.min.bytes is 1,000. An order has 800 bytes."""
+    shop = _fetch(rules, 800, fetch_min_bytes=1_000)
+    if shop.elapsed_ms < 200:
+        raise shop.harm(f"billing got a response with one small order after {shop.elapsed_ms} ms")
+
+
+def _closed_segment(rules: Replaced) -> None:
+    """fetch.min.bytes is 1,000. A small order is alone in a closed segment, which cannot grow."""
+    _require_prompt(_fetch(rules, 100, is_closed=True, fetch_min_bytes=1_000))
+
+
+def _full_response(rules: Replaced) -> None:
+    """fetch.min.bytes is 5,000, but fetch.max.bytes is 1,000. An order has 1,500 bytes."""
+    _require_prompt(_fetch(rules, 1_500, fetch_min_bytes=5_000, fetch_max_bytes=1_000))
+
+
+RULE = RuleJudge(
+    "answers_fetch",
+    (_idle, _enough, _any_size, _exactly, _too_little, _closed_segment, _full_response),
+    "A fetch waited only when waiting could help.",
+)

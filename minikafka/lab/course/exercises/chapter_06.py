@@ -1,0 +1,199 @@
+"""Exercises for chapter 06: replication."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from minikafka.engine.admin import NewTopic
+from minikafka.engine.config import ConfigError
+from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Trace
+from minikafka.wire.errors import KafkaError
+
+BROKERS = 3
+TIMEOUT_MS = 3_000
+
+LOGS = (
+    ({1: 8, 2: 7, 3: 5}, {1, 2, 3}, 5),
+    ({1: 8, 2: 7, 3: 5}, {1, 2}, 7),
+    ({1: 8, 2: 7, 3: 9}, {1}, 8),
+)
+"""Log end offsets, the ISR, and the expected high watermark."""
+
+
+def committed(answer: Callable[[dict[int, int], set[int]], int]) -> Verdict:
+    """06.1: the high watermark is the smallest log end offset in the ISR."""
+    for ends, isr, wanted in LOGS:
+        found = answer(dict(ends), set(isr))
+        if found == wanted:
+            continue
+        case = f"with the logs {ends} and the ISR {isr} you return {found!r}"
+        if found is None:
+            return not_yet(f"{case}. Return a number.")
+        if found == min(ends.values()):
+            return not_yet(f"{case}. The leader waits only for the ISR.")
+        if found == max(ends.values()) and len(isr) > 1:
+            return not_yet(f"{case}. If that broker dies, who has its last record?")
+        return not_yet(f"{case}, which is wrong.")
+    return accepted("a record is committed when every in-sync replica has it.")
+
+
+def settings(answer: Mapping[str, Any]) -> Verdict:
+    """06.2: survive one broker failure, and never acknowledge a record that has only one copy."""
+    if still_open := [name for name, value in answer.items() if value is ...]:
+        return not_yet(f"fill in {' and '.join(still_open)}.")
+    acks, copies = str(answer["acks"]), answer["replication_factor"]
+    if copies not in range(1, BROKERS + 1):
+        return not_yet(f"{copies!r} replicas: each needs its own broker, and there are {BROKERS}.")
+    least = answer["min_insync_replicas"]
+    try:
+        is_taken = _is_acknowledged(acks, copies, least, dead=1)
+        is_alone = _is_acknowledged(acks, copies, least, dead=BROKERS - 1)
+    except (ConfigError, KafkaError) as error:
+        return not_yet(f"{error}.")
+    if is_alone:
+        return not_yet("two brokers died, and an order held by only one broker was acknowledged.")
+    if not is_taken:
+        return not_yet("one broker died, and no more orders were acknowledged.")
+    return accepted("the topic accepts orders with one broker down, and rejects them with two.")
+
+
+def _is_acknowledged(acks: str, copies: int, least: int, dead: int) -> bool:
+    """Whether an order is acknowledged while `dead` brokers other than the leader are down."""
+    sim = Simulator(seed=26)
+    hosts = sim.cluster(brokers=BROKERS, controllers=1, fast_failover_enable=False)
+    configs = {"min.insync.replicas": str(least)}
+    admin = sim.admin()
+    admin.create_topics([NewTopic("orders", 1, copies, configs=configs)])
+    shop = sim.producer(
+        acks=acks, linger_ms=0, delivery_timeout_ms=TIMEOUT_MS, request_timeout_ms=1_000
+    )
+    (partition,) = admin.describe_topics(["orders"])["orders"].partitions
+    followers = [each for each in partition.replicas if each != partition.leader]
+    others = {host.node.static.node_id for host in hosts[:BROKERS]} - set(partition.replicas)
+    for broker in [*followers, *sorted(others)][:dead]:
+        hosts[broker - 1].kill()
+    sim.run(10_000)  # their sessions expire
+    try:
+        shop.send("orders", b"tea").result()
+    except KafkaError:
+        return False
+    return acks != "0"  # acks=0 has no acknowledgement
+
+
+def lose_one(sim: Simulator) -> Verdict:
+    """06.3: lose a record that was acknowledged with acks=1."""
+    from minikafka.viz.scene import scene
+
+    trace = sim.trace
+    if trace is None:
+        return not_yet("this run has no trace.")
+    if {"all", "0"} & _acks(trace):
+        return not_yet("the shop must use acks=1.")
+    acknowledged, lost, *_ = scene(trace).price
+    if lost:
+        return accepted(f"{lost} of {acknowledged} acknowledged orders were lost.")
+    if not trace.of("killed", "crashed", "paused", "cut"):
+        return not_yet("nothing has happened to any broker. Click one in the theatre.")
+    leaders = {event.node for event in trace.of("leads") if event.what["topic"] == "orders"}
+    if len(leaders) == 1:
+        return not_yet("orders-0 has the same leader as before, so nothing is lost.")
+    return not_yet(
+        "the new leader has all acknowledged orders. What keeps the followers from "
+        "copying while the shop can still reach the leader?"
+    )
+
+
+def _acks(trace: Trace) -> set[str]:
+    """The acks settings used by a run's producers."""
+    bodies = [event.what.body for event in trace.of("sent")]
+    asked = {body.acks for body in bodies if type(body).__name__ == "ProduceRequest"}
+    return {"all" if acks == -1 else str(acks) for acks in asked}
+
+
+EXERCISES: dict[str, Judge] = {"06.1": committed, "06.2": settings, "06.3": lose_one}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+def _leader_dies(rules: Replaced) -> None:
+    """Broker 2 is in sync, but gets cut off from the leader. The shop sends an order. Then the
+    leader is killed."""
+    cafe = Cafe(rules)
+    cafe.order()
+    cafe.cut(1, 2)
+    cafe.order(may_wait=True)
+    cafe.hosts[1].kill()
+    cafe.await_leader()
+
+
+def _follower_dies(rules: Replaced) -> None:
+    """Broker 3 is killed, and leaves the ISR. The shop sends an order."""
+    cafe = Cafe(rules)
+    cafe.hosts[3].kill()
+    cafe.order()
+
+
+def _two_are_enough(rules: Replaced) -> None:
+    """min.insync.replicas is 2. Broker 3 is killed, so the ISR has exactly two members."""
+    cafe = Cafe(rules, {"min.insync.replicas": 2})
+    cafe.hosts[3].kill()
+    cafe.order()
+
+
+def _one_is_enough(rules: Replaced) -> None:
+    """min.insync.replicas is 1. Both followers are killed, and the shop sends an order."""
+    cafe = Cafe(rules)
+    cafe.hosts[2].kill()
+    cafe.hosts[3].kill()
+    cafe.order()
+
+
+def _leader_is_alone(rules: Replaced) -> None:
+    """min.insync.replicas is 2, and both followers are cut off until they leave the ISR. An order
+    is written with acks=1, and billing polls. Then the leader is killed."""
+    cafe = Cafe(rules, {"min.insync.replicas": 2})
+    cafe.order()
+    cafe.cut(1, 2, 3)
+    cafe.sim.producer(client_id="app", acks=1).send("orders", b"order 1").result()
+    billing = cafe.sim.consumer(client_id="billing")
+    billing.assign([("orders", 0)])
+    billing.seek(("orders", 0), 1)
+    if billing.poll(4_000):
+        cafe.orders.append((1, f"order 1 was read by billing at {seconds(cafe.sim.now)}"))
+    cafe.hosts[1].kill()
+    cafe.await_leader()
+
+
+def _follower_joins(rules: Replaced) -> None:
+    """Broker 2 catches up. The controller adds it to the ISR, but the leader does not get the
+    response. Broker 2 is cut off again, the shop sends an order, and the leader is killed."""
+    cafe = Cafe(rules)
+    cafe.cut(1, 2)
+    cafe.order()
+    cafe.sim.cut("controller-4", "broker-1", both_ways=False)
+    cafe.sim.heal("broker-1", "broker-2")
+    cafe.sim.run(500)
+    cafe.cut(1, 2)
+    cafe.order(may_wait=True)
+    cafe.sim.heal("controller-4")
+    cafe.hosts[1].kill()
+    cafe.await_leader()
+
+
+RULE = RuleJudge(
+    "high_watermark",
+    (
+        _leader_dies,
+        _follower_dies,
+        _two_are_enough,
+        _one_is_enough,
+        _leader_is_alone,
+        _follower_joins,
+    ),
+    "Orders were committed, and every committed order survived.",
+)

@@ -1,0 +1,218 @@
+"""Exercises for chapter 07: the quorum."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from itertools import pairwise
+from typing import Any
+
+from minikafka.engine.admin import Admin, NewTopic
+from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.errors import KafkaError
+
+VOTES: tuple[tuple[dict[str, Any], dict[str, Any], bool, str], ...] = (
+    (
+        {"term": 4, "voted_for": None, "log": (3, 9)},
+        {"name": 2, "term": 5, "log": (3, 9)},
+        True,
+        "the term is new and the logs are equal",
+    ),
+    (
+        {"term": 4, "voted_for": None, "log": (3, 9)},
+        {"name": 2, "term": 3, "log": (3, 9)},
+        False,
+        "term 3 is over: this controller has seen term 4",
+    ),
+    (
+        {"term": 4, "voted_for": 1, "log": (3, 9)},
+        {"name": 2, "term": 4, "log": (3, 9)},
+        False,
+        "it has voted for 1 in this term",
+    ),
+    (
+        {"term": 4, "voted_for": 2, "log": (3, 9)},
+        {"name": 2, "term": 4, "log": (3, 9)},
+        True,
+        "2 already has this vote, and may ask again if the response was lost",
+    ),
+    (
+        {"term": 4, "voted_for": 1, "log": (3, 9)},
+        {"name": 2, "term": 5, "log": (3, 9)},
+        True,
+        "it voted for 1 in term 4, and this is term 5",
+    ),
+    (
+        {"term": 4, "voted_for": None, "log": (3, 9)},
+        {"name": 2, "term": 5, "log": (3, 8)},
+        False,
+        "the candidate lacks a record, which may be committed",
+    ),
+    (
+        {"term": 4, "voted_for": None, "log": (3, 9)},
+        {"name": 2, "term": 5, "log": (2, 20)},
+        False,
+        "the longer log is older: the term of the last record takes priority",
+    ),
+    (
+        {"term": 4, "voted_for": None, "log": (3, 9)},
+        {"name": 2, "term": 5, "log": (4, 7)},
+        True,
+        "the shorter log is newer: the term of the last record takes priority",
+    ),
+)
+"""A voter, a candidate, whether the vote is granted, and why."""
+
+
+def votes(answer: Callable[[dict[str, Any], dict[str, Any]], object]) -> Verdict:
+    """07.1: vote once per term, and never for a candidate whose log is behind."""
+    for me, candidate, wanted, why in VOTES:
+        if bool(answer(dict(me), dict(candidate))) is not wanted:
+            said = "no" if wanted else "yes"
+            return not_yet(f"me = {me}, candidate = {candidate}: you say {said}, but {why}.")
+    return accepted(f"correct in all {len(VOTES)} cases. This is Raft's voting rule.")
+
+
+def split_vote(sim: Simulator) -> Verdict:
+    """07.2: a term has two candidates and no winner."""
+    if sim.trace is None:
+        return not_yet("this run has no trace.")
+    candidates: dict[int, list[str]] = {}
+    won: dict[int, str] = {}
+    for event in sim.trace.of("quorum_role"):
+        role, term = event.what["role"], event.what["epoch"]
+        node = f"node {event.node.rpartition('-')[2]}"
+        if role == "Candidate":
+            candidates.setdefault(term, []).append(node)
+        elif role == "Leader":
+            won[term] = node
+    for term, nodes in candidates.items():
+        if len(nodes) > 1 and term not in won:
+            return accepted(f"{' and '.join(nodes)} split the vote in term {term}.")
+    if len(won) < 2:
+        return not_yet("the leader has not changed. Which circle has the crown?")
+    last = max(won)
+    if len(candidates.get(last, [])) > 1:
+        return not_yet(f"term {last} had two candidates, but the third controller broke the tie.")
+    return not_yet(
+        f"{won[last]} was the only candidate in term {last}, because its timer expired first. "
+        "Undo, and make the timers expire together."
+    )
+
+
+def two_changes(sim: Simulator) -> Verdict:
+    """07.3: the leader of orders-0 changes twice, and no acknowledged record is lost."""
+    from minikafka.viz.scene import scene
+
+    if sim.trace is None:
+        return not_yet("this run has no trace.")
+    leads = [
+        event
+        for event in sim.trace.of("leads")
+        if (event.what["topic"], event.what["partition"]) == ("orders", 0)
+    ]
+    changes = [new for old, new in pairwise(leads) if new.node != old.node]
+    if not changes:
+        return not_yet("orders-0 has had one leader. Look for the crown beside its name.")
+    lost = scene(sim.trace).lost
+    if lost:
+        return not_yet(f"{lost[-1][1]} acknowledged records are lost.")
+    if len(changes) == 1:
+        return not_yet(
+            f"one change, to {changes[0].node}. The next change needs a majority of controllers."
+        )
+    served = [
+        event
+        for event in sim.trace.of("batch_acknowledged")
+        if event.time > changes[1].time and event.what["partition"] == 0
+    ]
+    if not served:
+        return not_yet("after the second change no order was acknowledged. Do it earlier.")
+    who = " → ".join([leads[0].node, *(event.node for event in changes)])
+    return accepted(f"{who}, and no acknowledged record was lost.")
+
+
+EXERCISES: dict[str, Judge] = {"07.1": votes, "07.2": split_vote, "07.3": two_changes}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+def _winners(cafe: Cafe) -> list[tuple[int, str]]:
+    """The term and the winner of each election so far."""
+    roles = cafe.trace.of("quorum_role")
+    leaders = [each for each in roles if each.what["role"] == "Leader"]
+    return [(each.what["epoch"], each.node.replace("broker-", "node ")) for each in leaders]
+
+
+def _two_candidates(rules: Replaced) -> None:
+    """The cluster starts. Nodes 1 and 2 cannot reach each other, and both ask 3 to vote."""
+
+    def count_leaders(cafe: Cafe) -> None:
+        for (term, one), (other_term, other) in pairwise(_winners(cafe)):
+            if term == other_term:
+                raise cafe.harm(f"term {term} has two leaders, {one} and {other}")
+        cafe.sim.heal()
+
+    def disturb(cafe: Cafe) -> None:
+        cafe.sim.call_later(1, partial(cafe.sim.cut, "broker-1", "broker-2"))
+        cafe.sim.call_later(1_460, partial(count_leaders, cafe))
+
+    Cafe(rules, controllers=0, before=disturb)
+
+
+def _without_pre_votes(rules: Replaced) -> Cafe:
+    """A pre-vote compares the logs too, and would hide the mistakes of a vote."""
+    return Cafe({**rules, "grants_pre_vote": lambda *given: True}, controllers=0)
+
+
+def _create_menu(cafe: Cafe, node: int) -> str:
+    admin = Admin(cafe.hosts[node].address or "", world=cafe.sim)
+    admin.create_topics([NewTopic("menu", 1, 1)])
+    return f"the topic menu was committed at {seconds(cafe.sim.now)}"
+
+
+def _require_menu(cafe: Cafe, promise: str, stale: str) -> None:
+    """Wait for an election. The controller that lacks the topic must not win."""
+    seen = len(_winners(cafe))
+    for _ in range(Cafe.PATIENCE_MS // 100):
+        cafe.sim.run(100)
+        for term, winner in _winners(cafe)[seen:]:
+            if winner == stale:
+                raise cafe.harm(f"{promise} and is gone: {stale} leads term {term} without it")
+            return
+    raise cafe.harm(f"at {seconds(cafe.sim.now)}, there is still no new leader")
+
+
+def _shorter_log(rules: Replaced) -> None:
+    """Node 3 is cut off from the leader, misses a new topic, and becomes a candidate. In this
+    story, every pre-vote is granted."""
+    cafe = _without_pre_votes(rules)
+    cafe.cut(1, 3)
+    _require_menu(cafe, _create_menu(cafe, 1), "node 3")
+
+
+def _older_log(rules: Replaced) -> None:
+    """The leader is isolated, and writes many records that it cannot commit. The next leader
+    commits a topic, and is killed. Then the old leader returns. Every pre-vote is granted."""
+    cafe = _without_pre_votes(rules)
+    stray = Admin("broker-1:9092", world=cafe.sim, default_api_timeout_ms=1_000)
+    cafe.cut(1, 2, 3)
+    with suppress(KafkaError):
+        stray.create_topics([NewTopic("ghost", 20, 1)])
+    _require_menu(cafe, "the topic orders was committed", "nobody")
+    leader = int(_winners(cafe)[-1][1][-1])
+    promise = _create_menu(cafe, leader)
+    cafe.hosts[leader].kill()
+    cafe.sim.heal()
+    _require_menu(cafe, promise, "node 1")
+
+
+RULE = RuleJudge(
+    "grants_vote",
+    (_two_candidates, _shorter_log, _older_log),
+    "Each term had at most one leader, and each leader had every committed record.",
+)

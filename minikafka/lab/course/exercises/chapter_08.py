@@ -1,0 +1,154 @@
+"""Exercises for chapter 08: failover."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.replay import Take, replay
+from minikafka.viz.scene import scene
+
+if TYPE_CHECKING:
+    from minikafka.viz.widgets.theatre import Theatre
+
+
+def who_leads(answer: Any) -> Verdict:
+    """08.1: only an in-sync replica can become the leader."""
+    first, second, third = answer
+    if ... in answer:
+        return not_yet("fill in all three. Write None if there is no leader.")
+    if first != 3:
+        return not_yet("after the first crash: which running broker is in the ISR?")
+    if second is not None:
+        return not_yet(f"after the second crash: broker {second} may lack records.")
+    if third is not None:
+        return not_yet("at the end: broker 2 died first. Which records might only broker 3 have?")
+    return accepted("broker 3, then nobody, until broker 3 itself comes back.")
+
+
+def unclean_loss(sim: Simulator) -> Verdict:
+    """08.2: an unclean election loses records, even though no follower was killed."""
+    trace = sim.trace
+    if trace is None:
+        return not_yet("this run has no trace.")
+    if not trace.of("killed", "crashed", "paused", "cut", "slowed"):
+        return not_yet("nothing is broken yet. How can you make the followers leave the ISR?")
+    leader, was_alone = "", False
+    for event in trace.of("leads", "isr_changed", "killed", "crashed"):
+        if event.kind in ("leads", "isr_changed"):
+            leader = event.node
+            was_alone |= len(event.what["isr"]) == 1
+        elif event.node != leader:
+            return not_yet(f"you killed {event.node}, which was not the leader. Try the links.")
+    if not was_alone:
+        return not_yet("the ISR always had a second replica with all acknowledged orders.")
+    acknowledged, lost, *_ = scene(trace).price
+    if not lost:
+        return not_yet("let the leader acknowledge orders alone. Then a follower must replace it.")
+    return accepted(f"an unclean election lost {lost} of {acknowledged} acknowledged orders.")
+
+
+def two_elections(answer: Theatre | str) -> Verdict:
+    """08.3: the quorum leader changes twice, and no acknowledged record is lost."""
+    take = Take.parse(answer if isinstance(answer, str) else answer.token)
+    trace = replay(str(take._replace(at_ms=None))).trace
+    assert trace is not None
+    terms = {
+        event.what["epoch"] for event in trace.of("quorum_role") if event.what["role"] == "Leader"
+    }
+    changes, price = len(terms) - 1, scene(trace).price
+    if not take.acts:
+        return not_yet("nothing is broken yet. Click the quorum leader and press kill.")
+    if changes < 2:
+        times = "changed once" if changes else "did not change"
+        return not_yet(f"the quorum leader {times}. An election needs a majority.")
+    if price.lost:
+        return not_yet(f"{price.lost} acknowledged records were lost.")
+    return accepted(
+        f"{changes} changes, and all {price.acknowledged} acknowledged records survived."
+    )
+
+
+EXERCISES: dict[str, Judge] = {"08.1": who_leads, "08.2": unclean_loss, "08.3": two_elections}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+UNCLEAN = {"unclean.leader.election.enable": True}
+
+
+def _one_lags(rules: Replaced) -> None:
+    """One follower is cut off until it leaves the ISR. Then the leader is killed. Unclean elections
+    are allowed, but the other follower is in sync."""
+    for follower in (2, 3):
+        cafe = Cafe(rules, UNCLEAN)
+        cafe.cut(1, follower)
+        cafe.order()
+        cafe.hosts[1].kill()
+        cafe.await_leader()
+        cafe.order()
+
+
+def _all_die(cafe: Cafe) -> None:
+    """Broker 1 dies last, after it has acknowledged an order alone. Broker 2 restarts."""
+    cafe.hosts[3].kill()
+    cafe.hosts[2].kill()
+    cafe.order()
+    cafe.hosts[1].crash()
+    cafe.sim.run(300)
+    cafe.hosts[2].restart()
+
+
+def _waits(rules: Replaced) -> None:
+    """Both followers are killed. Broker 1 flushes and acknowledges an order alone, and loses
+    power. Broker 2 restarts, and later broker 1. Unclean elections are off."""
+    cafe = Cafe(rules, {"flush.messages": 1})
+    _all_die(cafe)
+    cafe.await_leader()
+    cafe.hosts[1].restart()
+    cafe.order()
+
+
+def _goes_on(rules: Replaced) -> None:
+    """All brokers die, and only a follower restarts. Unclean elections are allowed."""
+    cafe = Cafe(rules, UNCLEAN)
+    _all_die(cafe)
+    cafe.order()
+
+
+def _eligible(rules: Replaced) -> None:
+    """min.insync.replicas is 2. The followers shut down, so broker 2 is eligible. The leader loses
+    power and its records. It restarts first, and the followers later."""
+    cafe = Cafe(rules, {"min.insync.replicas": 2})
+    cafe.order()
+    for end in cafe.hosts[3].close, cafe.hosts[2].close, cafe.hosts[1].crash:
+        end()
+        cafe.sim.run(300)
+    for node in (1, 3, 2):
+        cafe.hosts[node].restart()
+        cafe.await_leader()
+    cafe.order()
+
+
+def _eligible_first(rules: Replaced) -> None:
+    """min.insync.replicas is 2. One follower misses an order. The other leaves the ISR later, so it
+    is eligible. Then the leader is killed. Unclean elections are allowed, but not needed."""
+    for behind, eligible in (2, 3), (3, 2):
+        cafe = Cafe(rules, {"min.insync.replicas": 2, **UNCLEAN})
+        cafe.cut(1, behind)
+        cafe.order()
+        cafe.cut(1, eligible)
+        cafe.sim.producer(client_id="app", acks=1).send("orders", b"tea").result()
+        cafe.sim.run(3_500)
+        cafe.hosts[1].kill()
+        cafe.await_leader()
+
+
+RULE = RuleJudge(
+    "next_leader",
+    (_one_lags, _waits, _goes_on, _eligible, _eligible_first),
+    "The partition had a leader whenever it could, and lost orders only where you allowed it.",
+)

@@ -1,0 +1,182 @@
+"""Exercises for chapter 09: groups."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from minikafka import viz
+from minikafka.lab.course.exercises.harm import TITLE, Harm, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.group_run import HEARTBEAT_MS, WARM_UP_MS, GroupAct, GroupRun
+
+if TYPE_CHECKING:
+    from minikafka.viz.widgets.group_view import GroupView
+
+ORDERS = 10
+CONFIGS = {"session_timeout_ms", "max_poll_interval_ms", "max_poll_records"}
+MAX_UNREAD_S = 10
+
+
+def next_offsets(answer: Any) -> Verdict:
+    """09.1: the next owner starts at the committed offset."""
+    before, after = answer
+    if ... in answer:
+        return not_yet("replace each ... with an offset.")
+    if before == 49:
+        return not_yet("a committed offset is the next record to read, not the last one read.")
+    if before != 50:
+        return not_yet("in the first case, commit() covers all records that poll has returned.")
+    if after != 40:
+        return not_yet("in the second case, did the member reach its commit()?")
+    return accepted("the first program skips six records, and the second repeats four.")
+
+
+class _Crash(BaseException):
+    """Aborts the learner's function. It is not an Exception, so `except Exception` ignores it."""
+
+
+def one_repeat(handle: Callable[..., object]) -> Verdict:
+    """09.2: a crash skips no order, and repeats at most one."""
+    for order in (6, 7):
+        for is_billed in (False, True):
+            billed = _bill_with_crash(handle, order, is_billed)
+            crash = f"the member crashed just {'after' if is_billed else 'before'} billing {order}"
+            if skipped := sorted(set(range(ORDERS)) - set(billed)):
+                return not_yet(f"{crash}, and nobody billed {skipped}. What was committed by then?")
+            if len(billed) > ORDERS + 1:
+                twice = sorted({each for each in billed if billed.count(each) > 1})
+                return not_yet(f"{crash}, and {twice} were billed twice.")
+    return accepted("none of the four crashes skipped an order, and each repeated at most one.")
+
+
+def _bill_with_crash(handle: Callable[..., object], order: int, is_billed: bool) -> list[int]:
+    """The offsets that two members bill, one after the other. The first crashes at `order`."""
+    sim = Simulator(seed=29, trace=False)
+    sim.broker(offsets_topic_num_partitions=1, group_initial_rebalance_delay_ms=0)
+    shop = sim.producer()
+    for _ in range(ORDERS):
+        shop.send("orders", b"tea").result()
+    billed: list[int] = []
+
+    def bill(record: Any) -> None:
+        billed.append(record.offset)
+
+    def bill_or_crash(record: Any) -> None:
+        if record.offset != order or is_billed:
+            bill(record)
+        if record.offset == order:
+            raise _Crash
+
+    configs: dict[str, Any]
+    configs = {"enable_auto_commit": False, "auto_offset_reset": "earliest", "max_poll_records": 5}
+    for function in (bill_or_crash, bill):
+        with suppress(_Crash), sim.consumer(group_id="billing", **configs) as consumer:
+            consumer.subscribe("orders")
+            for _ in range(ORDERS):  # limited, because `handle` may seek back
+                if records := consumer.poll(timeout_ms=500):
+                    handle(consumer, records, function)
+    return billed
+
+
+def slow_member(configs: Mapping[str, Any]) -> Verdict:
+    """09.3: process each poll's records within max.poll.interval.ms."""
+    if configs.keys() != CONFIGS:
+        return not_yet(f"the configs are {', '.join(sorted(CONFIGS))}.")
+    if int(configs["max_poll_interval_ms"]) > 5_000:
+        return not_yet("a program that hangs would keep its partitions for more than 5 seconds.")
+    trace = GroupRun([(0, "slow", "B")], seconds=20, configs=configs).play("cooperative").trace
+    assert trace is not None
+    if trace.of("member_left"):
+        return not_yet(
+            "B has left the group, although its heartbeats were on time. "
+            "How long does it take to process one poll's records?"
+        )
+    return accepted("B polls in time and stays in the group.")
+
+
+def deploy(view: GroupView) -> Verdict:
+    """09.4: two new members replace A and B, and partitions are unread only briefly."""
+    from minikafka.viz.group_history import GroupHistory
+
+    run = GroupRun(view.run.acts, seconds=20)
+    ended = {member for _, what, member in run.acts if what in ("kill", "leave")}
+    if old := sorted({"A", "B"} - ended):
+        return not_yet(f"the old version is still running on {' and '.join(old)}.")
+    trace = run.play("cooperative").trace
+    assert trace is not None
+    history = GroupHistory(trace, begin_ms=WARM_UP_MS)
+    unread = f"partitions were unread for {history.cost.unread_s} s"
+    owners = {partition.owners[-1][1] for partition in history.partitions.values()}
+    if len(owners) < 2 or owners & {"", *ended}:
+        return not_yet("at the end of the run, two new members have to share all partitions.")
+    if history.cost.unread_s >= MAX_UNREAD_S:
+        return not_yet(f"{unread}. What does the group wait for in the longest gap?")
+    return accepted(f"A and B were replaced, and {unread}.")
+
+
+EXERCISES: dict[str, Judge] = {
+    "09.1": next_offsets,
+    "09.2": one_repeat,
+    "09.3": slow_member,
+    "09.4": deploy,
+}
+
+
+# --- the stories for the learner's rule (harm.py) ---
+
+
+def _expel(rules: Replaced, acts: list[GroupAct], length_s: int, **configs: int) -> None:
+    """Play the acts. Only a killed member may be expelled, when its session has timed out."""
+    options: dict[str, Any] = {"seconds": length_s, "configs": configs, "rules": rules}
+    trace = GroupRun(acts, **options).play("eager").trace
+    assert trace is not None
+
+    def harm(sentence: str, at_ms: int) -> Harm:
+        shown = {"protocols": ["eager"], "at_ms": max(0, at_ms), "title": TITLE, **options}
+        return Harm(sentence, lambda: viz.GroupView(acts, **shown))
+
+    killed = {member: at_ms for at_ms, what, member in acts if what == "kill"}
+    session_ms = configs["session_timeout_ms"]
+    for event in trace.of("member_left"):
+        member, at_ms = event.what["member"][0], event.time // MS - WARM_UP_MS
+        if member not in killed:
+            raise harm(f"{member} is alive and has done nothing wrong, but is expelled", at_ms)
+        silence_ms = at_ms - killed.pop(member)
+        if silence_ms < session_ms - HEARTBEAT_MS:
+            after = f"only {seconds(silence_ms * MS)} after it fell silent"
+            raise harm(f"{member} is expelled {after}, when it might still have come back", at_ms)
+        if silence_ms > session_ms + HEARTBEAT_MS:
+            unread = f"nobody has read its partitions for {seconds(silence_ms * MS)}"
+            raise harm(f"{member} is expelled too late: {unread}", at_ms)
+    for member, at_ms in killed.items():
+        unread = f"nobody has read its partitions for {length_s - at_ms // 1_000} s"
+        raise harm(f"{member} is dead but still a member, and {unread}", length_s * 1_000)
+
+
+def _dies(rules: Replaced) -> None:
+    """session.timeout.ms is 6,000. B is killed after one second."""
+    _expel(rules, [(1_000, "kill", "B")], 9, session_timeout_ms=6_000)
+
+
+def _longer_session(rules: Replaced) -> None:
+    """session.timeout.ms is 10,000. B is killed after one second."""
+    _expel(rules, [(1_000, "kill", "B")], 13, session_timeout_ms=10_000)
+
+
+def _waits(rules: Replaced) -> None:
+    """session.timeout.ms is 6,000. C joins, and the rebalance waits longer than that for B, which
+    is busy. A and C send no heartbeats while they wait."""
+    acts = [(0, "slow", "B"), (5_000, "join", "C")]
+    limits = {"max_poll_interval_ms": 30_000, "max_poll_records": 10}
+    _expel(rules, acts, 20, session_timeout_ms=6_000, **limits)
+
+
+RULE = RuleJudge(
+    "expels_in_ms",
+    (_dies, _longer_session, _waits),
+    "The dead member was expelled in time, and the living ones stayed.",
+)

@@ -1,0 +1,71 @@
+"""Incidents for chapter 16, On call: a running system with one fault, and the tools to find it.
+
+    incident = Incident(1, seed=7)      the complaint and the alarm
+    incident.look("lag")                investigate
+    incident.deploy("consumer", instances=6)
+
+    services.py   the shop and the consumer group, and the ledger of their records
+    faults.py     what goes wrong in each incident
+    views.py      what `look` prints
+    outcome.py    the alarm before a remedy, and the harm after it
+
+Nothing here knows which remedy is right. The run continues, and the ledger shows what came of it.
+Only `Incident` is public.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from minikafka.lab.course.incidents.faults import ALARM_MS, FAULTS
+from minikafka.lab.course.incidents.outcome import alarm
+from minikafka.lab.course.incidents.services import System
+from minikafka.lab.course.incidents.views import VIEWS
+
+
+class Incident:
+    """A simulated system with one hidden fault, for you to investigate and repair.
+
+        incident = Incident(1, seed=7)
+        incident.look("lag")
+        incident.deploy("consumer", instances=6)
+
+    Incidents 1 to 8 begin at the moment of their alarm. Number 0 is a quiet day.
+
+    The `seed` varies the names and the numbers, but not the cause. `topic` and `group` are names,
+    `admin` is an `Admin`, `brokers` has the machines by id, and `sim` is the simulator.
+    """
+
+    def __init__(self, number: int, seed: int = 0) -> None:
+        if type(number) is not int or not 0 <= number < len(FAULTS):
+            raise ValueError(f"number must be an integer from 0 to 8, not {number!r}")
+        if type(seed) is not int:
+            raise TypeError(f"seed must be an integer, not {seed!r}")
+        self._number = number
+        self._system = system = System(seed, f"incident {number}")
+        FAULTS[number].begin(system)
+        system.sim.run(ALARM_MS)
+        self._alarm = f"at {system.now_ms / 1_000:.0f} s, {alarm(system)}"
+        self.sim, self.admin, self.brokers = system.sim, system.admin, system.brokers
+        self.topic, self.group = system.topic, system.group
+
+    def __repr__(self) -> str:
+        return (
+            f"Incident {self._number}: topic {self.topic}, group {self.group}\n"
+            f"Complaint: {FAULTS[self._number].complaint}\nAlarm: {self._alarm}"
+        )
+
+    def look(self, view: str) -> None:
+        """Print "lag", "group", "topic", "configs", "logs", "records" or "transactions"."""
+        if not isinstance(view, str) or view not in VIEWS:
+            raise ValueError(f"view must be one of {', '.join(VIEWS)}, not {view!r}")
+        print(VIEWS[view](self._system))
+
+    def deploy(self, service: str, /, **settings: Any) -> None:
+        """Restart the "producer" or the "consumer". Settings that are not given keep their values.
+
+        Both take their client's configs. The producer also takes a `key`: "customer", "order" or
+        "random". The consumer takes `instances`, and `bad_records`: "retry" or "dead_letter".
+        """
+        self._system.deploy(service, settings)
+        self.group = self._system.group

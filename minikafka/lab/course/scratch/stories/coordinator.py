@@ -1,0 +1,172 @@
+"""Stories for groups. The story itself sends the members' requests."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from minikafka.lab.course.scratch.judging import Job, Run, story
+from minikafka.node import MS
+from minikafka.tiny.tasks import Tasks
+from minikafka.wire.messages import heartbeat, join_group, leave_group, offset_commit, sync_group
+from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
+from minikafka.wire.topics import with_partitions
+
+
+@dataclass
+class Member:
+    """Its session timeout is 1 s."""
+
+    run: Run
+    name: str
+    rebalance_timeout_ms: int = 2_000
+    id: str = ""
+    generation: int = 0
+
+    def __post_init__(self) -> None:
+        self.client = self.run.sim.host(Tasks(self.name))
+
+    def send(self, request: object) -> Job:
+        self.run.client = self.client  # each member has its own lane in the picture
+        return self.run.send(request)
+
+    def join(self) -> Job:
+        offers = [join_group.JoinGroupRequestProtocol("range", b"")]
+        fields = "g", 1_000, self.rebalance_timeout_ms, self.id
+        self.joining = self.send(join_group.JoinGroupRequest(*fields, protocols=offers))
+        return self.joining
+
+    def expect_generation(self, wanted: int) -> None:
+        job = self.run.wait(self.joining, 10)
+        assert job.outcome == "success", f"generation {wanted} is due, but a join has {job.outcome}"
+        self.id, self.generation = job.value.member_id, job.value.generation_id
+        assert self.generation == wanted, f"the generation is {self.generation}, not {wanted}"
+
+    def sync(self, **assignments: bytes) -> Job:
+        shares = [sync_group.SyncGroupRequestAssignment(*each) for each in assignments.items()]
+        fields = "g", self.generation, self.id
+        return self.send(sync_group.SyncGroupRequest(*fields, assignments=shares))
+
+    def beat(self, for_ms: int = 0) -> str:
+        """Send a heartbeat every 100 ms. Returns the outcome of the last."""
+        for _ in range(for_ms // 100):
+            self.run.sim.call_later(0, self.beat)
+            self.run.sim.run(100)
+        return self.send(heartbeat.HeartbeatRequest("g", self.generation, self.id)).outcome
+
+
+def start_pair(run: Run) -> tuple[Member, Member]:
+    """Two members in generation 2, before their SyncGroup. The first is the leader."""
+    run.start(1, run.kafka.PARTS[:1])
+    run.wait(run.send(FindCoordinatorRequest("g")))
+    run.since_ms = run.sim.now / MS
+    a, b = Member(run, "a"), Member(run, "b", 3_000)
+    a.join()
+    a.expect_generation(1)
+    b.join()
+    run.sim.run(100)
+    assert b.joining.took_ms is None, "b's join is answered while a still owns its partitions"
+    a.join()
+    a.expect_generation(2)
+    b.expect_generation(2)
+    return a, b
+
+
+def expect_share(run: Run, job: Job, name: str, wanted: bytes | str) -> None:
+    got = job.value.assignment if run.wait(job, 10).outcome == "success" else job.outcome
+    assert got == wanted, f"{name}'s SyncGroup gets {got!r} instead of {wanted!r}"
+
+
+@story("Group.begin_generation", "Group.sync")
+def shares(run: Run) -> None:
+    """a joins, then b, and then a again. b sends SyncGroup first. Then a, the leader, assigns. Both
+    ask once more, a with other assignments."""
+    a, b = start_pair(run)
+    waiting = b.sync()
+    assert waiting.took_ms is None, f"b gets {waiting.outcome} before the leader has assigned"
+    expect_share(run, a.sync(**{a.id: b"0", b.id: b"1"}), "a", b"0")
+    expect_share(run, waiting, "b", b"1")
+    expect_share(run, a.sync(**{a.id: b"1"}), "a", b"0")
+    expect_share(run, b.sync(), "b", b"1")
+
+
+@story("Group.begin_generation")
+def is_overdue(run: Run) -> None:
+    """The rebalance timeout is 3 s for b, else 2 s. c and a join, but b only sends heartbeats."""
+    a, b = start_pair(run)
+    c = Member(run, "c")
+    for member in (c, a):
+        member.join()
+    b.beat(2_900)
+    assert c.joining.took_ms is None, f"the group waits for b only for {c.joining.took_ms} ms"
+    b.beat(100)
+    c.expect_generation(3)
+    assert (got := b.beat()) == "UNKNOWN_MEMBER_ID", f"b is still a member: it gets {got}"
+
+
+@story("Group.begin_generation")
+def starts_sessions(run: Run) -> None:
+    """b waits for 1.9 s until a has joined too. Its session of 1 s must begin only then."""
+    a, b = start_pair(run)
+    b.join()
+    a.beat(1_900)
+    a.join()
+    b.expect_generation(3)
+    run.sim.run(500)
+    assert (got := b.beat()) == "success", f"500 ms later, b's heartbeat gets {got}"
+
+
+@story("Group.begin_generation", "Group.watch")
+def is_empty(run: Run) -> None:
+    """Both members leave. Later, a tool commits an offset, which only an empty group allows."""
+    for member in start_pair(run):
+        member.send(leave_group.LeaveGroupRequest("g", member.id))
+    run.sim.run(1_500)
+    offsets = {("orders", 0): {"committed_offset": 1}}
+    job = run.send(with_partitions(offset_commit.OffsetCommitRequest, offsets, group_id="g"))
+    assert not job.part.error_code, 'the commit is refused. Is the state "Empty"?'
+
+
+@story("Group.sync")
+def is_late(run: Run) -> None:
+    """While b waits for its assignment, a joins again. In generation 3, a first sends a SyncGroup
+    of generation 2, and then one that has nothing for b. Generation 4 has nothing for a."""
+    a, b = start_pair(run)
+    waiting = b.sync()
+    a.join()
+    expect_share(run, waiting, "b", "REBALANCE_IN_PROGRESS")
+    b.join()
+    expect_share(run, a.sync(**{a.id: b"old"}), "a", "ILLEGAL_GENERATION")
+    a.expect_generation(3)
+    b.expect_generation(3)
+    expect_share(run, a.sync(**{a.id: b"new"}), "a", b"new")
+    expect_share(run, b.sync(), "b", b"")
+    b.join()
+    a.join()
+    a.expect_generation(4)
+    expect_share(run, a.sync(**{b.id: b"all"}), "a", b"")
+
+
+@story("Group.watch")
+def dies(run: Run) -> None:
+    """The session timeout is 1 s. a keeps sending heartbeats. b sends its last one after 300 ms."""
+    a, b = start_pair(run)
+    b.beat(300)
+    assert (got := a.beat(900)) == "success", f"900 ms after b's heartbeat, a already gets {got}"
+    got = a.beat(300)
+    assert got == "REBALANCE_IN_PROGRESS", (
+        f"b has been silent for 1.2 s, but a's heartbeat gets {got}"
+    )
+    a.join()
+    a.expect_generation(3)
+    run.sim.run(1_200)
+    assert a.beat() == "UNKNOWN_MEMBER_ID", "then a is silent for 1.2 s, and stays a member"
+
+
+@story("Group.watch")
+def waits_in_join(run: Run) -> None:
+    """b waits for 1.5 s until a has joined too. It sends no heartbeats, but is not to blame."""
+    a, b = start_pair(run)
+    b.join()
+    a.beat(1_500)
+    a.join()
+    b.expect_generation(3)

@@ -1,0 +1,203 @@
+"""Stories for the whole Kafka. A broker that is silent for 2 s counts as dead."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from minikafka.lab.course.scratch.judging import Run, batch, story
+from minikafka.node import MS
+from minikafka.simulator.hardware import Link
+from minikafka.simulator.simulator import Simulator
+
+
+def start(run: Run) -> tuple[Any, Any]:
+    """Each broker leads a partition. Returns the controller's machine, and another."""
+    run.start(3, run.kafka.PARTS, broker_session_timeout_ms=2_000)
+    run.create(3, 3)
+    controller = next(it for it in run.hosts.values() if it.node.metadata.is_leader)
+    return controller, run.hosts[controller.node_id % 3 + 1]
+
+
+def leader_of(host: Any, first: Any) -> int:
+    """Who leads the partition that `first` has led at first, as far as `host` knows."""
+    return int(host.node.topics["orders"][first.node_id - 1].leader)
+
+
+def isolate(run: Run, host: Any) -> None:
+    for other in run.hosts.values():
+        if other is not host:
+            run.sim.cut(host.name, other.name)
+
+
+@story("Failover.decide", "Failover.watch", "Failover.send_heartbeats")
+def is_quiet(run: Run) -> None:
+    """Three brokers start, and nothing fails for 5 s."""
+    controller, other = start(run)
+    log = controller.node.metadata.log
+    before, appends = log.end_offset, len(run.trace.of("append"))
+    run.sim.run_until(lambda: not other.node.may_serve(), 3_000)
+    assert other.node.may_serve(), f"{other.name} is healthy, but stops serving"
+    count = run.count("BrokerHeartbeat", 2_000, other.name)
+    assert 3 <= count <= 5, f"{other.name} sends {count} heartbeats in 2 s, not one every 500 ms"
+    new = [*log.entries(before, log.end_offset)]
+    assert len(run.trace.of("append")) == appends, f"nothing changes, but it stores {new[:1]}"
+
+
+@story("Failover.decide", "Failover.watch")
+def dies(run: Run) -> None:
+    """A leader acknowledges a record, and is killed. Later it returns."""
+    controller, victim = start(run)
+    index, log = victim.node_id - 1, controller.node.metadata.log
+    run.wait(run.produce(batch(), index, victim.node_id))
+    run.sim.run(1_000)
+    victim.kill()
+    before, heard_at = log.end_offset, _last_heartbeat(run, victim)
+    run.sim.run_until(lambda: leader_of(controller, victim) != victim.node_id, 3_000)
+    silent_ms = (run.sim.now - heard_at) // MS
+    assert silent_ms < 2_600, f"{victim.name} still leads after {silent_ms} ms of silence"
+    assert silent_ms >= 2_000, f"{victim.name} is replaced after only {silent_ms} ms of silence"
+    appends = [it.what for it in run.trace.of("append") if it.node == controller.name]
+    assert appends[-1]["base_offset"] == before, "one decision must be one batch: call `store` once"
+    run.sim.run(100)
+    outcome = run.wait(run.produce(batch(), index, leader_of(controller, victim)), 200).outcome
+    assert outcome == "success", f"a write to the next leader gets {outcome}"
+    victim.restart()
+    run.sim.run(2_000)
+    assert len(run.records(victim.node_id, index)) == 2, f"{victim.name} returns, but takes no role"
+    expect_steps(controller)
+
+
+def _last_heartbeat(run: Run, host: Any) -> int:
+    sent = (it for it in run.trace.of("sent") if it.node == host.name)
+    return max(it.time for it in sent if type(it.what.body).__name__ == "BrokerHeartbeatRequest")
+
+
+def expect_steps(controller: Any) -> None:
+    """Each stored state of a partition builds on the one before."""
+    log = controller.node.metadata.log
+    states = [value for kind, value in log.entries(0, log.end_offset) if kind == "partition"]
+    for index in range(3):
+        epochs = [each["partition_epoch"] for each in states if each["index"] == index]
+        assert epochs == [*range(len(epochs))], (
+            f"the states of orders-{index} have the partition epochs {epochs}; each must add 1"
+        )
+
+
+@story("Failover.decide")
+def restarts(run: Run) -> None:
+    """A leader restarts so quickly that the controller does not fence it."""
+    controller, other = start(run)
+    other.kill()
+    other.restart()
+    run.sim.run(1_500)
+    outcome = run.wait(run.produce(batch(), other.node_id - 1, other.node_id), 200).outcome
+    assert outcome == "success", f"{other.name} has not taken its roles: a write gets {outcome}"
+    expect_steps(controller)
+
+
+@story("Failover.watch")
+def loses_the_controller(run: Run) -> None:
+    """After 3 s, the controller is cut off. The other two elect a new one."""
+    controller, _ = start(run)
+    run.sim.run(3_000)
+    isolate(run, controller)
+    others = [it for it in run.hosts.values() if it is not controller]
+    run.sim.run_until(lambda: any(it.node.metadata.is_leader for it in others), 6_000)
+    run.sim.run(1_500)
+    for host in run.hosts.values():
+        assert others[0].node.topics["orders"][host.node_id - 1].leader_epoch == 0, (
+            f"the new controller fences {host.name} before it has waited 2 s for it"
+        )
+    run.sim.run(1_500)
+    assert leader_of(others[0], controller) != controller.node_id, "nobody fences the old one"
+
+
+@story("Failover.watch")
+def is_busy(run: Run) -> None:
+    """A broker is killed. The controller's messages take 150 ms, and it stores other states."""
+    controller, victim = start(run)
+    victim.kill()
+    for host in run.hosts.values():
+        run.sim.network.set_link(controller.name, host.name, Link(latency_us=150_000))
+    run.sim.run(1_300)
+
+    async def keep_proposing(broker: Any = controller.node) -> None:
+        for _ in range(8):
+            await run.kafka.partitions.wait_until_settled(broker)
+            old = broker.topics["orders"][0]
+            await broker.decide([replace(old, partition_epoch=old.partition_epoch + 1)])
+
+    run.wait(run.begin(keep_proposing(), controller.node_id))
+    expect_steps(controller)
+
+
+@story("Failover.send_heartbeats")
+def is_cut_off(run: Run) -> None:
+    """Responses to a broker take 200 ms. Then it is cut off for 3 s, and returns."""
+    controller, other = start(run)
+    run.sim.network.set_link(controller.name, other.name, Link(latency_us=200_000))
+    run.sim.run(2_000)
+    until = other.node.serves_until
+    run.sim.run_until(lambda: other.node.serves_until != until, 1_000)
+    isolate(run, other)
+    sent_at = _last_heartbeat(run, other)
+    run.sim.run_until(lambda: not other.node.may_serve(), 3_000)
+    served_ms = round((run.sim.now - sent_at) / MS)
+    assert other.node.serves_until - sent_at in range(1_490 * MS, 1_510 * MS), (
+        f"it may serve for 1500 ms after it has *sent* its last answered heartbeat, not {served_ms}"
+    )
+    run.sim.run(1_500)
+    run.sim.heal()
+    assert run.sim.run_until(other.node.may_serve, 5_000), "it never serves again"
+
+
+@story("Failover.send_heartbeats")
+def is_refused(run: Run) -> None:
+    """The controller is killed, so each heartbeat fails at once."""
+    controller, other = start(run)
+    controller.kill()
+    count = run.count("BrokerHeartbeat", 1_500, other.name)
+    assert 5 <= count <= 30, f"{other.name} tries {count} times in 1.5 s, not about every 100 ms"
+
+
+@story("Failover.send_heartbeats")
+def is_patient(run: Run) -> None:
+    """The session timeout is 60 s."""
+    run.start(1, run.kafka.PARTS, broker_session_timeout_ms=60_000)
+    count = run.count("BrokerHeartbeat", 5_000, "broker-1")
+    assert count >= 2, f"it sends {count} heartbeats in 5 s, but the interval is at most 2 s"
+
+
+def shop(sim: Simulator, kafka: Any) -> None:
+    """For the search: a shop writes for 6 s, and a group of two must read each order, in order."""
+    timing = {"broker_session_timeout_ms": 1_500, "replica_lag_time_max_ms": 2_000}
+    topics = {"num_partitions": 2, "default_replication_factor": 3, "min_insync_replicas": 2}
+    kafka.cluster(sim, **timing, **topics, log_segment_bytes=2_000)
+    at, logs = (sim, sim.address(), "orders"), [dict[int, int](), dict[int, int]()]
+    producer = kafka.Producer(*at, "shop", 2_000)
+    member = {"group_id": "g", "session_timeout_ms": 6_000, "heartbeat_interval_ms": 500}
+    members = [
+        kafka.Consumer(*at, it, 2_000, auto_offset_reset="earliest", **member) for it in "ab"
+    ]
+
+    def read() -> None:
+        for consumer in members:
+            for index, records in (polled := consumer.poll(50)).items():
+                for it in records:
+                    number = logs[index].setdefault(it.offset, int(it.value))
+                    assert number == int(it.value), "a record has changed after it was read"
+            if polled:
+                consumer.commit()
+
+    count, end = 0, sim.now + 6_000 * MS
+    while sim.now < end:
+        producer.send(b"%d" % count, b"%d" % (count % 5))
+        count += 1
+        read()
+    producer.flush()
+    while sum(map(len, logs)) < count and sim.now < end + 90_000 * MS:
+        read()
+    numbers = [[*log.values()] for log in logs]
+    assert sorted(numbers[0] + numbers[1]) == [*range(count)], "an order is missing or repeated"
+    assert numbers == [*map(sorted, numbers)], "the orders are out of order"

@@ -1,0 +1,266 @@
+"""Seven bugs from the history of Kafka and Raft. Each is a wrong rule that you can run again.
+
+    exhibit = museum.EXHIBITS["no pre-vote"]
+    exhibit                          what went wrong, the source, and the rule's code
+    exhibit.play()                   its schedule with the wrong rule: the harm (searching.py)
+    exhibit.play(rules={})           the same schedule with our rules: no harm
+    exhibit.search()                 let the search find a schedule of its own
+
+A rule restores the old decision inside today's engine. It is not the code of that time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from inspect import getsource
+from typing import Any
+
+from minikafka.engine.admin import NewTopic
+from minikafka.lab.experiments.searching import Finding, judge, search
+from minikafka.rules import raft, transactions
+from minikafka.ruleset import Rules
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Event
+from minikafka.wire.errors import KafkaError
+from minikafka.wire.messages.end_txn import EndTxnRequest
+
+LINK = "the link between broker-1 and broker-2"
+
+
+# --- the rules ---
+def trust_only_committed(high_watermark: int, log_end_offset: int) -> int:
+    return high_watermark
+
+
+def compare_offsets(fetch_offset: int, last_epoch: int, epoch: int, end_offset: int) -> bool:
+    return end_offset < fetch_offset
+
+
+def one_step(leader_epoch: int, leader_end_offset: int, own_epoch: int, own_end_offset: int) -> int:
+    return leader_end_offset
+
+
+def no_pre_vote(granted: int, refused: int, voter_count: int, is_pre_vote: bool) -> bool | None:
+    return is_pre_vote or raft.wins_election(granted, refused, voter_count, is_pre_vote)
+
+
+def nobody_is_eligible(*given: object) -> list[int]:
+    return []
+
+
+def count_any_epoch(high_watermark: int, end_offsets: Sequence[int], epoch_start: int) -> int:
+    return raft.committed_offset(high_watermark, end_offsets, epoch_start_offset=-1)
+
+
+def always_new(*given: object) -> str:
+    return "new"
+
+
+def same_epoch(event: str, transaction_version: int) -> bool:
+    return transactions.raises_epoch(event, transaction_version=1)
+
+
+def trust_same_epoch(transaction_version: int, **others: Any) -> str | None:
+    return transactions.marker_error(**others, transaction_version=1)
+
+
+# --- the stories ---
+def _open_shop(sim: Simulator, *tills: str) -> None:
+    """Brokers 1 and 2 keep the orders, and each till sends ten a second with acks=all."""
+    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
+    sim.admin().create_topics([NewTopic("orders", replication_factor=2)])
+    for name in tills:
+        till = sim.producer(client_id=name, request_timeout_ms=1_000)
+        sim.arrivals(0.01, partial(till.send, "orders", name.encode()))
+
+
+def shop(sim: Simulator) -> None:
+    _open_shop(sim, "till")
+    sim.run(6_000)
+
+
+def changing_leaders(sim: Simulator) -> None:
+    """An operator moves the leadership to the other broker every second."""
+    _open_shop(sim, "till", "kiosk")
+    admin = sim.admin(default_api_timeout_ms=1_000, request_timeout_ms=1_000)
+    for replicas in [[2, 1], [1, 2]] * 3:
+        sim.run(1_000)
+        with suppress(KafkaError):
+            admin.reassign_partitions({("orders", 0): replicas})
+            admin.elect_leaders()
+
+
+def steady_quorum(sim: Simulator) -> None:
+    """The quorum's leader must stay as long as it and one follower work and reach each other."""
+    hosts: list[Any] = sim.cluster(brokers=3)
+    leader = next(host for host in hosts if host.node.is_controller)
+    sim.admin().create_topics([NewTopic("orders", replication_factor=3)])
+    assert sim.trace is not None
+    if sim.run_until(lambda: not leader.node.is_controller, 12_000):
+        faults = sim.trace.of("killed", "crashed", "paused", "cut", "slowed")
+        harmed = [{event.node, event.what.get("to", event.node)} for event in faults]
+        pairs = ({leader.name, host.name} for host in hosts if host is not leader)
+        is_excused = all(any(ends <= pair for ends in harmed) for pair in pairs)
+        assert is_excused, f"{leader.name} is deposed, although a majority has always reached it"
+
+
+def figure_8(sim: Simulator) -> None:
+    """Each fetch returns one batch, so this story can kill a leader between two of them."""
+    hosts: list[Any] = sim.cluster(1, 3, controller_quorum_fetch_max_bytes=1)[1:]
+    a, b, c = sorted(hosts, key=lambda host: not host.node.is_controller)
+    admin = sim.admin(default_api_timeout_ms=1_000, request_timeout_ms=1_000)
+    admin.create_topics([NewTopic("orders")])
+    sim.run(500)
+    b.node.quorum.move_timeouts(lambda time: time + 60_000_000, sim.now)  # b only votes
+    end = b.node.quorum.log_end_offset
+    for other in b, c:
+        sim.cut(a.name, other.name)
+    with suppress(KafkaError):
+        admin.create_topics([NewTopic("new")])  # only a has these records
+    sim.run_until(lambda: b.node.quorum.epoch > a.node.quorum.epoch, 5_000)
+    sim.cut(c.name, b.name, both_ways=False)  # c wins, and only c has its first record
+    sim.run(3_000)
+    c.kill()
+    sim.heal(a.name, b.name)
+    if sim.run_until(lambda: a.node.quorum.leader is not None, 20_000):
+        followers = a.node.quorum.leader.followers
+        sim.run_until(lambda: followers.of(b.node.quorum.me).end_offset > end, 5_000)
+    a.kill()  # a majority has the old records, but not the first one of a's new epoch
+    sim.heal(c.name)
+    c.restart()
+    sim.run(8_000)
+
+
+def delayed_end(sim: Simulator) -> None:
+    """The network delays a commit. The producer repeats it, and begins its next transaction."""
+    sim.broker(transaction_state_log_num_partitions=1)
+    sim.admin().create_topics([NewTopic("ledger")])
+    bank = sim.producer(client_id="bank", transactional_id="bank", request_timeout_ms=1_000)
+    trace = sim.trace
+    assert trace is not None
+
+    def delay_commit(number: int, event: Event) -> None:
+        if event.kind == "sent" and isinstance(event.what.body, EndTxnRequest):
+            trace.listeners.remove(delay_commit)
+            sim.call_later(0, partial(sim.delay, number, 2_000))
+
+    trace.listeners.append(delay_commit)
+    with bank.transaction():
+        bank.send("ledger", b"first transfer")
+    bank.begin_transaction()
+    for entry in b"debit", b"credit":
+        bank.send("ledger", entry).result()
+        sim.run(1_500)
+    bank.abort_transaction()
+    auditor = sim.consumer(isolation_level="read_committed", auto_offset_reset="earliest")
+    auditor.assign([("ledger", 0)])
+    seen = [record.value for record in auditor.poll(1_000)]
+    assert b"debit" not in seen, "the debit of an aborted transfer is committed, without its credit"
+
+
+@dataclass(frozen=True, repr=False)
+class Exhibit:
+    """A bug, and a schedule that shows it: `story` with `acts`, for the seed 7."""
+
+    name: str
+    source: str
+    about: str
+    rules: Mapping[str, Callable[..., Any]]
+    story: Callable[[Simulator], None]
+    acts: Sequence[str] = ()  # without them, the story has its own faults
+
+    def play(self, rules: Rules = None) -> Finding:
+        """Play the schedule with the wrong rules, or with `rules` instead; `{}` gives ours."""
+        return judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
+
+    def search(self, seeds: int = 500, **options: Any) -> Finding:
+        """Search for a schedule with the wrong rules. `options` are those of `lab.search`."""
+        if not self.acts:
+            raise ValueError(f"{self.name} has a written schedule, so use play()")
+        return search(self.story, seeds=seeds, **{"rules": self.rules, **options})
+
+    def __repr__(self) -> str:
+        return f"Exhibit({self.name}; {self.source})"
+
+    def _repr_markdown_(self) -> str:
+        parts = (f"# replaces {name}\n{getsource(each)}" for name, each in self.rules.items())
+        code = "\n".join(parts)
+        return f"**{self.name}** ({self.source}). {self.about}\n\n```python\n{code}```"
+
+
+_EXHIBITS = [
+    Exhibit(
+        "retries without sequence numbers",
+        "KIP-98, Kafka 0.11",
+        "A broker could not tell a retry from a new batch. If a response was lost, it wrote the "
+        "batch again.",
+        {"batch_verdict": always_new},
+        shop,
+        [f"2 s: cut {LINK}", f"3.5 s: repair {LINK}"],
+    ),
+    Exhibit(
+        "truncation to the high watermark",
+        "KIP-101, Kafka 0.11",
+        "A follower that restarted cut its log at its own high watermark, which lags behind the "
+        "leader's. If it became the leader before it had fetched again, committed records were "
+        "lost.",
+        {"offset_to_follow_from": trust_only_committed},
+        shop,
+        [
+            "3 s: kill broker-2",
+            "3.1 s: restart broker-2",
+            f"3.1 s: cut {LINK}",
+            "4 s: kill broker-1",
+        ],
+    ),
+    Exhibit(
+        "one-step truncation",
+        "KIP-279, Kafka 2.0",
+        "A follower asked where its last epoch ends, and the leader answered only with an offset. "
+        "If the leader had never seen that epoch, the follower kept records that differed from "
+        "the leader's.",
+        {"has_diverged": compare_offsets, "truncation_offset": one_step},
+        changing_leaders,
+        [f"1.5 s: cut {LINK}", f"3.5 s: repair {LINK}"],
+    ),
+    Exhibit(
+        "the last replica standing",
+        "KIP-966, the default since Kafka 4.1",
+        "Only the last member of the ISR could become the leader again. If it had lost unflushed "
+        "records in a power failure, the other replicas deleted their copies too.",
+        {"eligible_replicas": nobody_is_eligible},
+        shop,
+        ["3 s: kill broker-2", "3.5 s: power off broker-1", "4 s: restart broker-1"],
+    ),
+    Exhibit(
+        "no pre-vote",
+        "KIP-996, Kafka 4.0",
+        "An isolated controller began one election after another. When it returned, its higher "
+        "epoch deposed a leader that was working well.",
+        {"wins_election": no_pre_vote},
+        steady_quorum,
+        ["3 s: isolate broker-3", "8 s: reconnect broker-3"],
+    ),
+    Exhibit(
+        "committing an older term by counting",
+        "the Raft paper, figure 8",
+        "A majority can have a record of an older term, and a later leader can still overwrite it. "
+        "The paper warns of this mistake. The search does not find it, so the story has a written "
+        "schedule.",
+        {"committed_offset": count_any_epoch},
+        figure_8,
+    ),
+    Exhibit(
+        "the delayed EndTxn",
+        "KIP-890, Kafka 4.0; Jepsen's report on Bufstream",
+        "All transactions of a producer had the same epoch. A commit that arrived late could not "
+        "be told from that of the next transaction, and committed the part that was written so "
+        "far. The search delays no single message, so the story has a written schedule.",
+        {"raises_epoch": same_epoch, "marker_error": trust_same_epoch},
+        delayed_end,
+    ),
+]
+EXHIBITS = {exhibit.name: exhibit for exhibit in _EXHIBITS}

@@ -1,0 +1,605 @@
+"""Searches for the faults that harm a reader's own story, under the reader's own rules.
+
+    def shop(sim, acks="all"): ...               a story (simulator/stories.py)
+    found = search(shop, {"acks": 1}, seeds=200)
+    found                                        the harm in a sentence, and the acts that cause it
+    found.theatre()                              that moment in the theatre
+    print(found.pytest())                        a test that fails in the same way
+
+      a run without faults ─► for each seed, invent faults ─► judge the run ─► shrink the faults
+      (its nodes, its length)       (chaos/schedules.py)
+
+The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
+clients, and the judge needs none of them. It reads the trace for lost and duplicated records
+(simulator/losses.py), watches the brokers (chaos/invariants.py), notes what the story and its
+programs raise, and takes the count of their work (work.py). chaos/ does the same with a built-in
+workload, about which it knows more.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Executor
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from inspect import iscoroutinefunction
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from minikafka.engine.broker.member import Member
+from minikafka.engine.program import AsyncioProgram
+from minikafka.lab.chaos.invariants import Invariants, Violation
+from minikafka.lab.chaos.schedules import Fault, invent_for, shrink
+from minikafka.lab.experiments.pasting import Source
+from minikafka.lab.experiments.repeating import doubt
+from minikafka.lab.experiments.strikes import invent_strike, last_arrivals_ms, strike
+from minikafka.lab.experiments.workers import bar, fan_out, progress, seeds_of
+from minikafka.node import MS
+from minikafka.ruleset import RuleError, Rules, RuleSet
+from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.hardware import links_of
+from minikafka.simulator.losses import Tally
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.process import closing_programs, is_kafka_error
+from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.simulator.stories import begin, check_acts, play, with_settings
+from minikafka.trace import Event
+from minikafka.wire.errors import KafkaError
+from minikafka.wire.messages.produce import ProduceRequest
+
+if TYPE_CHECKING:
+    from minikafka.viz.widgets.theatre import Theatre
+
+OVERTIME_MS = 150_000
+"""A story is stuck if faults make it this much longer. A send times out after 120 s."""
+PATIENCE = 20
+"""After a broken invariant, this many more seeds may show what it costs the clients."""
+WORK = {
+    "lost work": "not done",
+    "repeated work": "done again",
+    "reordered work": "done out of order",
+    "unexpected work": "done but not wanted",
+}
+VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
+"""The kinds of harm that a client can see. The other kinds name an invariant or an exception."""
+MEANINGS = {
+    "SingleLeader": "two nodes lead in the same epoch",
+    "MonotonicEpoch": "a node returns to an earlier epoch",
+    "MonotonicHighWatermark": "a node takes back records that it had committed",
+    "ConsistentCommittedData": "two replicas have committed different records at one offset",
+    "MajorityReachedHighWatermark": "the quorum commits a record that no majority has",
+    "LeaderInIsr": "a replica leads although it is not in sync",
+    "WeakIsr": "an in-sync replica lacks committed records",
+    "StrongIsr": "an in-sync replica lacks committed records",
+    "LossIsReported": "a broker hides that it has lost records",
+}
+
+
+class Harm(NamedTuple):
+    """Something that went wrong in a run."""
+
+    at_ms: float
+    kind: str
+    words: str
+    details: str = ""  # the text of a broken invariant, and where a program was killed
+
+    @property
+    def brief(self) -> str:
+        return f"At {self.at_ms / 1_000:.2f} s, {self.words}."
+
+    def __str__(self) -> str:
+        return f"{self.brief}\n{self.details}".rstrip()
+
+
+class _Judge(Invariants):
+    """Notes the first broken invariant and lets the run continue, to see what comes of it."""
+
+    def __init__(self, sim: Simulator, hosts: list[SimulatedBroker], harms: list[Harm]) -> None:
+        super().__init__(hosts)
+        self._sim, self._harms = sim, harms
+        assert sim.trace is not None
+        sim.trace.listeners.append(self._on_event)
+
+    def _on_event(self, _: int, event: Event) -> None:
+        if event.kind == "crashed":
+            self.unflushed |= {each for each, host in self.hosts.items() if host.name == event.node}
+
+    def check(self, host: SimulatedBroker) -> None:
+        try:
+            if not self._harms:
+                super().check(host)
+        except Violation as violation:
+            name = str(violation).partition(":")[0]
+            self._harms.append(Harm(self._sim.now / MS, name, MEANINGS[name], str(violation)))
+
+
+class _Stuck(BaseException):
+    """Ends a story that waits for ever. Not an Exception, which a story might catch."""
+
+
+@dataclass(frozen=True)
+class Trial:
+    """One run of a story, with these settings, rules and acts."""
+
+    story: Callable[..., object]
+    settings: Mapping[str, Any]
+    rules: Mapping[str, Callable[..., Any]]
+    seed: int
+    acts: tuple[Act, ...] = ()
+    limit_ms: int | None = None
+    nodes: Mapping[int, str] = field(default_factory=dict)  # the names, by id
+    programs: tuple[str, ...] = ()
+    network: str | None = None
+
+    @classmethod
+    def of(
+        cls,
+        story: Any,
+        settings: Mapping[str, Any] | None,
+        rules: Rules,
+        seed: int,
+        network: str | None = None,
+    ) -> Trial:
+        """Check a reader's arguments. Raises TypeError, ValueError or RuleError."""
+        if isinstance(story, str):
+            from minikafka.viz.replay import find  # only a name needs the theatre's stories
+
+            story = find(story)
+        if not callable(story) or iscoroutinefunction(story):
+            raise TypeError(f"a story is a plain function that takes a simulator, not {story!r}")
+        if not isinstance(settings, Mapping | None):
+            raise TypeError(f"settings must be a dict, such as {{'acks': 1}}, not {settings!r}")
+        with_settings(story, settings or {})
+        if network is not None:
+            links_of(network)
+        return cls(story, {**(settings or {})}, RuleSet.of(rules).replaced, seed, network=network)
+
+    @property
+    def functions(self) -> list[object]:
+        return [self.story, *self.rules.values()]
+
+    def perform(self, sim: Simulator) -> BaseException | None:
+        """Play the story until it ends, raises or is stuck. Returns what it has raised."""
+        if self.limit_ms is not None:
+            sim.call_later(self.limit_ms, _give_up)
+        try:
+            self.story(sim, **self.settings)
+        except RuleError:
+            raise
+        except (Exception, _Stuck) as error:
+            return error
+        return None
+
+    def play(
+        self, *, has_faults: bool = True
+    ) -> tuple[Simulator, Harm | None, BaseException | None]:
+        """Returns the finished simulator, the most visible harm, and what the story has raised."""
+        harms: list[Harm] = []
+        raised = []
+        failures = _Failures()
+
+        def watched(sim: Simulator) -> None:
+            sim.call_later(0, partial(_watch, sim, harms))
+            with failures.watching(sim):
+                raised.append(self.perform(sim))
+
+        sim = play(watched, self.seed, self.acts, rules=self.rules, network=self.network)
+        assert sim.trace is not None
+        tally, error = Tally(sim.trace), raised[0]
+        harms += [*failures.harms(sim), *_harms_of_work(sim)]
+        for time, count in tally.lost[:1]:
+            harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
+        for time, count in tally.duplicates[:1]:
+            harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
+        if error is not None and not (has_faults and isinstance(error, KafkaError)):
+            harms.append(Harm(sim.now / MS, *_describe(error)))
+        first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
+        lines = (line for each in sim.processes.values() for line in each.struck_at if line)
+        if first is not None and (where := [f"It is killed at `{line}`." for line in lines]):
+            first = first._replace(details="\n".join([first.details, *where]).strip())
+        return sim, first, error
+
+    def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
+        """Play without faults, to learn the nodes and the length. Raises the story's mistakes."""
+        sim, harm, error = self.play(has_faults=False)
+        if error is not None and not isinstance(error, AssertionError):
+            ours = replace(self, rules={}).play()[2] if self.rules else error
+            if ours is not None:
+                raise ours
+        nodes = {host.node_id: host.name for host in sim.cluster_hosts()}
+        limit_ms, programs = sim.now // MS + OVERTIME_MS, tuple(sim.processes)
+        return replace(self, limit_ms=limit_ms, nodes=nodes, programs=programs), sim, harm
+
+
+class _Failures:
+    """Collects the uncaught exceptions of a story's programs, which would otherwise be logged."""
+
+    def __init__(self) -> None:
+        self._errors: list[tuple[Event, BaseException | None]] = []
+
+    @contextmanager
+    def watching(self, sim: Simulator) -> Iterator[None]:
+        def note(_: int, event: Event) -> None:
+            if event.kind == "process_failed":
+                self._errors.append((event, sim.processes[event.node].error))
+
+        def is_new(record: logging.LogRecord) -> bool:
+            return not (record.exc_info and any(record.exc_info[1] is e for _, e in self._errors))
+
+        assert sim.trace is not None
+        sim.trace.listeners.append(note)
+        logging.getLogger("minikafka.client").addFilter(is_new)
+        try:
+            yield
+        finally:
+            logging.getLogger("minikafka.client").removeFilter(is_new)
+
+    def harms(self, sim: Simulator) -> Iterator[Harm]:
+        """Faults can make any call fail, so a KafkaError is no harm if the program restarts."""
+        for event, error in self._errors:
+            if not is_kafka_error(error) or sim.processes[event.node].error is error:
+                kind = type(error).__name__  # aiokafka's texts begin with it
+                text = f"{kind}: {str(error).removeprefix(f'{kind}: ')}"
+                text = text.partition("\n")[0].rstrip(".: ")
+                yield Harm(event.time / MS, "failed", f"the program {event.node} fails with {text}")
+
+
+def _harms_of_work(sim: Simulator) -> Iterator[Harm]:
+    assert sim.trace is not None
+    for time, _, _, _, what in sim.trace.of("work_counted"):
+        found = [name for name in what["checked"] if what[name]]
+        counts = {name: _records(what[name], "item", WORK[f"{name} work"]) for name in found}
+        parts = [f"{text}, such as {what['examples'][name]}" for name, text in counts.items()]
+        if found:
+            yield Harm(time / MS, f"{found[0]} work", "; ".join(parts))
+
+
+def _watch(sim: Simulator, harms: list[Harm]) -> None:
+    """Watch the story's cluster as soon as it exists. A stand-alone broker has no invariants."""
+    if hosts := [host for host in sim.cluster_hosts() if isinstance(host.node, Member)]:
+        _Judge(sim, hosts, harms)
+    elif not sim.cluster_hosts() and sim.now < OVERTIME_MS * MS:
+        sim.call_later(100, partial(_watch, sim, harms))
+
+
+def _give_up() -> None:
+    raise _Stuck
+
+
+def _records(count: int, noun: str, fate: str) -> str:
+    return f"1 {noun} is {fate}" if count == 1 else f"{count} {noun}s are {fate}"
+
+
+def _describe(error: BaseException) -> tuple[str, str]:
+    text = str(error).partition("\n")[0].rstrip(".")
+    if isinstance(error, _Stuck):
+        return "stuck", "the story is still waiting, long after it should have ended"
+    if isinstance(error, AssertionError):
+        return "assertion", text or "an assertion of the story fails"
+    return type(error).__name__, f"the run ends with {type(error).__name__}: {text}"
+
+
+@dataclass(frozen=True, repr=False)
+class Finding:
+    """The result of a search. It is true if there is a `harm`. `tried` describes the runs.
+
+    `doubt` is a warning if a new process may not repeat the run.
+    """
+
+    trial: Trial
+    harm: Harm | None
+    tried: str = ""
+    doubt: str = ""
+
+    @property
+    def seed(self) -> int:
+        """The seed of the run that did harm. Pass it to `verify` to repeat the run."""
+        return self.trial.seed
+
+    @property
+    def acts(self) -> list[str]:
+        """The faults that cause the harm, as texts such as "5 s: kill broker-3"."""
+
+        def name(found: re.Match[str]) -> str:
+            return self.trial.nodes.get(int(found[1]), found[0])
+
+        return [
+            act.spelled if act.program else re.sub(r"broker-(\d+)", name, act.spelled)
+            for act in self.trial.acts
+        ]
+
+    def __bool__(self) -> bool:
+        return self.harm is not None
+
+    def __repr__(self) -> str:
+        if self.harm is None:
+            return f"No harm found. {self.tried}\n{self.doubt}".rstrip()
+        how = "these acts:" if self.acts else "no acts."
+        text = "\n  ".join([f"{self.harm}\nSeed {self.seed}, with {how}", *self.acts])
+        return f"{text}\n{self.doubt}".rstrip()
+
+    def theatre(self, **options: Any) -> Theatre:
+        """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
+        from minikafka.viz.replay import name_of, settings_text
+        from minikafka.viz.widgets.theatre import Theatre
+
+        trial = self.trial
+
+        def story(sim: Simulator) -> None:
+            trial.perform(sim)
+
+        name = name_of(trial.story) + (settings_text(trial.settings) if trial.settings else "")
+        story.__module__, story.__qualname__ = "__main__", name  # for the token
+        if self.harm is not None:
+            is_late = self.harm.kind in WORK and trial.acts  # work is counted long after its harm
+            at_ms = trial.acts[0].at_ms if is_late else self.harm.at_ms
+            options = {"at_ms": at_ms, "title": self.harm.brief} | options
+        options = {"network": trial.network} | options
+        return Theatre(story, seed=trial.seed, acts=trial.acts, rules=trial.rules, **options)
+
+    def pytest(self) -> str:
+        """A test file that fails with this harm. It includes the functions from your cells."""
+        if self.harm is None:
+            raise ValueError("no harm was found, so there is no failing test")
+        trial, source = self.trial, Source("from minikafka.lab import verify")
+        arguments = [
+            source.of(trial.story),
+            *([source.of(trial.settings)] if trial.settings else []),
+        ]
+        arguments += [f"rules={source.of(trial.rules)}"] if trial.rules else []
+        arguments += [f"network={json.dumps(trial.network)}"] if trial.network else []
+        call = f"verify({', '.join(arguments)}, seed={self.seed}, acts=acts)"
+        body = ["acts = [", *(f"    {json.dumps(act)}," for act in self.acts), "]", call]
+        body = [f"# {line}" for line in self.doubt.splitlines()] + body
+        return source.text("\n    ".join(["def test_no_harm():", *body]) + "\n")
+
+
+def verify(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seed: int = 7,
+    acts: Iterable[str | Act] = (),
+    network: str | None = None,
+) -> None:
+    """Play a story once with the faults in `acts`, and raise AssertionError if they do harm.
+
+        def shop(sim):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks="all")
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        verify(shop, acts=["3 s: kill broker-1"])
+
+    Use it in a test, to repeat what `search` has found.
+    """
+    __tracebackhide__ = True  # pytest then points at the caller
+    if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
+        raise AssertionError(repr(found))
+
+
+@closing_programs()
+def judge(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seed: int = 7,
+    acts: Iterable[str | Act] = (),
+    network: str | None = None,
+) -> Finding:
+    """Play one schedule, and return its harm as `search` does."""
+    trial, rehearsal, harm = Trial.of(story, settings, rules, seed, network).rehearse()
+    trial = replace(trial, acts=parse_acts(acts))
+    if trial.acts:
+        sim, harm, _ = trial.play()
+        check_acts(trial.acts, [rehearsal, sim])
+    return Finding(trial, harm, f"Tried seed {seed} with {len(trial.acts)} acts.")
+
+
+def search(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seeds: int | Iterable[int] = 100,
+    workers: int | Executor | None = None,
+    network: str | None = None,
+) -> Finding:
+    """Play `story(sim, **settings)` with other faults for each seed, until one does harm.
+
+        def shop(sim, acks):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        print(search(shop, {"acks": 1}, seeds=20, workers=1))
+
+    `rules` replaces functions of `minikafka.rules`. `workers` is a number of processes, or any
+    `concurrent.futures.Executor`; the default is all cores. The result does not depend on it.
+    `network` is "one rack", "one region" or "two regions"; the default is the theatre's.
+    """
+    chosen = seeds_of(seeds)
+    with closing_programs():
+        trial, sim, harm = Trial.of(story, settings, rules, chosen[0], network).rehearse()
+    found = _search(trial, sim, harm, chosen, workers)
+    if any(isinstance(each.program, AsyncioProgram) for each in sim.processes.values()):
+        return replace(found, doubt=doubt(found.trial))
+    return found
+
+
+def _search(
+    trial: Trial, sim: Simulator, harm: Harm | None, chosen: Sequence[int], workers: Any
+) -> Finding:
+    """`sim` and `harm` are those of the run without faults."""
+    best = Finding(trial, harm)
+    if harm is not None and harm.kind in VISIBLE:
+        return best
+    first_ms, last_ms = _period(sim)
+    attempt = partial(_attempt, trial, first_ms, last_ms, last_arrivals_ms(sim))
+    kinds: Counter[str] = Counter()
+    end, cut_short = PATIENCE if best else len(chosen), 0
+    with progress() as show:
+        with fan_out(attempt, chosen, workers, trial.functions) as results:
+            for done, (acts, harm, has_raised) in enumerate(results, 1):
+                show(bar(done, len(chosen), "seeds"))
+                kinds.update(_kind_of(act) for act in acts if act.what != "mend")
+                cut_short += has_raised
+                if harm is not None and (not best or harm.kind in VISIBLE):
+                    best = Finding(replace(trial, seed=chosen[done - 1], acts=acts), harm)
+                    end = done if harm.kind in VISIBLE else done + PATIENCE
+                if done >= end:
+                    break
+        show("removing the acts that are not needed")
+        if best.harm is not None:
+            return _shrunk(best.trial, best.harm)
+    faults = ", ".join(f"{count} {what}" for what, count in kinds.most_common())
+    tried = f"Tried {len(chosen)} seeds on {len(trial.nodes)} node{'s' * (len(trial.nodes) != 1)}"
+    if count := len(trial.programs):
+        tried += f" and {count} program{'s' * (count > 1)}"
+    tried += f", from {first_ms / 1_000:.1f} to {last_ms / 1_000:.1f} s.\nFaults: {faults}."
+    tried += _coverage(sim, has_strikes="kill at an await" in kinds)
+    if not sim.trace or not sim.trace.of("batch_acknowledged"):
+        tried += "\nThe story has no acknowledged record, so it cannot lose one."
+    if has_unanswered_records(sim):
+        tried += "\nRecords with acks=0 may be lost. Nothing is promised, so that is no harm."
+    if cut_short:
+        tried += f"\n{cut_short} runs ended early, because the story did not catch a KafkaError."
+    return Finding(trial, None, tried)
+
+
+def _kind_of(act: Act) -> str:
+    return "kill at an await" if act.program and act.broker else act.what
+
+
+def _coverage(sim: Simulator, has_strikes: bool) -> str:
+    """What a search without a finding has looked at, and what it has not."""
+    assert sim.trace is not None
+    checked, unchecked = ["acknowledged records", "the story's asserts"], list[str]()
+    has_members = any(isinstance(host.node, Member) for host in sim.cluster_hosts())
+    (checked if has_members else unchecked).append("the brokers' invariants")
+    if counts := sim.trace.of("work_counted"):
+        for name in ("lost", "repeated", "reordered"):
+            number = sum(name in each.what["checked"] for each in counts)
+            part = f" ({number} of {len(counts)} counts)" * (0 < number < len(counts))
+            (checked if number else unchecked).append(f"{name} work{part}")
+    else:
+        unchecked.append("what consumers read and do (see count_work)")
+    if sim.processes:
+        unchecked.append("kills between two awaits" if has_strikes else "kills at an await")
+    if any(each.has_threads for each in sim.processes.values()):
+        unchecked.append("kills during work in a thread")
+    return (
+        f"\nChecked: {', '.join(checked)}.\nNot checked: {', '.join([*unchecked, 'lost disks'])}."
+    )
+
+
+def has_unanswered_records(sim: Simulator) -> bool:
+    """Whether the run has sent records with acks=0. They get no offset, so a loss goes unseen."""
+    assert sim.trace is not None
+    bodies = (getattr(each.what, "body", None) for each in sim.trace.of("sent"))
+    return any(isinstance(body, ProduceRequest) and body.acks == 0 for body in bodies)
+
+
+def _period(sim: Simulator) -> tuple[int, int]:
+    """The time for faults: from a run's first record, or else its first topic, to near its end."""
+    starts = _starts(sim)
+    first_ms = starts[0].time // MS if starts else 0
+    if not sim.cluster_hosts() or sim.now // MS <= first_ms:
+        raise ValueError("a story must start a cluster and let time pass, as with sim.run(10_000)")
+    return first_ms, first_ms + (sim.now // MS - first_ms) * 9 // 10
+
+
+def _starts(sim: Simulator) -> list[Event]:
+    assert sim.trace is not None
+    return sim.trace.of("batch_opened") or sim.trace.of("topic_created", "leads")
+
+
+@collecting_rarely()
+@closing_programs()
+def _attempt(
+    trial: Trial, first_ms: int, last_ms: int, arrivals_ms: Mapping[str, int], seed: int
+) -> tuple[tuple[Act, ...], Harm | None, bool]:
+    """Play one seed's faults. Each becomes two acts, once it is known who has its role."""
+    faults = invent_for(seed, [*trial.nodes], first_ms, last_ms, trial.programs)
+    if trial.programs and seed % 2:  # an earlier fault would keep the records from the program
+        first, number = invent_strike(seed, first_ms, last_ms, trial.programs)
+        later = [each for each in faults if each.at_ms > first.at_ms + first.for_ms // 2]
+        if first.at_ms > (first_ms + 3 * arrivals_ms.get(first.target, 0)) // 4:
+            first = first._replace(at_ms=0, for_ms=last_ms)  # or no records might come any more
+        faults = [first, *later]
+    steps = [(each.at_ms, each.what, each) for each in faults]
+    steps += [(each.at_ms + each.for_ms, "mend", each) for each in faults]
+    acts, targets, stops = list[Act](), dict[Fault, int](), dict[Fault, Callable[[], None]]()
+
+    def step(sim: Simulator, at_ms: int, what: str, fault: Fault) -> None:
+        if fault.other == "program":
+            stops.pop(fault, lambda: None)()
+            if what == "strike":
+                stops[fault] = strike(sim, fault.target, number, acts)
+            elif fault.target in sim.processes:
+                acts.append(Act(at_ms, what, program=fault.target))
+                begin(sim, acts[-1])
+            return
+        if what != "mend" and (not first_ms or _starts(sim)):  # this seed may start more slowly
+            targets[fault] = _node_id(sim, fault.target)
+        if fault in targets and str(targets[fault]) != fault.other:
+            acts.append(Act(at_ms, what, targets[fault], int(fault.other or 0)))
+            begin(sim, acts[-1])
+
+    def story(sim: Simulator, **settings: Any) -> None:
+        for each in sorted(steps, key=lambda each: each[0]):
+            sim.call_later(each[0], partial(step, sim, *each))
+        trial.story(sim, **settings)
+
+    _, harm, error = replace(trial, story=story, seed=seed).play()
+    return tuple(acts), harm, error is not None
+
+
+def _node_id(sim: Simulator, target: str) -> int:
+    """For "@leader", the latest leader of a partition; for "@controller", that of the quorum."""
+    if target.isdecimal():
+        return int(target)
+    assert sim.trace is not None
+    if target == "@leader":
+        events = [each for each in sim.trace.of("leads") if each.what["topic"][:2] != "__"]
+    else:
+        events = [each for each in sim.trace.of("quorum_role") if each.what["role"] == "Leader"]
+    return int(events[-1].node.rpartition("-")[2]) if events else 1
+
+
+def _shrunk(trial: Trial, harm: Harm) -> Finding:
+    def unrepaired(acts: Sequence[Act]) -> set[object]:
+        needs_nodes = harm.kind == "lost work"
+        last = {act.program or act.nodes: act.what for act in acts if act.program or needs_nodes}
+        return {name for name, what in last.items() if what != "mend"}
+
+    @cache  # shrinking may try a schedule again
+    @collecting_rarely()
+    @closing_programs()
+    def harm_of(acts: tuple[Act, ...]) -> Harm | None:
+        return replace(trial, acts=acts).play()[1]
+
+    def still_harms(acts: Sequence[Act]) -> bool:
+        if unrepaired(acts) - unrepaired(before):  # even a correct program would miss its work
+            return False
+        found = harm_of(tuple(acts))
+        return found is not None and found.kind == harm.kind
+
+    before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
+    if harm.kind != "stuck":  # without its repairs, any story is stuck
+        before = shrink(before, still_harms)
+    trial = replace(trial, acts=tuple(before))
+    if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat
+        return found
+    raise ValueError(
+        f"seed {trial.seed} did harm only once ({harm.words}); a story and its rules must keep no "
+        "state between runs, take random numbers from sim.random_for, and loop over no set"
+    )

@@ -1,0 +1,237 @@
+"""Plays a story with acts. The theatre, the search and a sweep all use this.
+
+      sim = play(shop, seed=7, acts=["11 s: kill broker-3"])
+
+A *story* is a function that takes a simulator. An *act* is a fault or a repair (acts.py). The same
+seed gives the same run, so a run with one more act is identical up to that act, and then diverges.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from inspect import signature
+from itertools import product
+from typing import Any
+
+from minikafka.engine.admin import Admin
+from minikafka.engine.producer.producer import Producer
+from minikafka.ruleset import Rules
+from minikafka.simulator.acts import (
+    FOR_MESSAGES,
+    FOR_RACKS,
+    FOR_THE_ENGINE,
+    FOR_TOPICS,
+    Act,
+    parse_acts,
+)
+from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
+from minikafka.simulator.hardware import Link
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.simulator import Simulator
+
+Story = Callable[[Simulator], object]
+
+LINK = Link(latency_us=15_000, jitter_us=8_000)
+"""Slow enough to make messages visible in a run of a few seconds."""
+SLOW = Link(latency_us=400_000, jitter_us=100_000)
+
+
+class Reached(BaseException):
+    """Stops a story at the requested moment. Not an Exception, which a story might catch."""
+
+
+def stop() -> None:
+    raise Reached
+
+
+def play(
+    story: Story,
+    seed: int,
+    acts: Iterable[str | Act] = (),
+    at_ms: int | None = None,
+    rules: Rules = None,
+    network: str | None = None,
+) -> Simulator:
+    """Play a story with these acts, to its end or to `at_ms`."""
+    sim = Simulator(seed, network=network or LINK, rules=rules)
+    sim.recording.stop("it was played from a story")
+    for act in parse_acts(acts):
+        sim.call_later(act.at_ms, partial(begin, sim, act))
+    if at_ms is not None:
+        sim.call_later(at_ms, stop)
+    with suppress(Reached):
+        story(sim)
+    return sim
+
+
+def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
+    """Raises ValueError if the story does not take these settings."""
+    try:
+        signature(story).bind(None, **settings)
+    except TypeError as error:
+        raise ValueError(f"the settings do not match the story: {error}") from None
+    return partial(story, **settings)
+
+
+def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
+    """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
+    ids = sorted({host.node_id for sim in sims for host in sim.cluster_hosts()})
+    in_racks = {host.node_id for sim in sims for host in sim.broker_hosts() if rack_of(host)}
+    end_ms = max(sim.now for sim in sims) // 1_000
+    programs = sorted({name for sim in sims for name in sim.processes})
+    for act in acts:
+        if act.program and act.program not in programs:
+            raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
+        if any(node not in ids for node in act.nodes):
+            raise ValueError(f"cannot {act.words}: the nodes are {ids}")
+        if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
+            raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")
+        if act.what in FOR_RACKS and act.broker not in in_racks:
+            raise ValueError(f"cannot {act.words}: it has no rack; use sim.cluster(racks=[…])")
+        if act.what in FOR_TOPICS and not any(_topics_for(sim, act) for sim in sims):
+            raise ValueError(f"cannot {act.words}: the run has no such topic or partition")
+        if act.at_ms > end_ms:
+            raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
+
+
+def begin(sim: Simulator, act: Act) -> None:
+    """Carry out an act. It has no effect if its nodes do not exist."""
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
+    if any(node not in hosts for node in act.nodes):
+        return
+    if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
+        return
+    names = [hosts[node].name for node in act.nodes]
+    others = [host.name for node, host in hosts.items() if node != act.broker]
+    trace = sim.trace
+    match act.what:
+        case _ if act.program:
+            _begin_on_program(sim, act)
+        case what if what in FOR_MESSAGES and trace is not None and act.broker >= len(trace):
+            # On a fast network, a message leaves and arrives in the same millisecond as the act.
+            trace.listeners.append(partial(_begin_when_sent, sim, act))
+        case "lose":
+            sim.lose(act.broker)
+        case "delay":
+            sim.delay(act.broker, act.other)
+        case "repeat":
+            sim.repeat(act.broker)
+        case "align" | "spread":
+            set_timeouts(sim, is_spread=act.what == "spread")
+        case "kill" | "power" | "pause":
+            harm(sim, act.what, hosts[act.broker])
+        case "isolate":
+            for name in others:
+                sim.cut(names[0], name)
+        case "cut" | "cut-one-way":
+            disturb(sim, act.what, *names)
+        case "slow":
+            for name in names[1:] or others:
+                _set_links(sim, names[0], name, SLOW)
+        case "expire":
+            expire_timer(hosts[act.broker])
+        case "cut-rack" | "mend-rack":
+            for ends in _links_out_of(sim, rack_of(hosts[act.broker])):
+                sim.cut(*ends) if act.what == "cut-rack" else _mend_link(sim, *ends)
+        case "send" | "min-isr":
+            _visit(sim, act)
+        case "mend" if act.other:
+            _mend_link(sim, *names)
+        case "mend":
+            for name in others:
+                _mend_link(sim, names[0], name)
+            host = hosts[act.broker]
+            host.resume()
+            if not host.alive:
+                host.restart()
+                keep_timeouts(sim, host)
+
+
+def _begin_on_program(sim: Simulator, act: Act) -> None:
+    """A repair restarts a program that was killed or has failed, but not one that has finished."""
+    if (process := sim.processes.get(act.program)) is None:
+        return
+    match act.what:
+        case "kill" if act.broker:
+            process.kill_at_step(act.broker)
+        case "kill":
+            process.kill()
+        case "pause":
+            process.pause()
+        case "isolate":
+            for host in sim.broker_hosts():
+                sim.cut(process.name, host.name)
+        case "mend":
+            process.kill_at_step(None)
+            sim.heal(process.name)
+            process.resume()
+            if process.state in ("killed", "failed"):
+                process.restart()
+
+
+def _has_only_the_engine(sim: Simulator) -> bool:
+    return all(host.is_engine for host in sim.cluster_hosts())
+
+
+def rack_of(host: SimulatedBroker) -> str | None:
+    return host.node.static.broker_rack if host.is_engine else None
+
+
+def _links_out_of(sim: Simulator, rack: str | None) -> Iterable[tuple[str, str]]:
+    inside = [host.name for host in sim.cluster_hosts() if rack and rack_of(host) == rack]
+    return product(inside, [host.name for host in sim.cluster_hosts() if host.name not in inside])
+
+
+def _topics_for(sim: Simulator, act: Act) -> list[str]:
+    """The names of the story's topics. For a record, only those that have its partition."""
+    topics = {
+        name: None
+        for host in sim.broker_hosts()
+        for name, topic in host.node.image.topics.items()
+        if not name.startswith("__") and (act.what != "send" or act.broker in topic.partitions)
+    }
+    return list(topics)
+
+
+class _Operator(Admin):
+    """Sends its requests without waiting for the responses, because an act must not block."""
+
+    async def _call_all(self, requests: Iterable[Any], at_most: int | None = None) -> list[Any]:
+        with self._entered() as now:
+            for broker, body, read, topics in requests:
+                self._node.add(broker, body, read, self._deadline(now), at_most, topics)
+        return []
+
+
+def _visit(sim: Simulator, act: Act) -> None:
+    """Send a record or change a config, with a client of the reader's own."""
+    if not (topics := _topics_for(sim, act)):
+        return
+    name, kind = ("you", Producer) if act.what == "send" else ("operator", _Operator)
+    if name not in sim.visitors:
+        addresses = ",".join(str(host.address) for host in sim.broker_hosts())
+        sim.visitors[name] = kind(addresses, world=sim, client_id=name)
+    if act.what == "send":
+        sim.visitors[name].send(topics[0], b"hello", partition=act.broker)
+    else:
+        configs = {"min.insync.replicas": act.broker}
+        sim.visitors[name].alter_configs({("topic", topic): configs for topic in topics})
+
+
+def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
+    if number == act.broker:
+        sim.call_later(0, partial(begin, sim, act))
+
+
+def _mend_link(sim: Simulator, one: str, two: str) -> None:
+    sim.heal(one, two)
+    if sim.network.latency_us(one, two) == SLOW.latency_us:
+        _set_links(sim, one, two, sim.network.default_link(one, two))
+
+
+def _set_links(sim: Simulator, one: str, two: str, link: Link) -> None:
+    for ends in ((one, two), (two, one)):
+        sim.record(ends[0], "slowed" if link is SLOW else "quickened", {"to": ends[1]})
+        sim.network.set_link(*ends, link)
