@@ -38,6 +38,7 @@ MODULES = {
 MODULES["minikafka.viz.trade"] = "minikafka.bench.trade_chart"
 MODULES["minikafka.viz.story"] = "minikafka.viz.log_events"
 MODULES["minikafka.lab.story"] = "minikafka.lab.chaos.schedules"
+MODULES["minikafka.lab.workers"] = "minikafka.lab.experiments.parallel"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
 
 # The folders and modules that have then moved down, with their new parents.
@@ -50,9 +51,7 @@ _COURSE = (
     "billing copies databases exercises incidents inside librdkafka live opening predictions "
     "processes progress scratch source using"
 )
-_EXPERIMENTS = (
-    "museum pasting rehearsal repeating scenarios searching strikes sweeping work workers"
-)
+_EXPERIMENTS = "museum pasting rehearsal repeating scenarios searching strikes sweeping work"
 _CHAOS = "clerks faults fuzz history invariants operations schedules secured workload"
 PARENTS = {
     "minikafka": {**dict.fromkeys(_ENGINE.split(), "engine"), "web": "cli"},
@@ -66,6 +65,12 @@ PARENTS = {
 # The names that have changed together with their modules.
 NAMES = {
     "minikafka.viz.story": {"Story": "LogColumns"},
+    "minikafka.lab.exercises.harm": {"Harm": "BrokenPromise"},
+    "minikafka.lab.fuzz": {"Trial": "Target"},
+    "minikafka.lab.incidents.faults": {"Fault": "Breakdown"},
+    "minikafka.lab.pasting": {"Source": "Script"},
+    "minikafka.lab.rehearsal": {"Finding": "Weakness"},
+    "minikafka.lab.scratch.judging": {"Story": "LessonStory"},
     "minikafka.lab.story": {
         "Story": "Schedule",
         "read_story": "read_schedule",

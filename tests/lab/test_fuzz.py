@@ -72,7 +72,7 @@ def test_what_nobody_expects_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_what_was_found_once_is_refused_for_good() -> None:
     for path in CORPUS:
-        error = fuzz.Trial().deliver(bytes.fromhex(path.read_text()))
+        error = fuzz.Target().deliver(bytes.fromhex(path.read_text()))
         assert error is None, path.name
 
 

@@ -10,7 +10,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import search, sweep, verify
-from minikafka.lab.experiments import workers
+from minikafka.lab.experiments import parallel
 
 CELL = '''
 import minikafka as mk
@@ -313,7 +313,7 @@ def test_an_interrupt_cancels_the_runs_on_an_executor(cell, monkeypatch):
     def interrupt(*arguments):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(workers, "wait", interrupt)
+    monkeypatch.setattr(parallel, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
         sweep(cell.shop, GRID, seeds=1_000, workers=Idle())
     assert len(futures) == workers.MAX_PENDING and all(each.cancelled() for each in futures)

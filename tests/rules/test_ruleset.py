@@ -119,6 +119,12 @@ def test_a_pickle_finds_a_name_that_has_moved(old, name, new):
     assert found is getattr(import_module(f"minikafka.{new}"), name)
 
 
+@pytest.mark.parametrize("old", moved.NAMES)
+def test_a_renamed_class_keeps_its_name_under_the_old_path(old):
+    for name, today in moved.NAMES[old].items():
+        assert getattr(import_module(old), name) is getattr(import_module(old), today)
+
+
 def test_a_program_that_has_moved_runs_under_its_old_path(tmp_path):
     command = [sys.executable, "-m", "minikafka.viz.trade", str(tmp_path / "missing.json")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)

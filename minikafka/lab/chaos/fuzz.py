@@ -257,7 +257,7 @@ MANGLERS: Sequence[Mangler] = (
 
 
 # --- in this process ------------------------------------------------------------------
-class Trial:
+class Target:
     """An in-memory broker that receives the cases one by one."""
 
     def __init__(self) -> None:
@@ -327,14 +327,14 @@ class Found(NamedTuple):
 
 def find(seed: int, count: int, advance: Callable[[int], None] = lambda _: None) -> list[Found]:
     """Pass `count` cases to an in-memory broker. Returns those that raise unexpectedly."""
-    trial, found = Trial(), []
+    target, found = Target(), []
     for case in islice(cases(seed), count):
-        error = trial.deliver(case.frame)
+        error = target.deliver(case.frame)
         if error is not None:
             found.append(Found(case, error))
         if error is not None or case.number % CASES_PER_BROKER == 0:
-            trial = Trial()  # discard broken state and accumulated partitions
+            target = Target()  # discard broken state and accumulated partitions
         elif case.number % 50 == 0:
-            trial.create_topics()
+            target.create_topics()
         advance(1)
     return found

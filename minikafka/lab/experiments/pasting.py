@@ -22,7 +22,7 @@ from typing import Any
 from minikafka.engine.program import AsyncioProgram, asyncio_program
 
 
-class Source:
+class Script:
     """Collects the imports and definitions that some expressions need.
 
     `takes` gets the name and the value of each variable that a function uses, and may leave it out.

@@ -56,7 +56,7 @@ class Outcome(NamedTuple):
         return ", and ".join(harm + ["can lose acknowledged records"] * self.loses_records)
 
 
-class Finding(NamedTuple):
+class Weakness(NamedTuple):
     """A weakness, and the setting to blame. The topic None stands for the whole cluster."""
 
     topic: str | None
@@ -65,7 +65,7 @@ class Finding(NamedTuple):
     reason: str
 
 
-def _lines(findings: Iterable[Finding]) -> list[str]:
+def _lines(findings: Iterable[Weakness]) -> list[str]:
     """Topics with the same weakness share an entry."""
     topics: dict[tuple[str, ...], list[str]] = {}
     for finding in findings:
@@ -83,7 +83,7 @@ class Case:
     name: str
     nodes: tuple[int, ...]
     outcomes: Mapping[str, Outcome]
-    findings: tuple[Finding, ...]
+    findings: tuple[Weakness, ...]
     snapshot: Snapshot
     shown: TopicPartition | None
 
@@ -116,11 +116,11 @@ class Rehearsal:
 
     snapshot: Snapshot
     cases: tuple[Case, ...]
-    risks: tuple[Finding, ...]
+    risks: tuple[Weakness, ...]
     """Weaknesses that need a second fault, which is not rehearsed."""
 
     @property
-    def findings(self) -> list[Finding]:
+    def findings(self) -> list[Weakness]:
         return [*(finding for case in self.cases for finding in case.findings), *self.risks]
 
     @property
@@ -182,7 +182,7 @@ def rehearse(
     unclean = "unclean.leader.election.enable"
     reason = "if the in-sync replicas fail, one that lacks their records becomes the leader"
     risks = [
-        Finding(name, "can lose acknowledged records", unclean, reason)
+        Weakness(name, "can lose acknowledged records", unclean, reason)
         for name, topic in snapshot.topics.items()
         if snapshot.setting(name, unclean, "") == "true" and max(map(len, topic.replicas)) > 1
     ]
@@ -213,14 +213,14 @@ def rehearse_case(snapshot: Snapshot, name: str) -> Case:
     findings, worst = [], {}
     if _quorum_loss(snapshot, nodes):
         harm = "has no controller, so it elects no leaders and changes no topics"
-        findings.append(Finding(None, harm, *_quorum_loss(snapshot, nodes)))
+        findings.append(Weakness(None, harm, *_quorum_loss(snapshot, nodes)))
     outcomes = {topic: _worst(each.values()) for topic, each in by_topic.items()}
     for topic, each in by_topic.items():
         if each:
             tp = max(sorted(each), key=lambda tp: each[tp][::-1])
             worst[tp] = each[tp][::-1]
             if outcomes[topic].is_weak:
-                findings.append(Finding(topic, str(outcomes[topic]), *_blame(snapshot, nodes, tp)))
+                findings.append(Weakness(topic, str(outcomes[topic]), *_blame(snapshot, nodes, tp)))
     shown = max(worst, key=lambda tp: worst[tp], default=None)
     return Case(name, nodes, outcomes, tuple(findings), snapshot, shown)
 

@@ -14,7 +14,7 @@ from io import StringIO
 from itertools import zip_longest
 from typing import Any
 
-from minikafka.lab.experiments.workers import fan_out
+from minikafka.lab.experiments.parallel import fan_out
 from minikafka.simulator.process import closing_programs, muted
 
 CAUSES = (

@@ -34,10 +34,10 @@ from minikafka.engine.broker.member import Member
 from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.chaos.invariants import Invariants, Violation
 from minikafka.lab.chaos.schedules import Fault, invent_for, shrink
-from minikafka.lab.experiments.pasting import Source
+from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
+from minikafka.lab.experiments.pasting import Script
 from minikafka.lab.experiments.repeating import doubt
 from minikafka.lab.experiments.strikes import invent_strike, last_arrivals_ms, strike
-from minikafka.lab.experiments.workers import bar, fan_out, progress, seeds_of
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
@@ -345,7 +345,7 @@ class Finding:
         """A test file that fails with this harm. It includes the functions from your cells."""
         if self.harm is None:
             raise ValueError("no harm was found, so there is no failing test")
-        trial, source = self.trial, Source("from minikafka.lab import verify")
+        trial, source = self.trial, Script("from minikafka.lab import verify")
         arguments = [
             source.of(trial.story),
             *([source.of(trial.settings)] if trial.settings else []),

@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Any
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.engine.program import App, Program
 from minikafka.extras import needs
+from minikafka.lab.experiments.parallel import bar, fan_out, plain, progress, seeds_of
 from minikafka.lab.experiments.searching import Trial, has_unanswered_records
-from minikafka.lab.experiments.workers import bar, fan_out, plain, progress, seeds_of
 from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import Act, parse_acts

@@ -10,7 +10,7 @@ from typing import Any
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError
-from minikafka.lab.course.exercises.harm import TITLE, Harm, Replaced, RuleJudge
+from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge
 from minikafka.lab.course.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
@@ -103,9 +103,11 @@ def _retain(rules: Replaced, retention_ms: int, retention_bytes: int) -> None:
         size = f"the log has {log.size_bytes:,} bytes"
         is_young = not 0 <= retention_ms <= (kept + 1) * 1_000
         if start and is_young and not 0 <= retention_bytes <= log.size_bytes:
-            raise Harm(f"order {start - 1} is gone after only {kept + 1} s, and {size}", draw)
+            raise BrokenPromise(
+                f"order {start - 1} is gone after only {kept + 1} s, and {size}", draw
+            )
         if any(0 <= limit < kept - GRACE_ORDERS for limit in limits):
-            raise Harm(f"order {start} is still there after {kept} s, and {size}", draw)
+            raise BrokenPromise(f"order {start} is still there after {kept} s, and {size}", draw)
 
 
 def _by_time(rules: Replaced) -> None:
@@ -141,7 +143,9 @@ def _exactly(rules: Replaced) -> None:
         sim.run(3_000)
     if not broker.statistics().partitions[0].log_start_offset:
         draw = partial(viz.LogStrip, trace, title=TITLE, look_for=[])
-        raise Harm("order 0 is still there, although the log is large enough without it", draw)
+        raise BrokenPromise(
+            "order 0 is still there, although the log is large enough without it", draw
+        )
 
 
 def _no_limit(rules: Replaced) -> None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from minikafka import viz
-from minikafka.lab.course.exercises.harm import TITLE, Harm, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -135,9 +135,9 @@ def _expel(rules: Replaced, acts: list[GroupAct], length_s: int, **configs: int)
     trace = GroupRun(acts, **options).play("eager").trace
     assert trace is not None
 
-    def harm(sentence: str, at_ms: int) -> Harm:
+    def harm(sentence: str, at_ms: int) -> BrokenPromise:
         shown = {"protocols": ["eager"], "at_ms": max(0, at_ms), "title": TITLE, **options}
-        return Harm(sentence, lambda: viz.GroupView(acts, **shown))
+        return BrokenPromise(sentence, lambda: viz.GroupView(acts, **shown))
 
     killed = {member: at_ms for at_ms, what, member in acts if what == "kill"}
     session_ms = configs["session_timeout_ms"]

@@ -8,7 +8,7 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.course.exercises.harm import TITLE, Harm, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge, seconds
 from minikafka.lab.course.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 
@@ -140,10 +140,10 @@ def _compact(rules: Replaced, changes: str, delete_retention_ms: int) -> None:
             effect = "consumers lose its price"
             if log[offset].endswith("="):
                 effect = "a consumer that is behind misses the deletion"
-            raise Harm(f"{what} was removed at {seconds(removed[offset])}: {effect}", draw)
+            raise BrokenPromise(f"{what} was removed at {seconds(removed[offset])}: {effect}", draw)
     for offset in sorted(set(range(len(log))) - needed - removed.keys()):
         what = f"the record for {keys[offset]} at offset {offset}"
-        raise Harm(f"{what} is obsolete, but the cleaner has kept it", draw)
+        raise BrokenPromise(f"{what} is obsolete, but the cleaner has kept it", draw)
 
 
 def _updates(rules: Replaced) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.course.exercises.harm import TITLE, Cafe, Harm, Replaced, RuleJudge
+from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Cafe, Replaced, RuleJudge
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -122,11 +122,17 @@ def _write(rules: Replaced, names: str, deleted: int = 0) -> None:
         billing.admin.delete_records({("invoices", 0): deleted})
         (end,) = billing.auditor.end_offsets([("invoices", 0)]).values()
         if end != deleted:
-            raise Harm(f"the auditor is told to stop at offset {end}, not at the log start", draw)
+            raise BrokenPromise(
+                f"the auditor is told to stop at offset {end}, not at the log start", draw
+            )
     elif (read := len(billing.audit())) > stable:
-        raise Harm(f"the auditor has read offset {stable}, which may still be aborted", draw)
+        raise BrokenPromise(
+            f"the auditor has read offset {stable}, which may still be aborted", draw
+        )
     elif read < stable:
-        raise Harm(f"the auditor cannot read offset {read}, which no transaction holds back", draw)
+        raise BrokenPromise(
+            f"the auditor cannot read offset {read}, which no transaction holds back", draw
+        )
 
 
 def _committed(rules: Replaced) -> None:

@@ -1,12 +1,13 @@
 """Judges a learner's rule by running the engine with it.
 
     check("06.1", rule=mine)  ─►  story 1, story 2, …  ─►  no harm: accepted
-                                           └─► Harm("order 1 was acknowledged at 2.1 s and is gone")
+                                           └─► BrokenPromise("order 1 is gone")
 
-A *story* is a short simulation in which one part of a rule matters. It raises `Harm` when a promise
-is broken: something is lost, or something does not happen. It never looks at the rule's answers, so
-any rule that keeps the promises passes. The simplest stories come first, and the learner sees the
-first harm, with the story's docstring, the call that has caused it, and a widget at that moment.
+A *story* is a short simulation in which one part of a rule matters. It raises `BrokenPromise` when
+a promise is broken: something is lost, or something does not happen. It never looks at the rule's
+answers, so any rule that keeps the promises passes. The simplest stories come first, and the
+learner sees the first harm, with the story's docstring, the call that has caused it, and a widget
+at that moment.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ Replaced = dict[str, Callable[..., Any]]
 TITLE = "What your rule did"
 
 
-class Harm(Exception):
+class BrokenPromise(Exception):
     """A broken promise, in one sentence. `draw` makes a widget that shows it."""
 
     def __init__(self, sentence: str, draw: Callable[[], object]) -> None:
@@ -77,7 +78,7 @@ class Calls:
             try:
                 with budget(MAX_EVENTS):
                     story({self.name: lambda *values: next(answers, self.usual(*values))})
-            except (Harm, OverBudget, RuleError, KafkaError, AssertionError):
+            except (BrokenPromise, OverBudget, RuleError, KafkaError, AssertionError):
                 return True
             return False
 
@@ -106,7 +107,7 @@ class RuleJudge:
             except OverBudget:
                 spins = f"your rule makes the cluster spin: {MAX_EVENTS:,} events were not enough"
                 return not_yet(f"{spins}. Does it make a node try again almost at once?\n{told}")
-            except Harm as harm:
+            except BrokenPromise as harm:
                 return Verdict(False, f"{harm}.\n{told}{calls.culprit(story)}", harm.draw)
             except RuleError as error:
                 return not_yet(f"{error}.".replace("the rule", "your rule", 1) + f"\n{told}")
@@ -137,10 +138,10 @@ class Shop:
     def elapsed_ms(self) -> int:
         return (self.sim.now - self._began) // MS
 
-    def harm(self, sentence: str) -> Harm:
+    def harm(self, sentence: str) -> BrokenPromise:
         trace, since_ms = self.sim.trace, self._began / MS
         assert trace is not None
-        return Harm(sentence, lambda: viz.SpaceTime(trace, since_ms=since_ms, title=TITLE))
+        return BrokenPromise(sentence, lambda: viz.SpaceTime(trace, since_ms=since_ms, title=TITLE))
 
 
 class Cafe:
@@ -171,9 +172,9 @@ class Cafe:
         self.sim.admin().create_topics([NewTopic("orders", 1, 3, configs=topic)])
         self.producer = self.sim.producer(client_id="shop", linger_ms=0)
 
-    def harm(self, sentence: str) -> Harm:
+    def harm(self, sentence: str) -> BrokenPromise:
         """A harm that the theatre shows at the current moment."""
-        return Harm(sentence, partial(self._draw, self.sim.now // MS))
+        return BrokenPromise(sentence, partial(self._draw, self.sim.now // MS))
 
     def _draw(self, at_ms: int) -> object:
         if self.hosts:

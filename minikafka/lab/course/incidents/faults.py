@@ -98,7 +98,7 @@ def _idle_consumers(system: System) -> None:
     system.load = 1.4 * system.partition_count
 
 
-class Fault(NamedTuple):
+class Breakdown(NamedTuple):
     """`begin` starts the system, and breaks it."""
 
     cause: str
@@ -108,15 +108,17 @@ class Fault(NamedTuple):
 
 _SOME_WAIT = "Some customers get no confirmation. Others get theirs at once."
 FAULTS = (
-    Fault("", "none. This is a quiet day.", System.start),
-    Fault("poison record", _SOME_WAIT, _poison_record),
-    Fault("slow handler", "Old confirmations come again, and new ones never.", _slow_handler),
-    Fault("min.insync.replicas", "Nobody can order since the upgrade began.", _min_insync_replicas),
-    Fault("hot key", "Some confirmations are late, and it is getting worse.", _hot_key),
-    Fault("open transaction", _SOME_WAIT, _open_transaction),
-    Fault("retention", "Please silence this alarm. Our delay is planned.", _retention),
-    Fault("added partitions", "Orders are missing, but Kafka looks fine.", _added_partitions),
-    Fault(
+    Breakdown("", "none. This is a quiet day.", System.start),
+    Breakdown("poison record", _SOME_WAIT, _poison_record),
+    Breakdown("slow handler", "Old confirmations come again, and new ones never.", _slow_handler),
+    Breakdown(
+        "min.insync.replicas", "Nobody can order since the upgrade began.", _min_insync_replicas
+    ),
+    Breakdown("hot key", "Some confirmations are late, and it is getting worse.", _hot_key),
+    Breakdown("open transaction", _SOME_WAIT, _open_transaction),
+    Breakdown("retention", "Please silence this alarm. Our delay is planned.", _retention),
+    Breakdown("added partitions", "Orders are missing, but Kafka looks fine.", _added_partitions),
+    Breakdown(
         "idle consumers", "All confirmations are late, and it is getting worse.", _idle_consumers
     ),
 )

@@ -42,13 +42,13 @@ AWAITED = {"ask", "ask_controller", "ask_for_votes", "decide", "leave", "sleep",
 AWAITED |= {"wait_for_change", "wait_until_settled"}
 ATTRIBUTES = {*re.findall(r"\.(\w+)", "".join(OURS.values()))}
 
-Story = Callable[["Run"], None]
-STORIES: dict[str, list[Story]] = defaultdict(list)
+LessonStory = Callable[["Run"], None]
+STORIES: dict[str, list[LessonStory]] = defaultdict(list)
 """The stories for each function, the simplest first."""
 
 
-def story(*functions: str) -> Callable[[Story], Story]:
-    def add(play: Story) -> Story:
+def story(*functions: str) -> Callable[[LessonStory], LessonStory]:
+    def add(play: LessonStory) -> LessonStory:
         for name in functions:
             STORIES[name].append(play)
         return play

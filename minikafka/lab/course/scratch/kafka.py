@@ -22,7 +22,7 @@ from typing import Any
 
 from minikafka import tiny
 from minikafka.lab.course.source import PASTABLE
-from minikafka.lab.experiments.pasting import Source
+from minikafka.lab.experiments.pasting import Script
 from minikafka.simulator.budget import spend
 
 FILES = (
@@ -126,7 +126,7 @@ def code_for(name: str, function: Any) -> str:
         is_free = used not in given or getattr(value, "__module__", "") == "__main__"
         return is_free and (is_code or used.isupper() or isinstance(value, int | float))
 
-    source = Source(takes=takes)
+    source = Script(takes=takes)
     try:
         code = source.code_of(function)
     except ValueError as error:
