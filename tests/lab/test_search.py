@@ -316,7 +316,7 @@ def test_an_interrupt_cancels_the_runs_on_an_executor(cell, monkeypatch):
     monkeypatch.setattr(parallel, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
         sweep(cell.shop, GRID, seeds=1_000, workers=Idle())
-    assert len(futures) == workers.MAX_PENDING and all(each.cancelled() for each in futures)
+    assert len(futures) == parallel.MAX_PENDING and all(each.cancelled() for each in futures)
 
 
 def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, capsys):
