@@ -83,12 +83,14 @@ _PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d
 
 
 class Act(NamedTuple):
-    """A fault or a repair at a given time. `broker` and `other` are node ids.
+    """A fault or a repair at a given time.
 
-    For a message, `broker` is the number of its "sent" event in the trace, and `other` is the delay
-    in ms. For a topic, `broker` is a partition's number or a config's value. An act with a
-    `program`, the name of a process, has no node; for a kill, `broker` can be the number of the
-    step at which it strikes (simulator/process.py).
+    `broker` and `other` store the numbers of the short form, whatever they mean. To read one, use
+    the property with its meaning, which is None for other acts:
+
+        5000c1-2         nodes     (1, 2)        5000w1           partition   1
+        5000d812-500     message   812           5000n2           value       2
+                         delay_ms  500           5000k2@shout-1   step        2
     """
 
     at_ms: int
@@ -118,11 +120,11 @@ class Act(NamedTuple):
             act = cls(int(found[1]), what, int(found[3] or 0), int(found[4] or 0))
         else:
             raise ValueError(f"{text!r} is not an act; 11000k3 kills broker 3 at 11000 ms")
-        if act.what == "delay" and not act.other:
+        if act.what == "delay" and not act.delay_ms:
             raise ValueError(f"{text!r} needs a delay in ms, such as {act}-1000")
         if act.what in FOR_LINKS and act.broker == act.other:
             raise ValueError(f"{text!r} is not an act; a link needs two different nodes")
-        if act.what == "min-isr" and not 0 < act.broker < 1 << 31:
+        if act.value is not None and not 0 < act.value < 1 << 31:
             raise ValueError(f"{text!r} is not an act; min.insync.replicas counts from 1")
         return act
 
@@ -135,6 +137,31 @@ class Act(NamedTuple):
         return (self.broker, self.other) if is_link else (self.broker,)
 
     @property
+    def message(self) -> int | None:
+        """The number of the message's "sent" event in the trace."""
+        return self.broker if self.what in FOR_MESSAGES else None
+
+    @property
+    def delay_ms(self) -> int | None:
+        """How much later a delayed message arrives."""
+        return self.other if self.what == "delay" else None
+
+    @property
+    def partition(self) -> int | None:
+        """The partition to which a record is sent."""
+        return self.broker if self.what == "send" else None
+
+    @property
+    def value(self) -> int | None:
+        """The new value of a config."""
+        return self.broker if self.what == "min-isr" else None
+
+    @property
+    def step(self) -> int | None:
+        """The step of a program at which a kill strikes (process.py)."""
+        return self.broker if self.program and self.broker else None
+
+    @property
     def words(self) -> str:
         """A description, such as "kill broker 3"."""
         fitting = [each for each in WORDS[self.what] if ("{two}" in each) == bool(self.other)]
@@ -142,7 +169,7 @@ class Act(NamedTuple):
         if self.program:
             one = self.program
             one = one if re.fullmatch(_PROGRAM, one) and " " not in one else f"program {one}"
-            one += f" at step {self.broker}" * bool(self.broker)
+            one += f" at step {self.step}" if self.step else ""
         words = (fitting or WORDS[self.what])[0]
         return words.format(one=one, two=two, number=self.broker, amount=self.other)
 

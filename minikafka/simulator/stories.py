@@ -19,7 +19,6 @@ from minikafka.engine.admin import Admin
 from minikafka.engine.producer.producer import Producer
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import (
-    FOR_MESSAGES,
     FOR_RACKS,
     FOR_THE_ENGINE,
     FOR_TOPICS,
@@ -105,19 +104,11 @@ def begin(sim: Simulator, act: Act) -> None:
         return
     names = [hosts[node].name for node in act.nodes]
     others = [host.name for node, host in hosts.items() if node != act.broker]
-    trace = sim.trace
     match act.what:
         case _ if act.program:
             _begin_on_program(sim, act)
-        case what if what in FOR_MESSAGES and trace is not None and act.broker >= len(trace):
-            # On a fast network, a message leaves and arrives in the same millisecond as the act.
-            trace.listeners.append(partial(_begin_when_sent, sim, act))
-        case "lose":
-            sim.lose(act.broker)
-        case "delay":
-            sim.delay(act.broker, act.other)
-        case "repeat":
-            sim.repeat(act.broker)
+        case _ if act.message is not None:
+            _begin_on_message(sim, act, act.message)
         case "align" | "spread":
             set_timeouts(sim, is_spread=act.what == "spread")
         case "kill" | "power" | "pause":
@@ -149,13 +140,25 @@ def begin(sim: Simulator, act: Act) -> None:
                 keep_timeouts(sim, host)
 
 
+def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:
+    if sim.trace is not None and message >= len(sim.trace):
+        # On a fast network, a message leaves and arrives in the same millisecond as the act.
+        sim.trace.listeners.append(partial(_begin_when_sent, sim, act))
+    elif act.delay_ms is not None:
+        sim.delay(message, act.delay_ms)
+    elif act.what == "lose":
+        sim.lose(message)
+    else:
+        sim.repeat(message)
+
+
 def _begin_on_program(sim: Simulator, act: Act) -> None:
     """A repair restarts a program that was killed or has failed, but not one that has finished."""
     if (process := sim.processes.get(act.program)) is None:
         return
     match act.what:
-        case "kill" if act.broker:
-            process.kill_at_step(act.broker)
+        case "kill" if act.step:
+            process.kill_at_step(act.step)
         case "kill":
             process.kill()
         case "pause":
@@ -190,7 +193,7 @@ def _topics_for(sim: Simulator, act: Act) -> list[str]:
         name: None
         for host in sim.broker_hosts()
         for name, topic in host.node.image.topics.items()
-        if not name.startswith("__") and (act.what != "send" or act.broker in topic.partitions)
+        if not name.startswith("__") and act.partition in (None, *topic.partitions)
     }
     return list(topics)
 
@@ -214,14 +217,14 @@ def _visit(sim: Simulator, act: Act) -> None:
         addresses = ",".join(str(host.address) for host in sim.broker_hosts())
         sim.visitors[name] = kind(addresses, world=sim, client_id=name)
     if act.what == "send":
-        sim.visitors[name].send(topics[0], b"hello", partition=act.broker)
+        sim.visitors[name].send(topics[0], b"hello", partition=act.partition)
     else:
-        configs = {"min.insync.replicas": act.broker}
+        configs = {"min.insync.replicas": act.value}
         sim.visitors[name].alter_configs({("topic", topic): configs for topic in topics})
 
 
 def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
-    if number == act.broker:
+    if number == act.message:
         sim.call_later(0, partial(begin, sim, act))
 
 

@@ -148,3 +148,20 @@ def test_a_replay_stops_at_a_given_moment() -> None:
     assert replay("short.7.100.2500k2", short, at_ms=2_500.2).now == 2_501_000
     with pytest.raises(ValueError, match="at_ms must be a number"):
         replay("short.7.100", short, at_ms=-1)
+
+
+@pytest.mark.parametrize(
+    ("text", "meanings"),
+    [
+        ("5000c1-2", {"nodes": (1, 2)}),
+        ("5000d812-500", {"message": 812, "delay_ms": 500}),
+        ("5000w0", {"partition": 0}),
+        ("5000n2", {"value": 2}),
+        ("5000k2@shout-1", {"step": 2}),
+        ("5000k@shout-1", {}),
+    ],
+)
+def test_each_number_of_an_act_has_a_name(text: str, meanings: dict[str, object]) -> None:
+    nothing = dict.fromkeys(["message", "delay_ms", "partition", "value", "step"]) | {"nodes": ()}
+    act = Act.parse(text)
+    assert {name: getattr(act, name) for name in nothing} == nothing | meanings

@@ -476,7 +476,7 @@ def _search(
 
 
 def _kind_of(act: Act) -> str:
-    return "kill at an await" if act.program and act.broker else act.what
+    return "kill at an await" if act.step else act.what
 
 
 def _coverage(sim: Simulator, has_strikes: bool) -> str:

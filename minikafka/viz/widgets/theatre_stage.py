@@ -206,8 +206,8 @@ def scope_of(story: Callable[..., object]) -> str:
 
 
 def _is_sent(sim: Simulator, act: Act) -> bool:
-    assert sim.trace is not None
-    events = sim.trace.events[act.broker : act.broker + 1]
+    assert sim.trace is not None and act.message is not None
+    events = sim.trace.events[act.message : act.message + 1]
     return any(event.kind == "sent" and event.time // 1_000 <= act.at_ms for event in events)
 
 
@@ -218,6 +218,6 @@ def _describe(act: Act, scenes: Sequence[Scene]) -> str:
         names = {name.replace("controller-", "broker "): name for name in controllers}
         return re.sub(r"broker \d+", lambda m: names.get(m[0], m[0]).replace("-", " "), act.words)
     for _, _, sender, *_, title, _, _, number in scenes[0].messages:
-        if number == act.broker:
+        if number == act.message:
             return act.words.replace(f"message {number}", f"{title} from {sender}")
     return act.words
