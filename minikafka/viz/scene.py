@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
-from minikafka.simulator.losses import Tally, partition_of, sending_of
+from minikafka.simulator.losses import Tally, partition_of, sending_of, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
     FOLLOWER_FETCH,
@@ -77,6 +77,7 @@ class Price(NamedTuple):
     """The cost of a run's faults, in records and seconds."""
 
     acknowledged: int
+    """With acks=0, a record counts as soon as it is sent."""
     lost: int
     leaderless_s: float
     """The time during which the leader of at least one partition was down, paused or isolated.
@@ -114,6 +115,7 @@ class Scene:
     # by consumer: [time, generation, partitions, group]
     acknowledged: list[Row] = field(default_factory=list)
     lost: list[Row] = field(default_factory=list)
+    counted: str = "acknowledged"  # or "sent", if some of these records had acks=0
     leaderless: list[Row] = field(default_factory=list)  # [since, until], without overlap
     duplicates: list[Row] = field(default_factory=list)
     unread: list[Row] = field(default_factory=list)  # [since, until, partition], by length
@@ -137,8 +139,7 @@ class Scene:
 
     @property
     def price(self) -> Price:
-        counted = self.acknowledged, self.lost, self.duplicates
-        acknowledged, lost, duplicates = (rows[-1][1] if rows else 0 for rows in counted)
+        acknowledged, lost, duplicates = map(total, (self.acknowledged, self.lost, self.duplicates))
         without = sum(until - since for since, until in self.leaderless)
         unread = max((until - since for since, until, _ in self.unread), default=0)
         return Price(
@@ -219,12 +220,13 @@ class _SceneBuilder:
     def _read_tally(self, tally: Tally) -> None:
         self.scene.acknowledged = tally.acknowledged
         self.scene.lost = tally.lost
+        self.scene.counted = counted = "sent" if tally.has_acks_0 else "acknowledged"
         self.scene.duplicates = tally.duplicates
         for time, name, count in tally.repeats:
             self._beat(time, "write", f"{records_text(count)} of {name} {_is(count)} written again")
         totals = {row[0]: row[1] for row in tally.lost}  # one beat for each instant
-        for time, total in totals.items():
-            words = f"{records_text(total, 'acknowledged ')} {_is(total)} lost"
+        for time, count in totals.items():
+            words = f"{records_text(count, f'{counted} ')} {_is(count)} lost"
             self._beat(time, "lost", words if time == tally.lost[-1][0] else f"{words} so far")
 
     # --- logs ---

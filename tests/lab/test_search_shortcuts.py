@@ -30,11 +30,10 @@ def thresholds():
 
 
 @pytest.mark.parametrize("name", [*museum.EXHIBITS][:4])
-def test_the_losses_are_those_of_the_whole_scene(name):
+def test_a_scene_shows_the_tally(name):
     exhibit = museum.EXHIBITS[name]
     trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace
-    whole = scene(trace)
-    tally = Tally(trace)
+    whole, tally = scene(trace), Tally(trace)
     assert (tally.lost, tally.duplicates) == (whole.lost, whole.duplicates) != ([], [])
 
 

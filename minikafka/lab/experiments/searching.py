@@ -49,7 +49,6 @@ from minikafka.simulator.simulator import Simulator, collecting_rarely
 from minikafka.simulator.stories import begin, check_acts, play, with_settings
 from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError
-from minikafka.wire.messages.produce import ProduceRequest
 
 if TYPE_CHECKING:
     from minikafka.viz.widgets.theatre import Theatre
@@ -191,7 +190,7 @@ class Trial:
         assert sim.trace is not None
         tally, error = Tally(sim.trace), raised[0]
         harms += [*failures.harms(sim), *_harms_of_work(sim)]
-        for time, count in tally.lost[:1]:
+        for time, count in tally.lost_despite_response[:1]:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
         for time, count in tally.duplicates[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
@@ -468,7 +467,7 @@ def _search(
     tried += _coverage(sim, has_strikes="kill at an await" in kinds)
     if not sim.trace or not sim.trace.of("batch_acknowledged"):
         tried += "\nThe story has no acknowledged record, so it cannot lose one."
-    if has_unanswered_records(sim):
+    if sim.trace and Tally(sim.trace).has_acks_0:
         tried += "\nRecords with acks=0 may be lost. Nothing is promised, so that is no harm."
     if cut_short:
         tried += f"\n{cut_short} runs ended early, because the story did not catch a KafkaError."
@@ -499,13 +498,6 @@ def _coverage(sim: Simulator, has_strikes: bool) -> str:
     return (
         f"\nChecked: {', '.join(checked)}.\nNot checked: {', '.join([*unchecked, 'lost disks'])}."
     )
-
-
-def has_unanswered_records(sim: Simulator) -> bool:
-    """Whether the run has sent records with acks=0. They get no offset, so a loss goes unseen."""
-    assert sim.trace is not None
-    bodies = (getattr(each.what, "body", None) for each in sim.trace.of("sent"))
-    return any(isinstance(body, ProduceRequest) and body.acks == 0 for body in bodies)
 
 
 def _period(sim: Simulator) -> tuple[int, int]:

@@ -24,7 +24,7 @@ from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.engine.program import App, Program
 from minikafka.extras import needs
 from minikafka.lab.experiments.parallel import bar, fan_out, plain, progress, seeds_of
-from minikafka.lab.experiments.searching import Trial, has_unanswered_records
+from minikafka.lab.experiments.searching import Trial
 from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import Act, parse_acts
@@ -225,8 +225,7 @@ def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) ->
         raise ValueError(
             "a sweep times only the producers from sim.producer(), app.producer() and aiokafka"
         )
-    lost = None if has_unanswered_records(sim) else price.lost
-    values = len(sends), len(latencies), rate, *percentiles, lost, price.duplicates
+    values = len(sends), len(latencies), rate, *percentiles, price.lost, price.duplicates
     return dict(zip(MEASURES, (*values, float(price.leaderless_s)), strict=True)) | _more(sim)
 
 

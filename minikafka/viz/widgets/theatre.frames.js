@@ -14,7 +14,7 @@ function framesOf(scene) {
   const decided = scene.beats.filter(([time, idea]) => time > fault[0] && idea === "rule");
   const decision = decided.find(([, , text]) => text.includes(" leads ")) ?? decided[0] ?? [(fault[0] + scene.end) / 2, "", "nothing has been decided"];
   const lost = valueAt(scene.lost, scene.end), all = valueAt(scene.acknowledged, scene.end);
-  const after = all ? `${lost} of ${thousands(all)} acknowledged records lost` : "the end of the run";
+  const after = all ? `${lost} of ${thousands(all)} ${scene.counted} records lost` : "the end of the run";
   return [[fault[0] - 1, "before"], [fault[0], fault[2].split(":")[0]], [decision[0], decision[2]], [scene.end, after]].map(([time, words]) => [time, namer(scene)(words)]);
 }
 

@@ -85,13 +85,13 @@ class View {
   }
 
   // The trace shows when a batch is written twice, but not when a program repeats its own work.
-  showPrice({ acknowledged, lost, soFar, leaderless, duplicates, unread, hasLeaders, hasBegun, noun }) {
+  showPrice({ acknowledged, counted, lost, soFar, leaderless, duplicates, unread, hasLeaders, hasBegun, noun }) {
     const { producers, consumers, programs } = this.scene, hasPrograms = Object.keys(programs).length > 0;
-    this.tally.textContent = producers.length && hasLeaders && (lost || !hasPrograms) ? `${plural(lost, noun === "order" ? noun : "acknowledged record")} lost${soFar}` : "";
+    this.tally.textContent = producers.length && hasLeaders && (lost || !hasPrograms) ? `${plural(lost, noun === "order" ? noun : `${counted} record`)} lost${soFar}` : "";
     this.tally.classList.toggle("mk-trouble", lost > 0);
     this.counters.classList.toggle("mk-loss", lost > 0);
     this.counters.replaceChildren(...[
-      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} acknowledged`),
+      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} ${counted}`),
       hasLeaders && numeral(hasBegun ? leaderless : "–", "s", "without a leader"),
       producers.length && !hasPrograms && numeral(`${duplicates}`, "", "written twice"), consumers.length && numeral(unread, "s", "longest unread"),
     ].filter(Boolean));

@@ -183,7 +183,7 @@ function priceAt(scene, time) {
   const seconds = rows => rows.map(([since, until]) => Math.max(0, Math.min(until, time) - since) / 1e6);
   return {
     acknowledged: valueAt(scene.acknowledged, time), lost: valueAt(scene.lost, time), duplicates: valueAt(scene.duplicates, time),
-    soFar: valueAt(scene.lost, time) && scene.lost.at(-1)[0] > time ? " so far" : "",
+    counted: scene.counted, soFar: valueAt(scene.lost, time) && scene.lost.at(-1)[0] > time ? " so far" : "",
     leaderless: seconds(scene.leaderless).reduce((a, b) => a + b, 0).toFixed(2), unread: Math.max(0, ...seconds(scene.unread)).toFixed(2),
   };
 }

@@ -35,7 +35,7 @@ function stepsOf(scenes, { view, partitions }, followsRecords, drawn = view === 
 const PLAIN_WORDS = [[/ in epoch \d+| in a Produce request/, ""], [/ leads orders-0( up to offset \d+)?/, " is the leader"], [/ from producers, and hands them to consumers/, " and hands them on"], [/orders-0 has no/, "there is no"], [/^topic orders is created.*/, "The brokers are ready for orders"],
   [/^Consumers may read it now: (.*) (is|are) committed/, "Every copy has $1 now"],
   [/gets the acknowledgement for (.*)/, "hears that the brokers have $1"], [/appends (.*?)( to its log)?$/, "stores $1"], [/has fetched/, "has copied"], [/fetches again, which /, ""],
-  [/is out of sync/g, "has fallen behind"], [/is in sync again/g, "has a full copy again"], [/acknowledged |orders-0: | of orders-0/g, ""], [/orders-0/g, "the orders"], [/record/g, "order"]];
+  [/is out of sync/g, "has fallen behind"], [/is in sync again/g, "has a full copy again"], [/acknowledged |sent (?=record)|orders-0: | of orders-0/g, ""], [/orders-0/g, "the orders"], [/record/g, "order"]];
 const inPlainWords = (text, noun) => PLAIN_WORDS.slice(0, noun === "order" ? Infinity : 1).reduce((words, [old, plain]) => words.replace(old, plain), text);
 
 // The first row of a column between two times that passes a test.

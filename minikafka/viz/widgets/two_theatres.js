@@ -32,7 +32,7 @@ export function inWords({ stories, names, time }) {
   }).join("\n");
 }
 
-const lostText = ({ lost, acknowledged, soFar }) => `${lost} of ${thousands(acknowledged)} acknowledged records lost${soFar}`;
+const lostText = ({ lost, acknowledged, counted, soFar }) => `${lost} of ${thousands(acknowledged)} ${counted} records lost${soFar}`;
 
 // A shape, moved down.
 function lowered(shape, by) {

@@ -11,6 +11,7 @@ from typing import Any
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.losses import Tally
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 
@@ -105,8 +106,6 @@ def split_vote(sim: Simulator) -> Verdict:
 
 def two_changes(sim: Simulator) -> Verdict:
     """07.3: the leader of orders-0 changes twice, and no acknowledged record is lost."""
-    from minikafka.viz.scene import scene
-
     if sim.trace is None:
         return not_yet("this run has no trace.")
     leads = [
@@ -117,7 +116,7 @@ def two_changes(sim: Simulator) -> Verdict:
     changes = [new for old, new in pairwise(leads) if new.node != old.node]
     if not changes:
         return not_yet("orders-0 has had one leader. Look for the crown beside its name.")
-    lost = scene(sim.trace).lost
+    lost = Tally(sim.trace).lost_despite_response
     if lost:
         return not_yet(f"{lost[-1][1]} acknowledged records are lost.")
     if len(changes) == 1:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.simulator.losses import Tally, total
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import Take, replay
 from minikafka.viz.scene import scene
@@ -44,7 +45,8 @@ def unclean_loss(sim: Simulator) -> Verdict:
             return not_yet(f"you killed {event.node}, which was not the leader. Try the links.")
     if not was_alone:
         return not_yet("the ISR always had a second replica with all acknowledged orders.")
-    acknowledged, lost, *_ = scene(trace).price
+    tally = Tally(trace)
+    acknowledged, lost = total(tally.acknowledged), total(tally.lost_despite_response)
     if not lost:
         return not_yet("let the leader acknowledge orders alone. Then a follower must replace it.")
     return accepted(f"an unclean election lost {lost} of {acknowledged} acknowledged orders.")
