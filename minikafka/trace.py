@@ -42,7 +42,7 @@ KINDS = (
     *("process_paused", "process_resumed", "work_counted"),
     *("fetched", "position", "position_checked", "truncation_found", "read_replica"),
     *("member_state", "partitions_assigned", "partitions_revoked", "partitions_lost"),
-    *("auto_commit_failed", "polled", "processed", "pace_changed", "timeouts_moved"),
+    *("auto_commit_failed", "polled", "processed", "pace_changed", "timeouts_moved", "targeted"),
 )
 """The kinds of event that minikafka records. A custom node may record others."""
 

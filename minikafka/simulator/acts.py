@@ -4,8 +4,10 @@
       11 s: kill broker-3                                   11000k3
       11.8 s: cut the link between broker-1 and broker-2    11800c1-2
       3 s: kill shout-1                                     3000k@shout-1
+      4 s: kill the leader of orders-0                      4000k=orders-0
 
-An act can name a program (process.py), as the last one does. stories.py carries acts out.
+An act can name a program (process.py), or a partition's leader at that time. stories.py carries
+acts out.
 """
 
 from __future__ import annotations
@@ -72,12 +74,15 @@ FOR_LINKS = ("cut", "cut-one-way", "slow")
 FOR_MESSAGES = ("lose", "delay", "repeat")
 FOR_TOPICS = ("send", "min-isr")
 FOR_PROGRAMS = ("kill", "pause", "isolate", "mend")
+FOR_LEADERS = ("kill", "power", "pause", "isolate", "slow", "mend")
 FOR_RACKS = ("cut-rack", "mend-rack")
 FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
 """These reach into a node, so they do not work on one from `sim.server`."""
 _WHAT = {letter: what for what, letter in ACTS.items()}
 _ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
 _PROGRAM_ACT = re.compile(r"(\d{1,12})(k[1-9]\d{0,11}|[kzim])@([\w%-]+)")
+_LEADER_ACT = re.compile(r"(\d{1,12})([kpzism])=([\w%-]+-\d{1,9})")
+_PARTITION = r"([\w.-]+-\d{1,9})"
 _PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d+))"
 """A name that a program has by default, such as shout-1, needs no word before it."""
 
@@ -98,8 +103,12 @@ class Act(NamedTuple):
     broker: int = 0
     other: int = 0
     program: str = ""
+    leader_of: str = ""
+    """A partition, such as "orders-0". A repair applies to the leaders that such acts have hit."""
 
     def __str__(self) -> str:
+        if self.leader_of:
+            return f"{self.at_ms}{ACTS.get(self.what, self.what)}={quoted(self.leader_of)}"
         if self.program:
             letter = ACTS.get(self.what, self.what)
             return f"{self.at_ms}{letter}{self.broker or ''}@{quoted(self.program)}"
@@ -113,6 +122,8 @@ class Act(NamedTuple):
         if found := _PROGRAM_ACT.fullmatch(text):
             step = int(found[2][1:] or 0)
             return cls(int(found[1]), _WHAT[found[2][0]], step, program=unquote(found[3]))
+        if found := _LEADER_ACT.fullmatch(text):
+            return cls(int(found[1]), _WHAT[found[2]], leader_of=unquote(found[3]))
         found = _ACT.fullmatch(text)
         if found is None:
             act = _parse_words(text)
@@ -122,7 +133,7 @@ class Act(NamedTuple):
             raise ValueError(f"{text!r} is not an act; 11000k3 kills broker 3 at 11000 ms")
         if act.what == "delay" and not act.delay_ms:
             raise ValueError(f"{text!r} needs a delay in ms, such as {act}-1000")
-        if act.what in FOR_LINKS and act.broker == act.other:
+        if act.what in FOR_LINKS and act.nodes and act.broker == act.other:
             raise ValueError(f"{text!r} is not an act; a link needs two different nodes")
         if act.value is not None and not 0 < act.value < 1 << 31:
             raise ValueError(f"{text!r} is not an act; min.insync.replicas counts from 1")
@@ -130,8 +141,8 @@ class Act(NamedTuple):
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        """The ids of the nodes that this act involves."""
-        if self.program or self.what in (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS):
+        """The ids of the nodes that this act names."""
+        if self.program or self.leader_of or self.what in (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS):
             return ()
         is_link = self.other or self.what in ("cut", "cut-one-way")
         return (self.broker, self.other) if is_link else (self.broker,)
@@ -166,6 +177,8 @@ class Act(NamedTuple):
         """A description, such as "kill broker 3"."""
         fitting = [each for each in WORDS[self.what] if ("{two}" in each) == bool(self.other)]
         one, two = f"broker {self.broker}", f"broker {self.other}"
+        if self.leader_of:
+            one = _the_leader(self.what, self.leader_of)
         if self.program:
             one = self.program
             one = one if re.fullmatch(_PROGRAM, one) and " " not in one else f"program {one}"
@@ -195,16 +208,32 @@ def _parse_words(text: str) -> Act:
             if found := re.fullmatch(wording.format_map(_BLANKS), words.strip()):
                 one, two, *_ = *map(int, found.groups()), 0, 0
                 return Act(at_ms, what, one, two)
+    written = text.partition(":")[2].strip()  # a name keeps its case
+    for what in FOR_LEADERS:
+        for wording in _wordings_for_one(what):
+            examples.append(wording.format(one=_the_leader(what, "orders-0")))
+            pattern = wording.format(one=_the_leader(what, _PARTITION))
+            if found := re.fullmatch(pattern, written, re.IGNORECASE):
+                return Act(at_ms, what, leader_of=found[1])
     for what in FOR_PROGRAMS:
-        for wording in (each for each in WORDS[what] if "{two}" not in each):
-            pattern, written = wording.format(one=_PROGRAM), text.partition(":")[2].strip()
+        for wording in _wordings_for_one(what):
+            pattern = wording.format(one=_PROGRAM)
             pattern += r"(?: at step ([1-9]\d{0,11}))?" if what == "kill" else "()"
-            if found := re.fullmatch(pattern, written, re.IGNORECASE):  # a name keeps its case
+            if found := re.fullmatch(pattern, written, re.IGNORECASE):
                 return Act(at_ms, what, int(found[3] or 0), program=found[1] or found[2])
     nearest = get_close_matches(words.strip(), examples, 1, cutoff=0.5)
     hint = f"the nearest is {nearest[0]!r}" if nearest else f"there are: {'; '.join(examples)}"
     programs = "for a program, write 'kill program NAME'"
     raise ValueError(f"{text!r} is not an act; {hint}; {programs}")
+
+
+def _wordings_for_one(what: str) -> list[str]:
+    return [each for each in WORDS[what] if "{two}" not in each]
+
+
+def _the_leader(what: str, partition: str) -> str:
+    """By the time of a repair, another broker usually leads."""
+    return f"the former leader of {partition}" if what == "mend" else f"the leader of {partition}"
 
 
 def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:

@@ -25,6 +25,7 @@ Place = tuple[str, int, int]
 """A partition, an offset and a leader epoch. They identify a record on all replicas."""
 NO_EPOCH = -2
 """No log has a record with this epoch."""
+ACKS_0_NOTE = "With acks=0, a record counts as acknowledged once it is sent."
 
 
 class _Batch(NamedTuple):
@@ -47,6 +48,7 @@ class Tally:
         self.has_acks_0 = False
         self.duplicates: list[Row] = []
         self.repeats: list[tuple[int, str, int]] = []  # a duplicate's time, partition and records
+        self.leaders: list[tuple[int, str, str]] = []  # a time, a partition, and its new leader
         self._trace = trace
         self._void = not_committed(trace)
         self._brokers: dict[str, set[str]] = {}  # by partition
@@ -74,11 +76,12 @@ class Tally:
         _truncate(log, base)
         offsets = range(base, what["last_offset"] + 1)
         log.update(dict.fromkeys(offsets, epoch))
-        is_leader = event.node == self._leaders.setdefault(name, event.node)
+        if name not in self._leaders:  # a stand-alone broker emits no "leads" event
+            self._set_leader(event, name)
         body = getattr(sending_of(self._trace, event).what, "body", None)
         if not isinstance(body, ProduceRequest):
             return
-        if is_leader and (name, base, epoch) not in self._void:
+        if event.node == self._leaders[name] and (name, base, epoch) not in self._void:
             self._maybe_duplicate(event, name, body)
         if body.acks == 0:
             self._unpromised.update((name, offset, epoch) for offset in offsets)
@@ -104,10 +107,14 @@ class Tally:
     def _on_leads(self, event: Event, what: dict[str, Any]) -> None:
         name = partition_of(what)
         if what["leader_epoch"] >= self._epochs.get(name, 0):
-            self._leaders[name] = event.node
+            self._set_leader(event, name)
             self._epochs[name] = what["leader_epoch"]
             self._check_leader(event, what)
             self._astray = self._count_astray(self._astray, event.time)
+
+    def _set_leader(self, event: Event, name: str) -> None:
+        self._leaders[name] = event.node
+        self.leaders.append((event.time, name, event.node))
 
     def _on_closed(self, event: Event, closed: Closed) -> None:
         """If a client closes its connection, what it has sent before still arrives."""

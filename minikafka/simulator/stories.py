@@ -16,7 +16,9 @@ from itertools import product
 from typing import Any
 
 from minikafka.engine.admin import Admin
+from minikafka.engine.broker.member import Member
 from minikafka.engine.producer.producer import Producer
+from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import (
     FOR_RACKS,
@@ -27,6 +29,7 @@ from minikafka.simulator.acts import (
 )
 from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
 from minikafka.simulator.hardware import Link
+from minikafka.simulator.losses import Tally
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 
@@ -35,6 +38,15 @@ Story = Callable[[Simulator], object]
 LINK = Link(latency_us=15_000, jitter_us=8_000)
 """Slow enough to make messages visible in a run of a few seconds."""
 SLOW = Link(latency_us=400_000, jitter_us=100_000)
+
+FAST_FAILOVER_NOTE = (
+    "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
+    "session timeout. For that, use sim.cluster(fast_failover_enable=False)."
+)
+SLOW_NETWORK_NOTE = (
+    "A message takes 15 to 23 ms here, so that the theatre can show it. For a data centre, pass "
+    'network="one region".'
+)
 
 
 class Reached(BaseException):
@@ -65,6 +77,24 @@ def play(
     return sim
 
 
+def notes_on(sim: Simulator, network: str | None, *, has_kills: bool = False) -> tuple[str, ...]:
+    """Where a result may differ from Apache Kafka on a real network, and what to change then.
+
+    `has_kills` means that other runs of this story had a node killed, although `sim` may have none.
+    """
+    assert sim.trace is not None
+    dead = {event.node for event in sim.trace.of("killed", "crashed")}
+    nodes = {host.name: host.node for host in sim.servers.values() if isinstance(host.node, Member)}
+    killed = [node for name, node in nodes.items() if has_kills or name in dead]
+    is_fast = any(node.static.fast_failover_enable for node in killed)
+    notes = []
+    if is_fast and len(nodes) > 1 and "max_silence_ms" not in sim.rules.replaced:
+        notes.append(FAST_FAILOVER_NOTE)
+    if network is None:
+        notes.append(SLOW_NETWORK_NOTE)
+    return tuple(notes)
+
+
 def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
     """Raises ValueError if the story does not take these settings."""
     try:
@@ -91,6 +121,9 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"cannot {act.words}: it has no rack; use sim.cluster(racks=[…])")
         if act.what in FOR_TOPICS and not any(_topics_for(sim, act) for sim in sims):
             raise ValueError(f"cannot {act.words}: the run has no such topic or partition")
+        if act.leader_of and not any(_leaders_for(sim, act) for sim in sims):
+            why = "no such act has hit its leader" if act.what == "mend" else "it has no leader"
+            raise ValueError(f"cannot {act.words}: {why} by {act.at_ms} ms")
         if act.at_ms > end_ms:
             raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
 
@@ -107,6 +140,8 @@ def begin(sim: Simulator, act: Act) -> None:
     match act.what:
         case _ if act.program:
             _begin_on_program(sim, act)
+        case _ if act.leader_of:
+            _begin_on_leader(sim, act)
         case _ if act.message is not None:
             _begin_on_message(sim, act, act.message)
         case "align" | "spread":
@@ -138,6 +173,27 @@ def begin(sim: Simulator, act: Act) -> None:
             if not host.alive:
                 host.restart()
                 keep_timeouts(sim, host)
+
+
+def _begin_on_leader(sim: Simulator, act: Act) -> None:
+    for host in _leaders_for(sim, act):
+        if act.what != "mend":
+            sim.record(host.name, "targeted", {"leader_of": act.leader_of})
+        begin(sim, Act(act.at_ms, act.what, host.node_id))
+
+
+def _leaders_for(sim: Simulator, act: Act) -> list[SimulatedBroker]:
+    """The latest leader at the time of an act. For a repair, those that such acts have hit."""
+    assert sim.trace is not None
+    until = act.at_ms * MS
+    if act.what == "mend":
+        hit = [each for each in sim.trace.of("targeted") if each.time <= until]
+        names = [each.node for each in hit if each.what["leader_of"] == act.leader_of]
+    else:
+        leaders = Tally(sim.trace).leaders
+        names = [node for time, name, node in leaders if name == act.leader_of and time <= until]
+        names = names[-1:]
+    return [host for host in sim.broker_hosts() if host.name in names]
 
 
 def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:

@@ -139,7 +139,7 @@ class Take(NamedTuple):
         if len(token) > MAX_TOKEN_LENGTH:
             raise ValueError(f"a token has at most {MAX_TOKEN_LENGTH:,} characters")
         # Module names contain dots too.
-        act = r"\.\d+[a-z](?:\d*@[\w%-]+|[\d-]*)"
+        act = r"\.\d+[a-z](?:\d*[@=][\w%-]+|[\d-]*)"
         world = rf"(-?\d+)(?:-({'|'.join(NETWORKS).replace(' ', '-')}))?"
         found = re.fullmatch(rf"(.+?)\.{world}\.(\d{{0,12}})((?:{act})*)", token.strip())
         if found is None or not found[1].isprintable():

@@ -31,7 +31,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.extras import needs
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
-from minikafka.simulator.stories import check_acts, play
+from minikafka.simulator.losses import ACKS_0_NOTE
+from minikafka.simulator.stories import check_acts, notes_on, play
 from minikafka.viz.replay import scene_of
 from minikafka.viz.scene import Price
 from minikafka.viz.theme import LIGHT
@@ -88,13 +89,14 @@ class Twin:
 
 @dataclass(frozen=True, slots=True)
 class Twins:
-    """Both settings, over the same seeds."""
+    """Both settings, over the same seeds. `notes` name what the result may depend on."""
 
     a: Twin
     b: Twin
+    notes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return f"{self.a}\n{self.b}"
+        return "\n".join([str(self.a), str(self.b), *self.notes])
 
     def figure(self, title: str = "", *, of: str = "lost") -> Figure:
         """The share of runs in which a metric is at least n, with its confidence interval."""
@@ -141,25 +143,32 @@ def twins(
     seeds: int | Iterable[int] = 20,
     acts: Iterable[str | Act] = (),
     rules: Rules | tuple[Rules, Rules] = None,
+    network: str | None = None,
 ) -> Twins:
     """Play a story with the settings `a` and with `b`, once for each seed.
 
     `acts` are the faults, such as `["3 s: kill broker-1"]`, if the story has none of its own.
-    `rules` replaces rules on both sides, or is a pair with the rules for each side.
+    `rules` replaces rules on both sides, or is a pair with the rules for each side. `network` is
+    "one rack", "one region" or "two regions"; the default is the theatre's.
     """
     chosen = tuple(range(seeds) if isinstance(seeds, int) else seeds)
     if not chosen:
         raise ValueError("seeds must be at least 1")
     faults, sides = parse_acts(acts), sides_of(a, b, rules)
     prices = []
+    notes = set[str]()
     for seed in chosen:
         sims = [
-            play(partial(story, **each.settings), seed, faults, rules=each.rules) for each in sides
+            play(partial(story, **each.settings), seed, faults, rules=each.rules, network=network)
+            for each in sides
         ]
         check_acts(faults, sims)
-        prices.append([scene_of(sim).price for sim in sims])
+        scenes = [scene_of(sim) for sim in sims]
+        prices.append([scene.price for scene in scenes])
+        notes.update(note for sim in sims for note in notes_on(sim, network))
+        notes.update(ACKS_0_NOTE for scene in scenes if scene.counted == "sent")
     of_a, of_b = zip(*prices, strict=True)
-    return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b))
+    return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b), tuple(sorted(notes)))
 
 
 class Side(NamedTuple):

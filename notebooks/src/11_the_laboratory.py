@@ -119,8 +119,11 @@ rows.figure("p50_ms", title="What do linger.ms and acks add to the latency?")
 # so `acks=all` adds the two trips between the leader and its followers. A record waits for only a
 # part of `linger.ms`, unless it is the first in its batch.
 #
-# Add `acts=["2 s: kill broker-1"]` to the sweep, and draw `rows.figure("unavailable_s")`. `rows`
-# is a list of dicts, so `pandas.DataFrame(rows)` and `polars.DataFrame(rows)` work too.
+# The `unacknowledged` records were still on their way when the story ended.
+#
+# Add `acts=["2 s: kill the leader of orders-0"]` to the sweep, and draw
+# `rows.figure("unavailable_s")`. `rows` is a list of dicts, so `pandas.DataFrame(rows)` and
+# `polars.DataFrame(rows)` work too.
 #
 # ## The museum
 #

@@ -266,8 +266,8 @@ def test_a_sweep_has_one_row_for_each_run(rows):
     assert (
         by_run[0, 1, 0]["p50_ms"] < by_run[0, "all", 0]["p50_ms"] < by_run[50, "all", 0]["p99_ms"]
     )
-    *shown, last = [*rows[0]][5:]
-    assert repr(rows).splitlines()[1].split() == [*GRID, *shown] and last == "batch_bytes"
+    shown = [name for name in rows[0] if name not in ("seed", "acknowledged", "batch_bytes")]
+    assert repr(rows).splitlines()[1].split() == shown
     boxes = rows.figure("p50_ms").data
     assert [(box.name, len(box.y)) for box in boxes] == [("acks = 1", 4), ("acks = all", 4)]
 

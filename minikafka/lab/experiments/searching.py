@@ -46,7 +46,7 @@ from minikafka.simulator.losses import Tally
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.process import closing_programs, is_kafka_error
 from minikafka.simulator.simulator import Simulator, collecting_rarely
-from minikafka.simulator.stories import begin, check_acts, play, with_settings
+from minikafka.simulator.stories import begin, check_acts, notes_on, play, with_settings
 from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError
 
@@ -286,13 +286,15 @@ def _describe(error: BaseException) -> tuple[str, str]:
 class Finding:
     """The result of a search. It is true if there is a `harm`. `tried` describes the runs.
 
-    `doubt` is a warning if a new process may not repeat the run.
+    `doubt` is a warning if a new process may not repeat the run. `notes` name our defaults that
+    the result may depend on.
     """
 
     trial: Trial
     harm: Harm | None
     tried: str = ""
     doubt: str = ""
+    notes: tuple[str, ...] = ()
 
     @property
     def seed(self) -> int:
@@ -315,11 +317,12 @@ class Finding:
         return self.harm is not None
 
     def __repr__(self) -> str:
+        end = "\n".join([*self.notes, self.doubt])
         if self.harm is None:
-            return f"No harm found. {self.tried}\n{self.doubt}".rstrip()
+            return f"No harm found. {self.tried}\n{end}".rstrip()
         how = "these acts:" if self.acts else "no acts."
         text = "\n  ".join([f"{self.harm}\nSeed {self.seed}, with {how}", *self.acts])
-        return f"{text}\n{self.doubt}".rstrip()
+        return f"{text}\n{end}".rstrip()
 
     def theatre(self, **options: Any) -> Theatre:
         """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
@@ -376,7 +379,8 @@ def verify(
 
         verify(shop, acts=["3 s: kill broker-1"])
 
-    Use it in a test, to repeat what `search` has found.
+    Use it in a test, to repeat what `search` has found. A killed broker is replaced at once,
+    unless the story sets `fast.failover.enable` to false.
     """
     __tracebackhide__ = True  # pytest then points at the caller
     if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
@@ -396,10 +400,12 @@ def judge(
     """Play one schedule, and return its harm as `search` does."""
     trial, rehearsal, harm = Trial.of(story, settings, rules, seed, network).rehearse()
     trial = replace(trial, acts=parse_acts(acts))
+    sim = rehearsal
     if trial.acts:
         sim, harm, _ = trial.play()
         check_acts(trial.acts, [rehearsal, sim])
-    return Finding(trial, harm, f"Tried seed {seed} with {len(trial.acts)} acts.")
+    tried = f"Tried seed {seed} with {len(trial.acts)} acts."
+    return Finding(trial, harm, tried, notes=notes_on(sim, network))
 
 
 def search(
@@ -429,6 +435,8 @@ def search(
     with closing_programs():
         trial, sim, harm = Trial.of(story, settings, rules, chosen[0], network).rehearse()
     found = _search(trial, sim, harm, chosen, workers)
+    kills = [act for act in found.trial.acts if act.nodes and act.what in ("kill", "power")]
+    found = replace(found, notes=notes_on(sim, network, has_kills=bool(kills) or not found))
     if any(isinstance(each.program, AsyncioProgram) for each in sim.processes.values()):
         return replace(found, doubt=doubt(found.trial))
     return found

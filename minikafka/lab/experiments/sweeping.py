@@ -7,30 +7,31 @@
     pandas.DataFrame(rows)                       one row for each run; polars takes them too
 
 The seed controls everything that is random, so all combinations get the same arrivals.
+The counts of records come from simulator/losses.py, and their times from stopwatch.py.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from dataclasses import replace
 from functools import partial
 from itertools import product
 from math import ceil
+from numbers import Real
 from statistics import mean, median
 from typing import TYPE_CHECKING, Any
 
-from minikafka.engine.producer.producer import DeliveryFuture, Producer
-from minikafka.engine.program import App, Program
 from minikafka.extras import needs
 from minikafka.lab.experiments.parallel import bar, fan_out, plain, progress, seeds_of
 from minikafka.lab.experiments.searching import Trial
-from minikafka.node import MS
+from minikafka.lab.experiments.stopwatch import Stopwatch, Timing
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.losses import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator, collecting_rarely
-from minikafka.simulator.stories import check_acts, play
+from minikafka.simulator.stories import check_acts, notes_on, play
 from minikafka.viz.replay import scene_of
 from minikafka.viz.theme import LIGHT
 from minikafka.wire.messages.produce import ProduceRequest
@@ -53,6 +54,7 @@ MEASURES = {
 }
 """The columns after the settings and the seed, with the titles of their axes."""
 MORE = {
+    "unacknowledged": "records that have failed, or still wait at the end",
     "requests": "produce requests",
     "batch_records": "records in a batch, on average",
     "batch_bytes": "bytes in a batch, on average",
@@ -61,11 +63,14 @@ MORE = {
     "work_reordered": "work that was done out of order",
 }
 """Further columns. A setting may take one's name. The last three need `count_work`."""
+HARMS = ("lost", "duplicated", "work_lost", "work_repeated", "work_reordered")
 IDEAS = ("write", "commit", "read", "rule", "lost")
 
 
 class Rows(list[Row]):
-    """A list with one dict for each run."""
+    """A list with one dict for each run. `notes` say how to read them."""
+
+    notes: tuple[str, ...] = ()
 
     def _groups(self, names: Sequence[str]) -> dict[tuple[str, ...], list[Row]]:
         groups: dict[tuple[str, ...], list[Row]] = {}
@@ -77,17 +82,29 @@ class Rows(list[Row]):
     def _settings(self) -> list[str]:
         return [*self[0]][: [*self[0]].index("seed")] if self else []
 
+    @property
+    def _results(self) -> list[str]:
+        """The columns after the seed, if they hold numbers."""
+        names = [*self[0]][len(self._settings) + 1 :] if self else []
+        return [it for it in names if all(isinstance(row.get(it), Real | None) for row in self)]
+
     def __repr__(self) -> str:
-        hidden = "sent", "acknowledged", "batch_bytes", *self._settings
-        present = [*MEASURES, *(name for name in MORE if self and name in self[0])]
-        shown = [name for name in present if name not in hidden]
+        shown = [name for name in self._results if name not in ("acknowledged", "batch_bytes")]
         table = [[*self._settings, *shown]]
         for values, rows in self._groups(self._settings).items():
             medians = (_median(rows, name) for name in shown)
-            table.append([*values, *("-" if each is None else f"{each:g}" for each in medians)])
+            table.append([*values, *("-" if each is None else f"{each:.10g}" for each in medians)])
         widths = [max(map(len, column)) for column in zip(*table, strict=True)]
         lines = ("  ".join(map(str.rjust, line, widths)) for line in table)
-        return "\n".join([f"{len(self)} runs; the medians over the seeds:", *lines])
+        title = f"{len(self)} runs; the medians over the seeds:"
+        return "\n".join([title, *lines, *self._hidden_harms(), *self.notes])
+
+    def _hidden_harms(self) -> Iterator[str]:
+        groups = self._groups(self._settings).values()
+        for name in (each for each in HARMS if each in self._results):
+            runs = [row for rows in groups if _median(rows, name) == 0 for row in rows]
+            if count := sum(bool(row[name]) for row in runs):
+                yield f"Where its median is 0, {name} is above 0 in {count} of {len(runs)} runs."
 
     def figure(self, of: str = "p99_ms", *, against: str = "", title: str = "") -> Figure:
         """A box with all runs for each combination. The first setting is on the x axis.
@@ -99,7 +116,7 @@ class Rows(list[Row]):
 
         from minikafka.viz.plots import Chart
 
-        titles = MEASURES | {name: text for name, text in MORE.items() if name in self[0]}
+        titles = {name: (MEASURES | MORE).get(name, name) for name in self._results}
         for name, column in (("of", of), ("against", against or of)):
             if column not in titles:
                 raise ValueError(f"{name} must be one of {', '.join(titles)}, not {column!r}")
@@ -146,8 +163,11 @@ class Rows(list[Row]):
 
 
 def _median(rows: list[Row], column: str) -> float | None:
-    values = [row[column] for row in rows if row[column] is not None]
-    return round(median(values), 2) if values else None
+    values = [row[column] for row in rows if row.get(column) is not None]
+    if not values:
+        return None
+    middle: float = median(values)
+    return round(middle, 2) if abs(middle) >= 0.1 else float(f"{middle:.2g}")
 
 
 def sweep(
@@ -170,9 +190,14 @@ def sweep(
 
         print(sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1))
 
-    `acts` are faults for every run, such as `["3 s: kill broker-1"]`. `workers` is a number of
-    processes, or any `concurrent.futures.Executor`. The rows do not depend on it. `network` is
-    "one rack", "one region" or "two regions"; the default is the theatre's.
+    If the story returns a dict, its items become further columns. The percentiles of the latency
+    leave out the start of each producer.
+
+    `acts` are faults for every run, such as `["3 s: kill the leader of orders-0"]`. A killed broker
+    is replaced at once, unless the story sets `fast.failover.enable` to false.
+
+    `workers` is a number of processes, or any `concurrent.futures.Executor`. The rows do not depend
+    on it. `network` is "one rack", "one region" or "two regions"; the default is the theatre's.
     """
     if not isinstance(settings, Mapping) or not settings:
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")
@@ -187,23 +212,34 @@ def sweep(
     combinations = [dict(zip(choices, each, strict=True)) for each in product(*choices.values())]
     trial = replace(Trial.of(story, combinations[0], rules, 0, network), acts=parse_acts(acts))
     runs = list(product(range(len(combinations)), seeds_of(seeds)))
-    rows, measure = Rows(), partial(_measure, trial, combinations)
+    rows = Rows()
+    notes = set[str]()
+    measure = partial(_measure, trial, combinations)
     with progress() as show, fan_out(measure, runs, workers, trial.functions) as results:
-        for (number, seed), measured in zip(runs, results, strict=True):
-            rows.append({**combinations[number], "seed": seed, **measured} | combinations[number])
+        for row, its_notes in results:
+            number, seed = runs[len(rows)]
+            rows.append({**combinations[number], "seed": seed, **row} | combinations[number])
+            notes.update(its_notes)
             show(bar(len(rows), len(runs), "runs"))
+    columns = dict.fromkeys(name for row in rows for name in row)
+    rows[:] = [columns | row for row in rows]  # a story may return other names in other runs
+    rows.notes = tuple(sorted(notes))
     return rows
 
 
 @collecting_rarely()
 @closing_programs()
-def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) -> Row:
+def _measure(
+    trial: Trial, combinations: Sequence[Row], run: tuple[int, int]
+) -> tuple[Row, list[str]]:
+    """The results of one run, and the notes about them."""
     settings, seed = combinations[run[0]], run[1]
-    stopwatch = _Stopwatch()
+    stopwatch = Stopwatch()
+    own: Row = {}
 
     def timed(sim: Simulator) -> None:
         stopwatch.watch(sim)
-        trial.story(sim, **settings)
+        own.update(_own_columns(trial.story(sim, **settings), settings))
 
     try:
         sim = play(timed, seed, trial.acts, rules=trial.rules, network=trial.network)
@@ -213,20 +249,42 @@ def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) ->
     except Exception as error:
         error.add_note(f"in the run with {settings} and seed {seed}")
         raise
-    stopwatch.read(sim)
-    price, sends, latencies = scene_of(sim).price, stopwatch.sends, sorted(stopwatch.latencies_ms)
-    seconds = (sim.now - sends[0]) / 1e6 if sends else 0
-    percentiles = (
-        latencies[ceil(share * len(latencies)) - 1] if latencies else None
-        for share in (0.5, 0.95, 0.99)
-    )
-    rate = round(len(latencies) / seconds, 1) if seconds else 0.0
-    if not sends and price.acknowledged:
+    assert sim.trace is not None
+    tally = Tally(sim.trace)
+    timing = stopwatch.read(sim)
+    notes = [*timing.notes, *notes_on(sim, trial.network)]
+    if tally.has_acks_0:
+        notes.append(ACKS_0_NOTE)
+    return _measures(sim, tally, timing) | _more(sim) | own, notes
+
+
+def _own_columns(result: object, settings: Row) -> Row:
+    """What a story has returned, if it is a dict. Raises ValueError."""
+    own = {str(name): each for name, each in result.items()} if isinstance(result, Mapping) else {}
+    for name in own:
+        if name in ("seed", *settings, *MEASURES, *MORE):
+            raise ValueError(f"{name} is a column already, so the story must return another name")
+    return own
+
+
+def _measures(sim: Simulator, tally: Tally, timing: Timing) -> Row:
+    acknowledged = total(tally.acknowledged)
+    if acknowledged and not timing.sent:
         raise ValueError(
             "a sweep times only the producers from sim.producer(), app.producer() and aiokafka"
         )
-    values = len(sends), len(latencies), rate, *percentiles, price.lost, price.duplicates
-    return dict(zip(MEASURES, (*values, float(price.leaderless_s)), strict=True)) | _more(sim)
+    sent = max(tally.sent, timing.sent)  # only the stopwatch knows the records in open batches
+    row: Row = {"sent": sent, "acknowledged": acknowledged}
+    row["unacknowledged"] = sent - acknowledged
+    row["records_per_s"] = round(acknowledged / timing.seconds, 1) if timing.seconds else 0.0
+    latencies = timing.latencies_ms
+    for percent in (50, 95, 99):
+        place = ceil(percent / 100 * len(latencies)) - 1
+        row[f"p{percent}_ms"] = latencies[place] if latencies else None
+    row["lost"] = total(tally.lost)
+    row["duplicated"] = total(tally.duplicates)
+    row["unavailable_s"] = float(scene_of(sim).price.leaderless_s)
+    return row
 
 
 def _more(sim: Simulator) -> Row:
@@ -241,69 +299,3 @@ def _more(sim: Simulator) -> Row:
         is_counted = name != "reordered" or all(name in each.what["checked"] for each in counts)
         row[f"work_{name}"] = sum(each.what[name] for each in counts) if is_counted else None
     return row
-
-
-class _Stopwatch:
-    """Times each record from `send` to its acknowledgement. The trace knows only batches."""
-
-    def __init__(self) -> None:
-        self.sends: list[int] = []
-        self.latencies_ms: list[float] = []
-
-    def watch(self, sim: Simulator) -> None:
-        create, start = sim.producer, sim.process
-
-        def producer(**configs: Any) -> Producer:
-            created = create(**configs)
-            created.send = partial(self._send, sim, created.send)  # type: ignore[method-assign]
-            return created
-
-        def process(
-            program: Program[Any], name: str | None = None, cluster: str | None = None
-        ) -> Any:
-            started = start(program, name, cluster)
-            started.program = partial(self._run, program)  # it is called when time advances
-            return started
-
-        sim.producer, sim.process = producer, process  # type: ignore[method-assign]
-
-    def read(self, sim: Simulator) -> None:
-        """Add the records of asyncio programs. Their timestamps say when they were sent."""
-        assert sim.trace is not None
-        for time, _, kind, _, what in sim.trace.of("batch_closed", "batch_acknowledged"):
-            times_ms = what.get("timestamps", ())
-            if kind == "batch_closed":
-                self.sends += (each * MS for each in times_ms)
-            else:
-                self.latencies_ms += (time / MS - each for each in times_ms)
-        self.sends.sort()
-
-    def _run(self, program: Program[Any], app: App) -> Any:
-        create = app.producer
-
-        async def send(untimed: Callable[..., Any], *values: Any, **named: Any) -> Any:
-            stop = self._start(lambda: round(app.now_ms * MS))
-            return (await untimed(*values, **named)).add_callback(stop)
-
-        def producer(**configs: Any) -> Any:
-            created: Any = create(**configs)
-            untimed = created.send
-            created.send = lambda *given, **named: app.call(partial(send, untimed, *given, **named))
-            return created
-
-        app.producer = producer  # type: ignore[method-assign]
-        return program(app)
-
-    def _send(
-        self, sim: Simulator, send: Callable[..., DeliveryFuture], *values: Any, **named: Any
-    ) -> DeliveryFuture:
-        stop = self._start(lambda: sim.now)
-        return send(*values, **named).add_callback(stop)
-
-    def _start(self, now: Callable[[], int]) -> Callable[[DeliveryFuture], None]:
-        def stop(future: DeliveryFuture) -> None:
-            if future.error() is None:
-                self.latencies_ms.append((now() - began) / MS)
-
-        self.sends.append(began := now())
-        return stop

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from minikafka.engine.admin import NewTopic
@@ -32,7 +33,7 @@ def safe_settings(settings: dict[str, Any]) -> Verdict:
         return not_yet("with acks=0 nothing is acknowledged, so the shop cannot notice a loss.")
     for acts in SCHEDULES:
         if found := judge(bakery, settings, acts=acts):
-            return not_yet(repr(found))
+            return not_yet(repr(replace(found, notes=())))  # the reader cannot change the story
     return accepted("no acknowledged order is lost, and none is written twice.")
 
 
