@@ -16,7 +16,7 @@ const STAGE_PX = 600, STAGE_WINDOW_PX = 1280; // the height of the picture and t
 const isSame = (a, b) => ["node", "program", "from", "to", "message", "replicas"].every(name => a?.[name] === b?.[name]);
 const keyButton = (words, key, act, more = {}) => button(words, act, { label: words, "aria-keyshortcuts": key, ...more });
 
-// The acts available for a selection: [label, key, token notation (viz/replay.py)].
+// The acts available for a selection: [label, key, token notation (simulator/acts.py)].
 function actsFor({ node, program, from, to, message, isResponse, replicas }, state) {
   if (program) return programActs(programAt(state, program), encodeURIComponent(program).replace(/[!'()*.~]/g, sign => `%${sign.charCodeAt(0).toString(16)}`));
   if (replicas) return Array.from({ length: Math.min(9, replicas) }, (_, i) => [`set to ${i + 1}`, `${i + 1}`, `n${i + 1}`]);
@@ -85,13 +85,13 @@ class View {
   }
 
   // The trace shows when a batch is written twice, but not when a program repeats its own work.
-  showPrice({ acknowledged, lost, soFar, leaderless, duplicates, unread, hasLeaders, hasBegun, noun }) {
+  showPrice({ acknowledged, counted, lost, soFar, leaderless, duplicates, unread, hasLeaders, hasBegun, noun }) {
     const { producers, consumers, programs } = this.scene, hasPrograms = Object.keys(programs).length > 0;
-    this.tally.textContent = producers.length && hasLeaders && (lost || !hasPrograms) ? `${plural(lost, noun === "order" ? noun : "acknowledged record")} lost${soFar}` : "";
+    this.tally.textContent = producers.length && hasLeaders && (lost || !hasPrograms) ? `${plural(lost, noun === "order" ? noun : `${counted} record`)} lost${soFar}` : "";
     this.tally.classList.toggle("mk-trouble", lost > 0);
     this.counters.classList.toggle("mk-loss", lost > 0);
     this.counters.replaceChildren(...[
-      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} acknowledged`),
+      producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} ${counted}`),
       hasLeaders && numeral(hasBegun ? leaderless : "–", "s", "without a leader"),
       producers.length && !hasPrograms && numeral(`${duplicates}`, "", "written twice"), consumers.length && numeral(unread, "s", "longest unread"),
     ].filter(Boolean));
