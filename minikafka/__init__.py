@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from minikafka.ruleset import RuleError
     from minikafka.simulator.hardware import Hardware, Link
     from minikafka.simulator.simulator import Simulator
+    from minikafka.simulator.supervisor import supervise
     from minikafka.trace import Trace
     from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 
@@ -79,6 +80,7 @@ _MODULES = {
     "local_broker": "engine.launch.serve",
     "run": "engine.launch.running",
     "run_async": "engine.launch.running",
+    "supervise": "simulator.supervisor",
 }
 
 __all__ = [
@@ -113,6 +115,7 @@ __all__ = [
     "local_broker",
     "run",
     "run_async",
+    "supervise",
 ]
 
 

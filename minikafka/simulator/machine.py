@@ -117,6 +117,9 @@ class SimulatedHost:
             method(self._sim.now)
         except (Killed, FlushFailed) as fault:
             self._on_disk_fault(fault)
+        except KeyboardInterrupt:
+            self._sim.is_interrupted = True
+            raise
         if self.files is not None:
             self.files.write_out()
 
@@ -297,6 +300,15 @@ class SimulatedHost:
         """Let a running node handle new messages and changes made by the program."""
         if not self.alive or self.is_paused:
             return
+        try:
+            self._turn()
+        except KeyboardInterrupt:  # a call such as `send` runs a turn outside of `run_until`
+            self._sim.is_interrupted = True
+            raise
+        if self.node.calls and self.alive and not self._calling:
+            self._make_calls()
+
+    def _turn(self) -> None:
         sim, node, leaving = self._sim, self.node, self._loop.leaving
         hardware, now = self.hardware, sim.now
         arrived = self._arrived
@@ -336,8 +348,6 @@ class SimulatedHost:
             self._departing = first, sim.pushed
         if wake < self._armed:
             self._arm(wake if wake > busy_until else busy_until)
-        if node.calls and not self._calling:
-            self._make_calls()
 
     def _make_calls(self) -> None:
         """Run the application's callbacks. A callback may cause a turn, but callbacks never nest.

@@ -28,12 +28,15 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any
 
+from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
 from minikafka.engine.program import App, Program, never
 from minikafka.extras import MissingExtra
 from minikafka.node import MS, NEVER, Node
 from minikafka.ruleset import RuleError
 from minikafka.simulator.aio import PATCHING
+from minikafka.simulator.databases import Databases, opener
+from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE
 
@@ -87,6 +90,7 @@ class Process:
         self._sim = sim
         self.struck_at: list[str] = []
         """The program's line at each kill by `kill_at_step`."""
+        self.exit_calls: list[Callable[[], object]] = []
         self._start()
 
     def __repr__(self) -> str:
@@ -114,12 +118,23 @@ class Process:
     def kill(self) -> None:
         """End the process as SIGKILL does. No more of its code runs, not even `finally` blocks.
 
-        A program that kills or pauses its own process stops at its next `await`.
+        The SQLite connections that it has opened lose their transactions and their locks. A program
+        that kills or pauses its own process stops at its next `await`.
         """
         if self.alive:
             self._run.change("killed", "process_killed", "kill")
             if self._sim.running is not self._run:
                 self._run.bury()
+                self._run.exit()
+
+    @recorded
+    def on_exit(self, call: Callable[[], object]) -> None:
+        """Call `call` each time that the process is killed, fails or ends.
+
+        Use it for what the story shares with the program: `process.on_exit(db.rollback)`.
+        """
+        function("call", call, "db.rollback")
+        self.exit_calls.append(call)
 
     @recorded
     def kill_at_step(self, number: int | None) -> None:
@@ -211,6 +226,7 @@ class _Run:
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
         self.has_threads = False
         self._finalizers: list[Any] = []
+        self._databases = Databases()
         self._remains = _killed
         if (runs := _runs.get()) is not None:
             self._remains = []
@@ -318,6 +334,7 @@ class _Run:
             strand.has_started, answer = True, None
         sim.running, pushed = self, sim.pushed
         self._strands.remove(strand)
+        token, handlers = opener.set(self._databases), signal_handlers()
         try:
             resume: Any = strand.coroutine.throw if isinstance(answer, BaseException) else None
             wait = (resume or strand.coroutine.send)(answer)
@@ -342,10 +359,14 @@ class _Run:
                 sim.push(wait.deadline, self.check_soon, None, NO_CAUSE)
         finally:
             sim.running = None
+            opener.reset(token)
+            restore_signal_handlers(handlers)
         if self._strands and self.state == "killed":
             self.bury()
         elif self._strands:
             self.check_soon()
+        if self.state in ("killed", "failed", "ended"):
+            self.exit()
 
     def _end(self, result: object, error: BaseException | None) -> None:
         if self.state == "killed":
@@ -366,6 +387,12 @@ class _Run:
         for host in self._hosts:
             if host.alive:
                 getattr(host, method)()
+
+    def exit(self) -> None:
+        """End what the program had open. None of its code runs any more."""
+        self._databases.release()
+        for call in self._process.exit_calls:
+            call()
 
     def bury(self) -> None:
         """Keep the coroutine of a killed program forever, but nothing that leads to the run."""
@@ -391,6 +418,7 @@ class _Run:
             with suppress(BaseException):  # its clients are gone
                 coroutine.close()  # type: ignore[attr-defined]
         self._remains = []
+        self._databases.release()
 
     def drop(self) -> None:
         """Silence the clients of a program whose simulator is being freed."""

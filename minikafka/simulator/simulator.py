@@ -55,6 +55,7 @@ from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import Hardware, Link
+from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
 from minikafka.simulator.recording import Recording, recorded
@@ -163,6 +164,8 @@ class Simulator(Transport):
         self.blocked: str | None = None  # the client of the innermost blocking call
         self.called_at = 0  # when the latest scheduled call began
         self.warns_of_nesting = True
+        self.is_interrupted = False
+        """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
         self.visitors: dict[str, Any] = {}
         """The clients that a theatre's acts have started, by name."""
         self.starts = self.network.starts
@@ -590,7 +593,7 @@ class Simulator(Transport):
 
         This is a Poisson process, which models independent users: the intervals are exponentially
         distributed. `name` selects the random generator; the default is a new one. Returns a
-        function that stops the arrivals.
+        function that stops the arrivals. An exception from `call` stops them too.
         """
         function("call", call, "buy")
         if not isinstance(per_ms, int | float) or not 0 < per_ms < float("inf"):
@@ -605,8 +608,14 @@ class Simulator(Transport):
 
         def arrive() -> None:
             nonlocal due
-            if not ended:
+            if ended:
+                return
+            try:
                 call()
+            except Exception:
+                end()
+                raise
+            finally:  # Ctrl-C in a call that blocks does not end the arrivals
                 due -= mean_us * log(1.0 - draw())
                 at = int(due)
                 if at < self.now:  # a blocking call has advanced the time
@@ -623,12 +632,15 @@ class Simulator(Transport):
         `done` may have side effects: it is not called again once it has returned True. If it is
         None, only the timeout applies.
 
-        Raises Deadlock when there is no timeout and no events remain.
+        Raises Deadlock when there is no timeout and no events remain. Ctrl-C takes effect between
+        two events, so the simulation can continue afterwards.
         """
         if self.recording.current is not None:  # `@recorded` would slow down every blocking call
             return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))
         if self.running is not None:
             raise RuntimeError(BLOCKING_CALL)
+        if self.is_interrupted:  # no Exception: a `finally` block would replace the interrupt by it
+            raise KeyboardInterrupt(INTERRUPTED)
         if done is not None and not callable(done):
             function("done", done, "future.done")
         if timeout_ms is None or milliseconds(timeout_ms) >= LONGEST_MS:
@@ -640,10 +652,13 @@ class Simulator(Transport):
         if events_left.get() is not None:
             done = counted(done or (lambda: False))  # the loop calls it before each event
         heap, trace = self._heap, self.trace
+        interrupt = Interrupt(self)
         collecting = gc.isenabled()
         gc.disable()  # the trace slows down every collection, and nothing here is garbage
         try:
             while done is None or not done():
+                if interrupt.is_pending:
+                    interrupt.deliver()
                 if not heap or heap[0][0] > deadline:
                     if deadline == NEVER:
                         raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
@@ -668,3 +683,4 @@ class Simulator(Transport):
         finally:
             if collecting:
                 gc.enable()
+            interrupt.release()

@@ -119,9 +119,20 @@ class Pipe(asyncio.Transport):
     def resume_reading(self) -> None:
         pass
 
+    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
+        pass
+
+    def get_write_buffer_size(self) -> int:
+        return 0
+
+    def can_write_eof(self) -> bool:
+        return False
+
 
 class Loop(asyncio.AbstractEventLoop):
     """`now` is in microseconds. A blocking sleep moves it ahead of the simulator's time."""
+
+    slow_callback_duration = 0.1
 
     def __init__(self, now: int, random: Random) -> None:
         self.now, self.random, self.numbers = now, random, count()
@@ -130,7 +141,9 @@ class Loop(asyncio.AbstractEventLoop):
         self.fatal: NotSimulated | SystemExit | None = None
         self.on_step: Callable[[Any], bool] | None = None
         """Set during a turn. It returns False if the process is to die at this step."""
-        self.is_struck = self.has_threads = self._is_closed = False
+        self.wall_clock: Any = None  # time-machine's, during a turn
+        self.signal_handlers: dict[int, Any] = {}
+        self.is_struck = self.has_threads = self._is_closed = self._is_debug = False
         self._ready: deque[asyncio.Handle] = deque()
         self._timers: list[tuple[int, int, asyncio.TimerHandle]] = []
         self._coroutines: WeakSet[Any] = WeakSet()
@@ -161,6 +174,10 @@ class Loop(asyncio.AbstractEventLoop):
                     return self.now
         return self.now + 1_000
 
+    def set_clocks(self, now: int) -> None:
+        self.now = now
+        self.wall_clock.move_to(self.time())
+
     def survives_step(self, coroutine: Any) -> bool:
         self.is_struck |= self.on_step is not None and not self.on_step(coroutine)
         return not self.is_struck
@@ -170,7 +187,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.fatal = self.fatal or error
         raise error
 
-    def close(self) -> None:
+    def end_tasks(self) -> None:
         """End all tasks at once. Their `finally` blocks begin, but cannot wait."""
         self._is_closed, self.is_struck = True, False
         for coroutine in [*self._coroutines]:
@@ -195,12 +212,12 @@ class Loop(asyncio.AbstractEventLoop):
 
     call_soon_threadsafe = call_soon  # type: ignore[assignment]
 
-    def call_later(self, delay: float, *given: Any, context: Any = None) -> asyncio.TimerHandle:  # type: ignore[override]
-        return self.call_at(self.time() + delay, *given, context=context)
+    def call_later(self, delay: float, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
+        return self.call_at(self.time() + delay, callback, *arguments, context=context)
 
-    def call_at(self, when: float, *given: Any, context: Any = None) -> asyncio.TimerHandle:  # type: ignore[override]
+    def call_at(self, when: float, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
         """Even a timeout of 0 takes a microsecond, so a loop that waits for a time reaches it."""
-        handle = asyncio.TimerHandle(when, given[0], given[1:], self, context)
+        handle = asyncio.TimerHandle(when, callback, arguments, self, context)
         due = max(ceil(min(when * 1e6 - 0.001, NEVER)), self.now + 1)
         heappush(self._timers, (due, next(self.numbers), handle))
         return handle
@@ -211,36 +228,37 @@ class Loop(asyncio.AbstractEventLoop):
     def create_future(self) -> asyncio.Future[Any]:
         return _Future(loop=self)
 
-    def create_task(self, coroutine: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]
         """The tasks inside aiokafka have no steps, because a user cannot change their code."""
-        if not asyncio.iscoroutine(coroutine):
-            raise TypeError(f"a coroutine was expected, got {coroutine!r}")
-        module = getattr(getattr(coroutine, "cr_frame", None), "f_globals", {}).get("__name__", "")
+        if not asyncio.iscoroutine(coro):
+            raise TypeError(f"a coroutine was expected, got {coro!r}")
+        module = getattr(getattr(coro, "cr_frame", None), "f_globals", {}).get("__name__", "")
         if not module.startswith("aiokafka."):
-            coroutine = _Stepped(self, coroutine)
-        self._coroutines.add(coroutine)
+            coro = _Stepped(self, coro)
+        self._coroutines.add(coro)
         options["name"] = options.get("name") or f"Task-{next(self.numbers)}"
-        return _Task(coroutine, loop=self, **options)
+        return _Task(coro, loop=self, **options)
 
-    def run_in_executor(self, executor: Any, work: Any, *arguments: Any) -> asyncio.Future[Any]:  # type: ignore[override]
-        """The work runs at once. If it sleeps, only its result is delayed."""
+    def run_in_executor(self, executor: Any, func: Any, *arguments: Any) -> asyncio.Future[Any]:  # type: ignore[override]
+        """The work runs at once. If it sleeps, only its own clocks and its result are later."""
         future, began, self.has_threads = self.create_future(), self.now, True
         try:
-            end, value = future.set_result, work(*arguments)
+            end, value = future.set_result, func(*arguments)
         except Exception as error:
             end, value = future.set_exception, error
-        slept_s, self.now = (self.now - began) / 1e6, began
+        slept_s = (self.now - began) / 1e6
+        self.set_clocks(began)
         self.call_later(slept_s, lambda: future.cancelled() or end(value))
         return future
 
     async def create_connection(  # type: ignore[override]
-        self, make: Any, host: Any = None, port: Any = None, *, ssl: Any = None, **_: Any
+        self, protocol_factory: Any, host: Any = None, port: Any = None, **options: Any
     ) -> tuple[Pipe, Any]:
         if f"{host}:{port}" not in self.addresses:
             self.refuse(f"connect to {host}:{port}", f"use its bootstrap_servers, and {FAKE}")
-        if ssl:
-            self.refuse("use TLS", "connect without it, or run the program with mk.run")
-        pipe = Pipe(self, f"{host}:{port}", protocol := make())
+        if options.get("ssl"):
+            self.start_tls()
+        pipe = Pipe(self, f"{host}:{port}", protocol := protocol_factory())
         self._pipes.add(pipe)
         protocol.connection_made(pipe)
         return pipe, protocol
@@ -251,19 +269,51 @@ class Loop(asyncio.AbstractEventLoop):
     def _start_process(self, *arguments: Any, **options: Any) -> NoReturn:
         self.refuse("start a subprocess", "call a function instead, or use sim.process")
 
-    create_server = create_unix_server = create_unix_connection = _use_network
-    create_datagram_endpoint = getaddrinfo = getnameinfo = _use_network
-    sock_connect = sock_accept = add_reader = add_writer = _use_network  # type: ignore[assignment]
-    subprocess_exec = subprocess_shell = _start_process
+    def _use_pipe(self, *arguments: Any, **options: Any) -> NoReturn:
+        self.refuse("wait for a pipe or a file", "use an asyncio.Queue, or read the file at once")
 
-    def add_signal_handler(self, *arguments: Any) -> None:  # type: ignore[override]
-        """A simulated process gets no signals."""
+    def _run_again(self, *arguments: Any, **options: Any) -> NoReturn:
+        raise RuntimeError("This event loop is already running; use `await`, or return from main")
+
+    create_server = create_unix_server = create_unix_connection = _use_network
+    create_datagram_endpoint = getaddrinfo = getnameinfo = connect_accepted_socket = _use_network
+    sock_connect = sock_accept = add_reader = add_writer = _use_network  # type: ignore[assignment]
+    sock_recv = sock_recv_into = sock_recvfrom = sock_recvfrom_into = _use_network
+    sock_sendall = sock_sendto = sock_sendfile = _use_network
+    subprocess_exec = subprocess_shell = _start_process
+    connect_read_pipe = connect_write_pipe = sendfile = _use_pipe
+    run_forever = run_until_complete = close = _run_again
+
+    def start_tls(self, *arguments: Any, **options: Any) -> NoReturn:
+        self.refuse("use TLS", "connect without it, or run the program with mk.run")
+
+    def stop(self) -> None:
+        self.refuse("stop its loop", "return from main, or call sys.exit")
+
+    def set_task_factory(self, factory: Any) -> None:
+        if factory is not None:  # its tasks would be hashed by their address
+            self.refuse("set a task factory", "wrap the coroutines that you give to create_task")
+
+    def remove_reader(self, fd: Any) -> bool:
+        return False
+
+    remove_writer = remove_reader
+
+    def add_signal_handler(self, sig: int, callback: Any, *arguments: Any) -> None:  # type: ignore[override]
+        """A simulated process gets only the signals that it sends to itself (world.py)."""
+        self.signal_handlers[sig] = lambda *_: self.call_soon(callback, *arguments)
+
+    def remove_signal_handler(self, sig: int) -> bool:
+        return self.signal_handlers.pop(sig, None) is not None
 
     def set_default_executor(self, executor: Any) -> None:
         """No executor is used."""
 
-    def remove_signal_handler(self, number: int) -> bool:
-        return False
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:
+        pass
+
+    async def shutdown_asyncgens(self) -> None:
+        """Each generator is closed when it is freed (world.py)."""
 
     def is_running(self) -> bool:
         return not self._is_closed
@@ -272,7 +322,10 @@ class Loop(asyncio.AbstractEventLoop):
         return self._is_closed
 
     def get_debug(self) -> bool:
-        return False
+        return self._is_debug
+
+    def set_debug(self, enabled: bool) -> None:
+        self._is_debug = enabled
 
     def get_task_factory(self) -> None:
         return None

@@ -2,6 +2,7 @@
 
       clocks                      the simulator's; `time.sleep` blocks the program in virtual time
       random, uuid4, os.urandom   seeded
+      signal handlers, alarms     the program's own, and not those of the user's process
       sockets, processes, threads refused
       aiokafka                    its sets are sorted, so string hashes do not decide its order
 
@@ -14,6 +15,7 @@ import asyncio
 import logging
 import os
 import random
+import signal
 import sys
 import threading
 import time
@@ -22,7 +24,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from inspect import unwrap
-from types import ModuleType
+from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
 from minikafka.extras import needs
@@ -50,8 +52,8 @@ REGISTRATOR = "faststream._internal.broker.registrator"
 Change = tuple[Any, str, Any]
 """An object, the name of its attribute, and the value during a turn."""
 
-_current: dict[int, tuple[Loop, Any]] = {}
-"""The running loop and its wall clock, by thread. Other threads keep the real functions."""
+_current: dict[int, Loop] = {}
+"""The running loop, by thread. Other threads keep the real functions."""
 
 
 def _in_turn(real: Any, simulated: Callable[..., Any]) -> Any:
@@ -60,14 +62,37 @@ def _in_turn(real: Any, simulated: Callable[..., Any]) -> Any:
     def either(*arguments: Any, **named: Any) -> Any:
         if (running := _current.get(threading.get_ident())) is None:
             return real(*arguments, **named)
-        return simulated(running[0], *arguments, **named)
+        return simulated(running, *arguments, **named)
 
     return either
 
 
 def _sleep(loop: Loop, seconds: float) -> None:
-    loop.now += round(max(0, seconds) * 1e6)
-    _current[threading.get_ident()][1].move_to(loop.time())
+    loop.set_clocks(loop.now + round(max(0, seconds) * 1e6))
+
+
+def _get_handler(loop: Loop, signalnum: int) -> Any:
+    return loop.signal_handlers.get(signalnum, signal.SIG_DFL)
+
+
+def _set_handler(loop: Loop, signalnum: int, handler: Any) -> Any:
+    before = _get_handler(loop, signalnum)
+    loop.signal_handlers[signalnum] = handler
+    return before
+
+
+def _raise_signal(loop: Loop, number: int) -> None:
+    if callable(handler := _get_handler(loop, number)):
+        handler(number, None)
+    elif handler == signal.SIG_DFL:
+        sys.exit(128 + number)
+
+
+def _kill(loop: Loop, pid: int, number: int) -> None:
+    if pid != os.getpid():
+        loop.refuse("signal another process", "call `kill` on a process from sim.process")
+    if number:
+        _raise_signal(loop, number)
 
 
 SIMULATED: dict[Any, Callable[..., Any]] = {
@@ -77,7 +102,15 @@ SIMULATED: dict[Any, Callable[..., Any]] = {
     time.perf_counter_ns: lambda loop: loop.now * 1_000,
     time.sleep: _sleep,
     os.urandom: lambda loop, count: loop.random.randbytes(count),
+    signal.signal: _set_handler,
+    signal.getsignal: _get_handler,
+    signal.raise_signal: _raise_signal,
+    signal.set_wakeup_fd: lambda loop, fd, **_: -1,
+    os.kill: _kill,
 }
+if sys.platform not in ("win32", "emscripten"):  # a real alarm would end the user's process
+    SIMULATED[signal.alarm] = lambda loop, seconds: 0
+    SIMULATED[signal.setitimer] = lambda loop, *_: (0.0, 0.0)
 FUNCTIONS = {real: _in_turn(real, simulated) for real, simulated in SIMULATED.items()}
 
 
@@ -153,7 +186,7 @@ def _quiet(logger: logging.Logger) -> list[logging.Handler]:
 
 
 def _replacement(value: object) -> Any:
-    if type(value) is type(time.sleep):
+    if type(value) in (BuiltinFunctionType, FunctionType):
         return FUNCTIONS.get(value)
     is_client = isinstance(value, type) and any(
         it.__name__.endswith(("Producer", "Consumer", "Impl")) and it.__module__.endswith("cimpl")
@@ -181,6 +214,7 @@ def _changes_for(main: Any) -> list[Change]:
     spaces = [
         vars(time),
         vars(os),
+        vars(signal),
         getattr(unwrap(main), "__globals__", {}),  # in a worker, it is not in any module
         *_own_modules(),
         *(vars(sys.modules[it]) for it in clients if it in sys.modules),
@@ -217,9 +251,9 @@ def _prepare() -> None:
     def hook(event: str, arguments: Any) -> None:
         if _current and (running := _current.get(threading.get_ident())):
             if event in REFUSED:
-                running[0].refuse(*REFUSED[event])
+                running.refuse(*REFUSED[event])
             if event == "import" and arguments[0] == "confluent_kafka":
-                running[0].refuse(*CONFLUENT)
+                running.refuse(*CONFLUENT)
 
     sys.addaudithook(hook)
 
@@ -248,19 +282,19 @@ class World:
             undo.callback(self._swap_random)
             self._swap_random()
             undo.enter_context(_as_running(loop))
-            clock = undo.enter_context(time_machine.travel(loop.time(), tick=False))
+            loop.wall_clock = undo.enter_context(time_machine.travel(loop.time(), tick=False))
             outer = _current.get(thread)  # the garbage collector can close a loop at any time
             undo.callback(
                 lambda: _current.update({thread: outer}) if outer else _current.pop(thread)
             )
-            _current[thread] = loop, clock
+            _current[thread] = loop
             yield
 
     def close(self) -> None:
         """End the tasks of a program whose run is over."""
         if not self.loop.is_closed():
             with muted(), self.entered():
-                self.loop.close()
+                self.loop.end_tasks()
 
     def _swap_random(self) -> None:
         state, self._random_state = self._random_state, random.getstate()

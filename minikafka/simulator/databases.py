@@ -1,0 +1,64 @@
+"""Ends the SQLite transactions and locks of a process that has died, as the operating system would.
+
+An audit hook notes who opens each connection, under whatever name it calls `sqlite3.connect`. The
+hook keeps only the connection's id: a reference would keep its file open, and a weak reference to a
+connection is not possible. The garbage collector finds the connection again.
+
+A connection stays open if it can. A module's variable survives a simulated kill, and the restarted
+program may find the connection there.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from contextlib import suppress
+from contextvars import ContextVar
+from functools import cache
+from typing import Any
+
+opener: ContextVar[Databases | None] = ContextVar("opener", default=None)
+"""Set while a program's code runs. Its asyncio tasks inherit the value."""
+_openers: dict[int, Databases | None] = {}
+"""By the id of a connection. A new connection with the same id replaces the entry."""
+
+
+class Databases:
+    """The connections that one run of a program has opened."""
+
+    def __init__(self) -> None:
+        self.classes: set[type] = set()
+        _add_hook()
+
+    def release(self) -> None:
+        classes, self.classes = self.classes, set()
+        for found in gc.get_referrers(*classes) if classes else ():
+            if type(found) in classes and _openers.get(id(found)) is self:
+                _release(found)
+
+
+@cache
+def _add_hook() -> None:
+    def hook(event: str, arguments: Any) -> None:
+        if event == "sqlite3.connect/handle":
+            _openers[id(arguments[0])] = databases = opener.get()
+            if databases is not None:
+                databases.classes.add(type(arguments[0]))
+
+    sys.addaudithook(hook)
+
+
+def _release(connection: Any) -> None:
+    import sqlite3
+
+    with suppress(sqlite3.ProgrammingError):  # the program has closed it
+        has_transaction = connection.in_transaction
+        for found in gc.get_referrers(connection):
+            if issubclass(type(found), sqlite3.Cursor):
+                with suppress(sqlite3.ProgrammingError):
+                    found.execute("")  # ends an unfinished SELECT, which holds a lock
+        if has_transaction and getattr(connection, "autocommit", None) is True:
+            connection.execute("ROLLBACK")  # in this mode, `rollback` does nothing
+        connection.rollback()
+        if "exclusive" in str(sqlite3.Cursor(connection).execute("PRAGMA locking_mode").fetchall()):
+            connection.close()  # nothing else ends this lock

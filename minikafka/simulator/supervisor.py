@@ -1,0 +1,49 @@
+"""Restarts a simulated process that has failed, as systemd or Kubernetes would."""
+
+from __future__ import annotations
+
+from minikafka.simulator.process import Process, is_kafka_error
+from minikafka.simulator.recording import recorded
+from minikafka.simulator.simulator import Simulator
+
+RESTARTS, KAFKA_RESTARTS = 3, 30
+"""The limits after other errors, and after Kafka's. Without one, a poison record never ends."""
+
+
+@recorded
+def supervise(sim: Simulator, process: Process) -> list[BaseException]:
+    """Restart a process one second after each failure. Returns a list that collects its errors.
+
+        async def greet(app):
+            await app.producer().send("greetings", b"hello")
+
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        errors = mk.supervise(sim, sim.process(greet))
+        sim.run(5_000)
+
+    It restarts the process 30 times after a KafkaError, and 3 times after other errors. A
+    KafkaError does not count while a node is down or paused, or a link is cut. A process that was
+    killed, or has ended without an error, is not restarted.
+    """
+    if not isinstance(process, Process):
+        raise TypeError(f"process must be the result of sim.process(…), not {process!r}")
+    errors: list[BaseException] = []
+    left = {"own": RESTARTS, "Kafka": KAFKA_RESTARTS}
+
+    def on_exit() -> None:
+        if (error := process.error) is None:
+            return
+        errors.append(error)
+        kind = "Kafka" if is_kafka_error(error) else "own"
+        if kind == "own" or not _has_outage(sim):
+            left[kind] -= 1
+        if left[kind] >= 0:
+            sim.call_later(1_000, lambda: process.error is error and process.restart())
+
+    process.on_exit(on_exit)
+    return errors
+
+
+def _has_outage(sim: Simulator) -> bool:
+    return bool(sim.network.held) or any(it.is_paused or not it.alive for it in sim.servers.values())
