@@ -18,7 +18,7 @@ from minikafka.engine.broker.broker import HANDLERS
 from minikafka.engine.broker.settings.config import AUTHORIZER, BrokerConfig
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.security.authorizer import Authorizer
-from minikafka.lab import fuzz
+from minikafka.lab.chaos import fuzz
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 """What was once found; the names say how it was made."""
@@ -27,7 +27,7 @@ CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.hex"))
 def test_the_same_seed_gives_the_same_cases_in_another_process() -> None:
     program = (
         "from itertools import islice; from hashlib import sha256;"
-        "from minikafka.lab.fuzz import cases;"
+        "from minikafka.lab.chaos.fuzz import cases;"
         "print(sha256(b''.join(c.frame for c in islice(cases(3), 2000))).hexdigest())"
     )
     told = {
@@ -72,7 +72,7 @@ def test_what_nobody_expects_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_what_was_found_once_is_refused_for_good() -> None:
     for path in CORPUS:
-        error = fuzz.Trial().deliver(bytes.fromhex(path.read_text()))
+        error = fuzz.Target().deliver(bytes.fromhex(path.read_text()))
         assert error is None, path.name
 
 

@@ -9,7 +9,8 @@ from multiprocessing import get_context
 import pytest
 
 import minikafka as mk
-from minikafka.lab import search, sweep, verify, workers
+from minikafka.lab import search, sweep, verify
+from minikafka.lab.experiments import parallel
 
 CELL = '''
 import minikafka as mk
@@ -312,10 +313,10 @@ def test_an_interrupt_cancels_the_runs_on_an_executor(cell, monkeypatch):
     def interrupt(*arguments):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(workers, "wait", interrupt)
+    monkeypatch.setattr(parallel, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
         sweep(cell.shop, GRID, seeds=1_000, workers=Idle())
-    assert len(futures) == workers.MAX_PENDING and all(each.cancelled() for each in futures)
+    assert len(futures) == parallel.MAX_PENDING and all(each.cancelled() for each in futures)
 
 
 def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, capsys):
