@@ -39,7 +39,7 @@ KINDS = (
     *("batch_acknowledged", "producer_id", "callback_failed"),
     *("transaction_begun", "transaction_ended"),
     *("process_started", "process_ended", "process_failed", "process_killed"),
-    *("process_paused", "process_resumed", "work_counted"),
+    *("process_paused", "process_resumed", "work_overdue", "work_counted"),
     *("fetched", "position", "position_checked", "truncation_found", "read_replica"),
     *("member_state", "partitions_assigned", "partitions_revoked", "partitions_lost"),
     *("auto_commit_failed", "polled", "processed", "pace_changed", "timeouts_moved", "targeted"),

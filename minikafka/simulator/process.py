@@ -26,7 +26,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
@@ -81,6 +81,13 @@ def muted() -> Iterator[None]:
         yield
 
 
+class Line(NamedTuple):
+    """A line of the user's code."""
+
+    number: int
+    text: str
+
+
 class Process:
     """A program in the simulator. When it has ended, it has a `result` or an `error`."""
 
@@ -90,6 +97,8 @@ class Process:
         self._sim = sim
         self.struck_at: list[str] = []
         """The program's line at each kill by `kill_at_step`."""
+        self.killed_at: list[Line | None] = []
+        """Its line at each kill of any kind. None if no code of the user's was waiting."""
         self.exit_calls: list[Callable[[], object]] = []
         self._start()
 
@@ -122,6 +131,7 @@ class Process:
         that kills or pauses its own process stops at its next `await`.
         """
         if self.alive:
+            self.killed_at.append(self._run.line())
             self._run.change("killed", "process_killed", "kill")
             if self._sim.running is not self._run:
                 self._run.bury()
@@ -143,6 +153,11 @@ class Process:
         If an `await` has just begun, the requests that the program has made are not sent.
         """
         self._run.steps_left = number or 0
+
+    @property
+    def last_step(self) -> tuple[int, int]:
+        """The millisecond of the latest step, and the number of steps in that millisecond."""
+        return self._run.steps
 
     @property
     def steps_in_this_ms(self) -> int:
@@ -225,6 +240,8 @@ class _Run:
         self._calls = self._calls_at = 0
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
         self.has_threads = False
+        self._struck_line: Line | None = None
+        self._main_task: Any = None  # of an asyncio program
         self._finalizers: list[Any] = []
         self._databases = Databases()
         self._remains = _killed
@@ -276,6 +293,7 @@ class _Run:
 
         world, task, node = start(self, self._sim, main, servers)
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
+        self._main_task = task
         self.host(node)
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
 
@@ -285,8 +303,15 @@ class _Run:
         self.steps = self._sim.now // MS, self._process.steps_in_this_ms + 1
         self.steps_left -= 1
         if not self.steps_left:
-            self._process.struck_at.append(_line_of(coroutine))
+            self._struck_line = _line_of(coroutine)
+            self._process.struck_at.append(self._struck_line.text if self._struck_line else "")
         return bool(self.steps_left)
+
+    def line(self) -> Line | None:
+        """Where a kill strikes: at its step, or else where the program's main function waits."""
+        own = [each.coroutine for each in self._strands if not each.is_child]
+        main = self._main_task.get_coro() if self._main_task else next(iter(own), None)
+        return self._struck_line or _line_of(main)
 
     def kill(self) -> None:
         self._process.kill()
@@ -403,6 +428,7 @@ class _Run:
                 strand.coroutine.close()
             strand.coroutine = strand.wait.run = None
         self._strands = []
+        self._main_task = None
         self._app.abandon()
         while self._finalizers:
             self._finalizers.pop().detach()
@@ -447,12 +473,13 @@ async def _result(world: Any, task: Any, wait: _Wait) -> Any:
         world.close()
 
 
-def _line_of(coroutine: Any) -> str:
+def _line_of(coroutine: Any) -> Line | None:
     """The innermost line of the user's own code at which a coroutine waits."""
-    line = ""
+    line = None
     while frame := getattr(coroutine, "cr_frame", None) or getattr(coroutine, "gi_frame", None):
         if frame.f_globals.get("__name__", "").partition(".")[0] not in LIBRARIES:
-            line = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip()
+            text = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip()
+            line = Line(frame.f_lineno, text) if text else None
         coroutine = getattr(coroutine, "cr_await", None) or getattr(coroutine, "gi_yieldfrom", None)
     return line
 

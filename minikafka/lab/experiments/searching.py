@@ -22,7 +22,7 @@ import json
 import logging
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -37,7 +37,20 @@ from minikafka.lab.chaos.schedules import Fault, invent_for, shrink
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.pasting import Script
 from minikafka.lab.experiments.repeating import doubt
-from minikafka.lab.experiments.strikes import invent_strike, last_arrivals_ms, strike
+from minikafka.lab.experiments.strikes import (
+    AFTER_A_COMMIT,
+    AT_AN_AWAIT,
+    BEFORE_A_COMMIT,
+    Commit,
+    Strike,
+    last_arrivals_ms,
+    strike_after_records,
+    strike_at_commit,
+    watch_commits,
+)
+from minikafka.lab.experiments.verdicts import WORK, harms_of_work, kills, lateness
+from minikafka.lab.experiments.verdicts import Harm as Harm
+from minikafka.lab.experiments.work import LONG_PATIENCE_MS
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
@@ -55,14 +68,10 @@ if TYPE_CHECKING:
 
 OVERTIME_MS = 150_000
 """A story is stuck if faults make it this much longer. A send times out after 120 s."""
+AUTO_COMMIT_MS = 6_000
+"""A story may end before its first automatic commit, which comes after 5 s by default."""
 PATIENCE = 20
 """After a broken invariant, this many more seeds may show what it costs the clients."""
-WORK = {
-    "lost work": "not done",
-    "repeated work": "done again",
-    "reordered work": "done out of order",
-    "unexpected work": "done but not wanted",
-}
 VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
 """The kinds of harm that a client can see. The other kinds name an invariant or an exception."""
 MEANINGS = {
@@ -76,22 +85,6 @@ MEANINGS = {
     "StrongIsr": "an in-sync replica lacks committed records",
     "LossIsReported": "a broker hides that it has lost records",
 }
-
-
-class Harm(NamedTuple):
-    """Something that went wrong in a run."""
-
-    at_ms: float
-    kind: str
-    words: str
-    details: str = ""  # the text of a broken invariant, and where a program was killed
-
-    @property
-    def brief(self) -> str:
-        return f"At {self.at_ms / 1_000:.2f} s, {self.words}."
-
-    def __str__(self) -> str:
-        return f"{self.brief}\n{self.details}".rstrip()
 
 
 class _Judge(Invariants):
@@ -164,7 +157,7 @@ class Trial:
     def perform(self, sim: Simulator) -> BaseException | None:
         """Play the story until it ends, raises or is stuck. Returns what it has raised."""
         if self.limit_ms is not None:
-            sim.call_later(self.limit_ms, _give_up)
+            sim.call_later(self.limit_ms, partial(_give_up, sim))
         try:
             self.story(sim, **self.settings)
         except RuleError:
@@ -189,7 +182,7 @@ class Trial:
         sim = play(watched, self.seed, self.acts, rules=self.rules, network=self.network)
         assert sim.trace is not None
         tally, error = Tally(sim.trace), raised[0]
-        harms += [*failures.harms(sim), *_harms_of_work(sim)]
+        harms += [*failures.harms(sim), *harms_of_work(sim)]
         for time, count in tally.lost_despite_response[:1]:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
         for time, count in tally.duplicates[:1]:
@@ -197,9 +190,8 @@ class Trial:
         if error is not None and not (has_faults and isinstance(error, KafkaError)):
             harms.append(Harm(sim.now / MS, *_describe(error)))
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
-        lines = (line for each in sim.processes.values() for line in each.struck_at if line)
-        if first is not None and (where := [f"It is killed at `{line}`." for line in lines]):
-            first = first._replace(details="\n".join([first.details, *where]).strip())
+        if first is not None:
+            first = first._replace(details="\n".join([first.details, *kills(sim, first)]).strip())
         return sim, first, error
 
     def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
@@ -247,16 +239,6 @@ class _Failures:
                 yield Harm(event.time / MS, "failed", f"the program {event.node} fails with {text}")
 
 
-def _harms_of_work(sim: Simulator) -> Iterator[Harm]:
-    assert sim.trace is not None
-    for time, _, _, _, what in sim.trace.of("work_counted"):
-        found = [name for name in what["checked"] if what[name]]
-        counts = {name: _records(what[name], "item", WORK[f"{name} work"]) for name in found}
-        parts = [f"{text}, such as {what['examples'][name]}" for name, text in counts.items()]
-        if found:
-            yield Harm(time / MS, f"{found[0]} work", "; ".join(parts))
-
-
 def _watch(sim: Simulator, harms: list[Harm]) -> None:
     """Watch the story's cluster as soon as it exists. A stand-alone broker has no invariants."""
     if hosts := [host for host in sim.cluster_hosts() if isinstance(host.node, Member)]:
@@ -265,8 +247,12 @@ def _watch(sim: Simulator, harms: list[Harm]) -> None:
         sim.call_later(100, partial(_watch, sim, harms))
 
 
-def _give_up() -> None:
-    raise _Stuck
+def _give_up(sim: Simulator, extensions: int = 0) -> None:
+    """A story gets more time whenever `count_work` has decided to wait longer."""
+    assert sim.trace is not None
+    if extensions == len(sim.trace.of("work_overdue")):
+        raise _Stuck
+    sim.call_later(LONG_PATIENCE_MS, partial(_give_up, sim, extensions + 1))
 
 
 def _records(count: int, noun: str, fate: str) -> str:
@@ -405,7 +391,8 @@ def judge(
         sim, harm, _ = trial.play()
         check_acts(trial.acts, [rehearsal, sim])
     tried = f"Tried seed {seed} with {len(trial.acts)} acts."
-    return Finding(trial, harm, tried, notes=notes_on(sim, network))
+    late = () if harm or not lateness(sim) else (lateness(sim),)
+    return Finding(trial, harm, tried, notes=(*late, *notes_on(sim, network)))
 
 
 def search(
@@ -435,8 +422,8 @@ def search(
     with closing_programs():
         trial, sim, harm = Trial.of(story, settings, rules, chosen[0], network).rehearse()
     found = _search(trial, sim, harm, chosen, workers)
-    kills = [act for act in found.trial.acts if act.nodes and act.what in ("kill", "power")]
-    found = replace(found, notes=notes_on(sim, network, has_kills=bool(kills) or not found))
+    has_kills = any(act.nodes and act.what in ("kill", "power") for act in found.trial.acts)
+    found = replace(found, notes=notes_on(sim, network, has_kills=has_kills or not found))
     if any(isinstance(each.program, AsyncioProgram) for each in sim.processes.values()):
         return replace(found, doubt=doubt(found.trial))
     return found
@@ -452,12 +439,14 @@ def _search(
     first_ms, last_ms = _period(sim)
     attempt = partial(_attempt, trial, first_ms, last_ms, last_arrivals_ms(sim))
     kinds: Counter[str] = Counter()
+    late: dict[str, int] = {}  # each note, with the first seed that it is about
     end, cut_short = PATIENCE if best else len(chosen), 0
     with progress() as show:
         with fan_out(attempt, chosen, workers, trial.functions) as results:
-            for done, (acts, harm, has_raised) in enumerate(results, 1):
+            for done, (acts, faults, harm, has_raised, note) in enumerate(results, 1):
                 show(bar(done, len(chosen), "seeds"))
-                kinds.update(_kind_of(act) for act in acts if act.what != "mend")
+                kinds.update(faults)
+                late.setdefault(note, chosen[done - 1])
                 cut_short += has_raised
                 if harm is not None and (not best or harm.kind in VISIBLE):
                     best = Finding(replace(trial, seed=chosen[done - 1], acts=acts), harm)
@@ -467,26 +456,23 @@ def _search(
         show("removing the acts that are not needed")
         if best.harm is not None:
             return _shrunk(best.trial, best.harm)
-    faults = ", ".join(f"{count} {what}" for what, count in kinds.most_common())
+    counts = ", ".join(f"{count} {what}" for what, count in kinds.most_common()) or "none"
     tried = f"Tried {len(chosen)} seeds on {len(trial.nodes)} node{'s' * (len(trial.nodes) != 1)}"
     if count := len(trial.programs):
         tried += f" and {count} program{'s' * (count > 1)}"
-    tried += f", from {first_ms / 1_000:.1f} to {last_ms / 1_000:.1f} s.\nFaults: {faults}."
-    tried += _coverage(sim, has_strikes="kill at an await" in kinds)
+    tried += f", from {first_ms / 1_000:.1f} to {last_ms / 1_000:.1f} s.\nFaults: {counts}."
+    tried += _coverage(sim, kinds)
     if not sim.trace or not sim.trace.of("batch_acknowledged"):
         tried += "\nThe story has no acknowledged record, so it cannot lose one."
     if sim.trace and Tally(sim.trace).has_acks_0:
         tried += "\nRecords with acks=0 may be lost. Nothing is promised, so that is no harm."
     if cut_short:
         tried += f"\n{cut_short} runs ended early, because the story did not catch a KafkaError."
+    tried += "".join(f"\nSeed {seed}: {note}" for note, seed in late.items() if note)
     return Finding(trial, None, tried)
 
 
-def _kind_of(act: Act) -> str:
-    return "kill at an await" if act.step else act.what
-
-
-def _coverage(sim: Simulator, has_strikes: bool) -> str:
+def _coverage(sim: Simulator, faults: Collection[str]) -> str:
     """What a search without a finding has looked at, and what it has not."""
     assert sim.trace is not None
     checked, unchecked = ["acknowledged records", "the story's asserts"], list[str]()
@@ -500,7 +486,12 @@ def _coverage(sim: Simulator, has_strikes: bool) -> str:
     else:
         unchecked.append("what consumers read and do (see count_work)")
     if sim.processes:
-        unchecked.append("kills between two awaits" if has_strikes else "kills at an await")
+        unchecked.append(
+            "kills between two awaits" if AT_AN_AWAIT in faults else "kills at an await"
+        )
+        for when, kind in ("before", BEFORE_A_COMMIT), ("after", AFTER_A_COMMIT):
+            if kind not in faults:
+                unchecked.append(f"kills just {when} a commit")
     if any(each.has_threads for each in sim.processes.values()):
         unchecked.append("kills during work in a thread")
     return (
@@ -522,28 +513,67 @@ def _starts(sim: Simulator) -> list[Event]:
     return sim.trace.of("batch_opened") or sim.trace.of("topic_created", "leads")
 
 
+class Attempt(NamedTuple):
+    """What one seed has done."""
+
+    acts: tuple[Act, ...]
+    faults: list[str]
+    harm: Harm | None
+    has_raised: bool
+    lateness: str
+
+
+@closing_programs()
+def _commits(trial: Trial, seed: int) -> list[Commit]:
+    """Play a seed without faults, to learn when its programs commit."""
+    commits: list[Commit] = []
+
+    def story(sim: Simulator, **settings: Any) -> None:
+        watch_commits(sim, commits)
+        trial.story(sim, **settings)
+        if not commits:
+            sim.run(AUTO_COMMIT_MS)
+
+    replace(trial, story=story, seed=seed).play()
+    return commits
+
+
+def _strike_of(
+    trial: Trial, first_ms: int, last_ms: int, arrivals_ms: Mapping[str, int], seed: int
+) -> Strike | None:
+    """Half of the seeds strike after records arrive, and a quarter at a commit."""
+    if trial.programs and seed % 2:
+        strike = strike_after_records(seed, first_ms, last_ms, trial.programs)
+        if strike.fault.at_ms > (first_ms + 3 * arrivals_ms.get(strike.fault.target, 0)) // 4:
+            early = strike.fault._replace(at_ms=0, for_ms=last_ms)  # or no more records might come
+            return strike._replace(fault=early)
+        return strike
+    if trial.programs and seed % 4 == 2 and (commits := _commits(trial, seed)):
+        return strike_at_commit(seed, commits, last_ms)
+    return None
+
+
 @collecting_rarely()
 @closing_programs()
 def _attempt(
     trial: Trial, first_ms: int, last_ms: int, arrivals_ms: Mapping[str, int], seed: int
-) -> tuple[tuple[Act, ...], Harm | None, bool]:
+) -> Attempt:
     """Play one seed's faults. Each becomes two acts, once it is known who has its role."""
     faults = invent_for(seed, [*trial.nodes], first_ms, last_ms, trial.programs)
-    if trial.programs and seed % 2:  # an earlier fault would keep the records from the program
-        first, number = invent_strike(seed, first_ms, last_ms, trial.programs)
+    if strike := _strike_of(trial, first_ms, last_ms, arrivals_ms, seed):
+        first = strike.fault  # an earlier fault would keep the records from the program
         later = [each for each in faults if each.at_ms > first.at_ms + first.for_ms // 2]
-        if first.at_ms > (first_ms + 3 * arrivals_ms.get(first.target, 0)) // 4:
-            first = first._replace(at_ms=0, for_ms=last_ms)  # or no records might come any more
-        faults = [first, *later]
-    steps = [(each.at_ms, each.what, each) for each in faults]
-    steps += [(each.at_ms + each.for_ms, "mend", each) for each in faults]
+        faults = [*strike.pauses, first, *later]
+    steps = []
+    for each in faults:
+        steps += [(each.at_ms, each.what, each), (each.at_ms + each.for_ms, "mend", each)]
     acts, targets, stops = list[Act](), dict[Fault, int](), dict[Fault, Callable[[], None]]()
 
     def step(sim: Simulator, at_ms: int, what: str, fault: Fault) -> None:
         if fault.other == "program":
             stops.pop(fault, lambda: None)()
-            if what == "strike":
-                stops[fault] = strike(sim, fault.target, number, acts)
+            if strike and what == "strike":
+                stops[fault] = strike.arm(sim, acts)
             elif fault.target in sim.processes:
                 acts.append(Act(at_ms, what, program=fault.target))
                 begin(sim, acts[-1])
@@ -559,8 +589,11 @@ def _attempt(
             sim.call_later(each[0], partial(step, sim, *each))
         trial.story(sim, **settings)
 
-    _, harm, error = replace(trial, story=story, seed=seed).play()
-    return tuple(acts), harm, error is not None
+    sim, harm, error = replace(trial, story=story, seed=seed).play()
+    kinds = [act.what for act in acts if act.what != "mend" and not act.step]
+    if strike and any(each.struck_at for each in sim.processes.values()):
+        kinds.append(strike.kind)
+    return Attempt(tuple(acts), kinds, harm, error is not None, lateness(sim))
 
 
 def _node_id(sim: Simulator, target: str) -> int:
@@ -577,7 +610,7 @@ def _node_id(sim: Simulator, target: str) -> int:
 
 def _shrunk(trial: Trial, harm: Harm) -> Finding:
     def unrepaired(acts: Sequence[Act]) -> set[object]:
-        needs_nodes = harm.kind == "lost work"
+        needs_nodes = harm.kind in ("lost work", "unfinished work")
         last = {act.program or act.nodes: act.what for act in acts if act.program or needs_nodes}
         return {name for name, what in last.items() if what != "mend"}
 

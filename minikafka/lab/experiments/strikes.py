@@ -1,17 +1,27 @@
-"""Kills a program at one of the first steps after its records arrive (simulator/process.py).
+"""Aims a kill at a step of a program (simulator/process.py).
 
       records ─► poll ends ─► work ─► commit begins ··· commit ends ─► poll begins
                  step 1               step 2            step 3         step 4
 
 A kill that is placed by time never falls between the work and the commit, because no time passes
-there. The kill is recorded as an act that counts from the start of its millisecond, so the theatre
-can repeat it.
+there. So a strike counts the steps after records arrive, or it goes by a commit:
+
+      just before   the last step before the request leaves: the most work that is repeated
+      just after    the next step after it has left: the most work that is lost
+
+A commit that has left is stored even if its sender dies. A timer's commit does harm only if it
+overtakes some work, so the program is paused until that timer is about to fire. It then begins with
+its waiting records, as after a long garbage collection.
+
+The kill is recorded as an act that counts from the start of its millisecond, so the theatre can
+repeat it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
+from typing import NamedTuple
 
 from minikafka.lab.chaos.schedules import Fault
 from minikafka.node import MS, Response
@@ -19,50 +29,130 @@ from minikafka.simulator.acts import Act
 from minikafka.simulator.network import MESSAGE_OVERHEAD_BYTES, message_bytes
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
+from minikafka.wire.messages.end_txn import EndTxnRequest
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 from minikafka.wire.messages.produce import ProduceResponse
 
 FIRST_STEPS, LATER_STEPS = 10, 40
+AT_AN_AWAIT = "kill at an await"
+BEFORE_A_COMMIT = "kill just before a commit"
+AFTER_A_COMMIT = "kill just after a commit"
 
 
-def invent_strike(
-    seed: int, first_ms: int, last_ms: int, programs: tuple[str, ...]
-) -> tuple[Fault, int]:
-    """When a strike waits for records, and its step. The first 20 seeds try steps 1 to 10."""
-    random, number = Random(f"{seed}/strike"), seed // 2
-    is_early = number // FIRST_STEPS % 2 == 0
-    step = 1 + number % FIRST_STEPS if is_early else random.randint(1, LATER_STEPS)
-    at_ms = random.randint(first_ms, (first_ms + last_ms) // 2)
-    return Fault(at_ms, "strike", random.choice(programs), "program", last_ms - at_ms), step
+def has_records(event: Event) -> bool:
+    """Whether a client gets records."""
+    is_response = event.kind == "delivered" and isinstance(event.what, Response)
+    return is_response and message_bytes(event.what) > MESSAGE_OVERHEAD_BYTES
+
+
+def is_arrival(event: Event) -> bool:
+    """Whether a client gets records, or an acknowledgement."""
+    body = getattr(event.what, "body", None)
+    return has_records(event) or (event.kind == "delivered" and type(body) is ProduceResponse)
+
+
+def is_commit(event: Event) -> bool:
+    """Whether a client sends the commit of its offsets, or of its transaction."""
+    body = getattr(event.what, "body", None) if event.kind == "sent" else None
+    return type(body) is OffsetCommitRequest or (type(body) is EndTxnRequest and body.committed)
+
+
+class Strike(NamedTuple):
+    """A kill at a step. Its `fault` says from when it waits, and when the program is restarted."""
+
+    kind: str
+    fault: Fault
+    step: int
+    """It counts from the first event that `kind` waits for. Before a commit, it waits for none."""
+    pauses: tuple[Fault, ...] = ()
+
+    def arm(self, sim: Simulator, acts: list[Act]) -> Callable[[], None]:
+        """Wait for the event, and then add the kill to `acts`. Returns a function that stops it."""
+        program, is_waiting = self.fault.target, True
+        is_awaited = is_arrival if self.kind == AT_AN_AWAIT else is_commit
+        # A repair in this millisecond has let the program take these steps before any act counts.
+        earlier = sim.processes[program].steps_in_this_ms if program in sim.processes else 0
+
+        def stop() -> None:
+            nonlocal is_waiting
+            is_waiting = False
+
+        def aim() -> None:
+            stop()
+            process, now_ms = sim.processes[program], sim.now // MS
+            passed = process.steps_in_this_ms - (earlier if now_ms == self.fault.at_ms else 0)
+            acts.append(Act(now_ms, "kill", passed + self.step, 0, program))
+            process.kill_at_step(self.step)
+
+        def on_event(_: int, event: Event) -> None:
+            if is_waiting and is_awaited(event) and sim.network.place(event.node) == program:
+                aim()
+
+        assert sim.trace is not None
+        if self.kind != BEFORE_A_COMMIT:
+            sim.trace.listeners.append(on_event)
+        elif program in sim.processes:
+            aim()
+        return stop
 
 
 def last_arrivals_ms(sim: Simulator) -> dict[str, int]:
     """When each program got its last records, or its last acknowledgement."""
     assert sim.trace is not None
-    arrivals = filter(_is_arrival, sim.trace.of("delivered"))
+    arrivals = filter(is_arrival, sim.trace.of("delivered"))
     return {sim.network.place(each.node): each.time // MS for each in arrivals}
 
 
-def _is_arrival(event: Event) -> bool:
-    if event.kind != "delivered" or not isinstance(message := event.what, Response):
-        return False
-    return message_bytes(message) > MESSAGE_OVERHEAD_BYTES or type(message.body) is ProduceResponse
+def strike_after_records(
+    seed: int, first_ms: int, last_ms: int, programs: tuple[str, ...]
+) -> Strike:
+    """The odd seeds up to 19 try steps 1 to 10."""
+    random, number = Random(f"{seed}/strike"), seed // 2
+    is_early = number // FIRST_STEPS % 2 == 0
+    step = 1 + number % FIRST_STEPS if is_early else random.randint(1, LATER_STEPS)
+    at_ms = random.randint(first_ms, (first_ms + last_ms) // 2)
+    fault = Fault(at_ms, "strike", random.choice(programs), "program", last_ms - at_ms)
+    return Strike(AT_AN_AWAIT, fault, step)
 
 
-def strike(sim: Simulator, program: str, step: int, acts: list[Act]) -> Callable[[], None]:
-    """Wait for records, arm the kill, and add its act. Returns a function that stops waiting."""
-    is_waiting = True
+class Commit(NamedTuple):
+    """A program's commit in a run without faults."""
 
-    def stop() -> None:
-        nonlocal is_waiting
-        is_waiting = False
+    program: str
+    sent_us: int
+    arrival_ms: int
+    """When the program last got records before it."""
+    last_step: tuple[int, int]
+    """The millisecond of the program's last step before it, and that step's number."""
+
+
+def watch_commits(sim: Simulator, commits: list[Commit]) -> None:
+    """Add the programs' commits to the list. One that follows no new step is left out."""
+    arrivals_ms: dict[str, int] = {}
+    latest: dict[str, tuple[int, int]] = {}
 
     def on_event(_: int, event: Event) -> None:
-        if is_waiting and _is_arrival(event) and sim.network.place(event.node) == program:
-            stop()
-            process = sim.processes[program]
-            acts.append(Act(sim.now // MS, "kill", process.steps_in_this_ms + step, 0, program))
-            process.kill_at_step(step)
+        if has_records(event):
+            arrivals_ms[sim.network.place(event.node)] = event.time // MS
+        elif is_commit(event) and (name := sim.network.place(event.node)) in sim.processes:
+            step = sim.processes[name].last_step
+            if name in arrivals_ms and latest.get(name) != step:
+                latest[name] = step
+                commits.append(Commit(name, event.time, arrivals_ms[name], step))
 
     assert sim.trace is not None
     sim.trace.listeners.append(on_event)
-    return stop
+
+
+def strike_at_commit(seed: int, commits: list[Commit], last_ms: int) -> Strike:
+    """Of the seeds 2, 6, 10 and so on, two strike after a commit, and then one before."""
+    random = Random(f"{seed}/commit")
+    commit = random.choice(commits)
+    is_before = seed // 4 % 3 == 2
+    at_ms, step = commit.last_step if is_before else ((commit.sent_us - 1) // MS, 1)
+    for_ms = max(1_000, (last_ms - at_ms) // 2)
+    fault = Fault(at_ms, "strike", commit.program, "program", for_ms)
+    if is_before:
+        return Strike(BEFORE_A_COMMIT, fault, step)
+    pause = Fault(commit.arrival_ms, "pause", commit.program, "program", at_ms - commit.arrival_ms)
+    return Strike(AFTER_A_COMMIT, fault, step, (pause,) if pause.for_ms > 0 else ())

@@ -13,12 +13,21 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
+from minikafka.lab.experiments.catching_up import (
+    STALE_METADATA,
+    asks_former_leader,
+    has_caught_up,
+    obstacle,
+)
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Event
 from minikafka.wire.messages.join_group import JoinGroupRequest
 
 PATIENCE_MS = 90_000
-"""Work is lost if it is not done this long after the last fault and the last other work."""
+"""`count_work` waits this long after the last fault and the last other work."""
+LONG_PATIENCE_MS = 320_000
+"""And this long if records are still unread. A client's metadata can be five minutes old."""
 FAULTS = "killed", "crashed", "paused", "resumed", "cut", "healed", "slowed", "quickened"
 PROGRAM_FAULTS = "process_killed", "process_failed", "process_paused", "process_resumed"
 
@@ -57,21 +66,7 @@ def count_work(
     if not (isinstance(done, Sequence) or callable(done)):
         raise TypeError(f"done must be a list, a function or a topic, not a {type(done).__name__}")
     source = _reader(sim, done) if isinstance(done, str) else done
-    count, progress_at = 0, sim.now
-    while True:
-        counts = Counter(source() if callable(source) else source)
-        if (finished := sum(item in counts for item in places)) > count:
-            count, progress_at = finished, sim.now
-        faults = sim.trace.of(*FAULTS, *PROGRAM_FAULTS)
-        faults = [
-            it for it in faults if it.kind != "killed" or sim.network.place(it.node) == it.node
-        ]
-        quiet_ms = (sim.now - max([progress_at, *(each.time for each in faults[-1:])])) / MS
-        if quiet_ms >= (_settle_ms(sim, bool(faults)) if count == len(places) else PATIENCE_MS):
-            break
-        if sim.now - progress_at > 5 * PATIENCE_MS * MS:  # the faults never end
-            break
-        sim.run(500)
+    counts, outlook = _await_work(sim, wanted, source if callable(source) else lambda: source)
     work = Work(
         [item for item in places if item not in counts],
         [item for item, times in counts.items() for _ in range(times - 1)],
@@ -79,14 +74,54 @@ def count_work(
         [item for item in counts if item not in places],
     )
     checked = ["lost", *["repeated"] * (not may_repeat), *["reordered"] * bool(key), "unexpected"]
-    fields = {name: len(items) for name, items in work._asdict().items()}
+    fields: dict[str, Any] = {name: len(items) for name, items in work._asdict().items()}
     examples = {name: repr(items[0]) for name, items in work._asdict().items() if items}
-    sim.record(
-        "story",
-        "work_counted",
-        {**fields, "wanted": len(wanted), "checked": checked, "examples": examples},
-    )
+    fields |= {"items": {name: len({*items}) for name, items in work._asdict().items()}}
+    fields |= {"wanted": len(wanted), "checked": checked, "examples": examples}
+    sim.record("story", "work_counted", fields | outlook)
     return work
+
+
+def _await_work(
+    sim: Simulator, wanted: list[Any], done: Callable[[], Sequence[Any]]
+) -> tuple[Counter[Any], dict[str, Any]]:
+    """Returns how often each item is done, and whether the missing ones may still be done."""
+    count, progress_at, patience_ms = 0, sim.now, PATIENCE_MS
+    is_final, cause = False, ""
+    while True:
+        counts = Counter(done())
+        if (finished := sum(item in counts for item in wanted)) > count:
+            count, progress_at, patience_ms = finished, sim.now, PATIENCE_MS
+        faults = _faults(sim)
+        quiet_ms = (sim.now - max([progress_at, *(each.time for each in faults[-1:])])) / MS
+        if count == len(wanted):
+            if quiet_ms >= _settle_ms(sim, bool(faults)):
+                break
+        elif quiet_ms >= patience_ms:
+            if cause := obstacle(sim):
+                break
+            has_read_all = has_caught_up(sim)
+            if Counter(done()) != counts:  # time has passed meanwhile
+                continue
+            is_final = has_read_all
+            cause = STALE_METADATA if asks_former_leader(sim) else ""
+            if is_final or patience_ms == LONG_PATIENCE_MS:
+                break
+            patience_ms = LONG_PATIENCE_MS
+            sim.record("story", "work_overdue", {"cause": cause})
+        if sim.now - progress_at > 5 * PATIENCE_MS * MS:
+            is_final, cause = False, "The faults do not end."
+            break
+        sim.run(500)
+    waited_s = (sim.now - progress_at) // (1_000 * MS)
+    return counts, {"is_final": is_final, "waited_s": waited_s, "cause": cause}
+
+
+def _faults(sim: Simulator) -> list[Event]:
+    """The faults and repairs so far. A client that ends with its program is none."""
+    assert sim.trace is not None
+    events = sim.trace.of(*FAULTS, *PROGRAM_FAULTS)
+    return [it for it in events if it.kind != "killed" or sim.network.place(it.node) == it.node]
 
 
 def _settle_ms(sim: Simulator, has_faults: bool) -> int:

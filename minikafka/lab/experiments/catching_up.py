@@ -1,0 +1,83 @@
+"""Tells work that is lost from work that is only late.
+
+An item that is missing has two explanations. Either the programs have passed its record, and will
+never see it again. Or they have not come to it yet, because they are down, slow or stuck. What
+their groups have committed decides between the two.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
+from minikafka.wire.messages.list_offsets import ListOffsetsResponse
+from minikafka.wire.topics import partitions_of
+
+STALE_METADATA = (
+    "The program kept asking a former leader. aiokafka does so until its metadata is five minutes "
+    "old; set metadata_max_age_ms=10_000 on the consumer."
+)
+RECENT_MS = 30_000
+
+
+def obstacle(sim: Simulator) -> str:
+    """A fault that was never repaired, in a sentence. Empty if there is none."""
+    for process in sim.processes.values():
+        if process.state not in ("running", "ended"):
+            return f"The program {process.name} is not running."
+    for host in sim.cluster_hosts():
+        if host.is_paused or not host.alive:
+            return f"{host.name} is not running."
+    return "A link is still cut." if sim.network.held else ""
+
+
+def asks_former_leader(sim: Simulator) -> bool:
+    """Whether a program has recently tried to read from a broker that does not lead."""
+    assert sim.trace is not None
+    for event in reversed(sim.trace.of("delivered")):
+        if event.time < sim.now - RECENT_MS * MS:
+            break
+        body = getattr(event.what, "body", None)
+        is_for_program = sim.network.place(event.node) in sim.processes
+        if is_for_program and isinstance(body, FetchResponse | ListOffsetsResponse):
+            codes = [each.error_code for each in partitions_of(body).values()]
+            if ErrorCode.NOT_LEADER_OR_FOLLOWER in codes:
+                return True
+    return False
+
+
+def has_caught_up(sim: Simulator) -> bool:
+    """Whether no record is left for the programs to read. False if that cannot be known."""
+    if sim.processes and all(each.state == "ended" for each in sim.processes.values()):
+        return True
+    with suppress(KafkaError), sim.admin(client_id="audit") as admin:
+        groups = admin.describe_consumer_groups(admin.list_consumer_groups())
+        starts: list[tuple[tuple[str, int], int | None]] = []
+        for name, group in groups.items():
+            committed = admin.list_consumer_group_offsets(name)
+            assigned = [each for member in group.members for each in member.assignment]
+            starts += [(each, None) for each in assigned if each not in committed]
+            starts += [(each, commit.offset) for each, commit in committed.items()]
+        if not starts:  # a consumer that commits nothing may be anywhere
+            return not _has_consumers(sim)
+        return not any(_has_record(sim, partition, offset) for partition, offset in starts)
+    return False
+
+
+def _has_consumers(sim: Simulator) -> bool:
+    assert sim.trace is not None
+    sent = (each for each in sim.trace.of("sent") if sim.network.place(each.node) in sim.processes)
+    return any(isinstance(getattr(each.what, "body", None), FetchRequest) for each in sent)
+
+
+def _has_record(sim: Simulator, partition: tuple[str, int], offset: int | None) -> bool:
+    """Reads the partition, because its last offsets may belong to markers or aborted records."""
+    configs = {"isolation_level": "read_committed", "auto_offset_reset": "earliest"}
+    with sim.consumer(client_id="audit", **configs) as reader:
+        reader.assign([partition])
+        if offset is not None:
+            reader.seek(partition, offset)
+        return bool(reader.poll(2_000))
