@@ -112,8 +112,8 @@ def test_a_kill_at_the_commit_repeats_the_same_order_as_in_the_simulator(address
     exec(compile(code, script, "exec"), world)
     exec(chapter["found"], world)
     harm = world["found"].harm
-    assert harm.details == "It is killed at `await consumer.commit()`."
-    assert harm.words.startswith("1 item is done again") and ";" not in harm.words
+    assert harm.details.endswith(": `await consumer.commit()`.")
+    assert harm.words.endswith(" was done more than once") and ";" not in harm.words
     name = harm.words.split("'")[1]
     before, after = NAMES[: NAMES.index(name) + 1], NAMES[NAMES.index(name) :]
 

@@ -77,23 +77,28 @@ class Strike(NamedTuple):
             nonlocal is_waiting
             is_waiting = False
 
-        def aim() -> None:
+        def aim(step: int) -> None:
             stop()
             process, now_ms = sim.processes[program], sim.now // MS
             passed = process.steps_in_this_ms - (earlier if now_ms == self.fault.at_ms else 0)
-            acts.append(Act(now_ms, "kill", passed + self.step, 0, program))
-            process.kill_at_step(self.step)
+            acts.append(Act(now_ms, "kill", passed + step, 0, program))
+            process.kill_at_step(step)
 
         def on_event(_: int, event: Event) -> None:
             if is_waiting and is_awaited(event) and sim.network.place(event.node) == program:
-                aim()
+                aim(self.step + (self.kind == AFTER_A_COMMIT and _can_be_withdrawn(sim)))
 
         assert sim.trace is not None
         if self.kind != BEFORE_A_COMMIT:
             sim.trace.listeners.append(on_event)
         elif program in sim.processes:
-            aim()
+            aim(self.step)
         return stop
+
+
+def _can_be_withdrawn(sim: Simulator) -> bool:
+    """Our clients send while the program's code runs. A kill at its next step takes that back."""
+    return sim.running is not None
 
 
 def last_arrivals_ms(sim: Simulator) -> dict[str, int]:
@@ -123,7 +128,7 @@ class Commit(NamedTuple):
     arrival_ms: int
     """When the program last got records before it."""
     last_step: tuple[int, int]
-    """The millisecond of the program's last step before it, and that step's number."""
+    """The millisecond of the program's last step before it leaves, and that step's number."""
 
 
 def watch_commits(sim: Simulator, commits: list[Commit]) -> None:
@@ -135,7 +140,10 @@ def watch_commits(sim: Simulator, commits: list[Commit]) -> None:
         if has_records(event):
             arrivals_ms[sim.network.place(event.node)] = event.time // MS
         elif is_commit(event) and (name := sim.network.place(event.node)) in sim.processes:
-            step = sim.processes[name].last_step
+            process = sim.processes[name]
+            step = process.last_step
+            if _can_be_withdrawn(sim):
+                step = sim.now // MS, process.steps_in_this_ms + 1
             if name in arrivals_ms and latest.get(name) != step:
                 latest[name] = step
                 commits.append(Commit(name, event.time, arrivals_ms[name], step))

@@ -49,7 +49,9 @@ def test_twenty_seeds_find_the_window(library, version):
     settings = {"library": library, "version": version}
     found = search(billing, settings, seeds=20, workers=1, network="one rack")
     assert found.harm.kind == HARMS[version] and not found.doubt, found
-    assert " at step " in found.acts[0] and "It is killed at `await " in repr(found)
+    assert " at step " in found.acts[0] and re.search(
+        r"was killed .*at line \d+: `await ", repr(found)
+    )
     failed = in_new_process(f"{found.pytest()}\ntest_no_harm()", hash_seed=3)
     assert f"AssertionError: {found.harm.brief}" in failed.stderr
 
@@ -172,7 +174,7 @@ def test_work_is_counted():
     assert counted(mk.Simulator(), lambda: done, key=lambda item: item % 2).reordered == []
     (row,) = sweep(counted, {"done": [done]}, seeds=1)
     assert (row["work_lost"], row["work_repeated"], row["work_reordered"]) == (1, 1, None)
-    with pytest.raises(AssertionError, match="1 item is not done, such as 4; 1 item is done again"):
+    with pytest.raises(AssertionError, match="^4 was never done; 1 was done more than once; "):
         verify(counted, {"done": done})
     verify(counted, {"done": [0, 1, 1, 2, 3, 4], "may_repeat": True})
     with pytest.raises(TypeError, match="not a set"):  # it could not show a repeat
