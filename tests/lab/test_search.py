@@ -263,9 +263,9 @@ def test_a_sweep_has_one_row_for_each_run(rows):
     runs = [(row["linger_ms"], row["acks"], row["seed"]) for row in rows]
     assert runs == [(ms, acks, seed) for ms in (0, 50) for acks in (1, "all") for seed in (0, 1)]
     by_run = dict(zip(runs, rows, strict=True))
-    assert (
-        by_run[0, 1, 0]["p50_ms"] < by_run[0, "all", 0]["p50_ms"] < by_run[50, "all", 0]["p99_ms"]
-    )
+    quickest = by_run[0, 1, 0]["p50_ms"]
+    assert quickest < by_run[50, 1, 0]["p50_ms"] < by_run[50, "all", 0]["p50_ms"]
+    assert quickest < by_run[0, "all", 0]["p50_ms"]
     shown = [name for name in rows[0] if name not in ("seed", "acknowledged", "batch_bytes")]
     assert repr(rows).splitlines()[1].split() == shown
     boxes = rows.figure("p50_ms").data
