@@ -38,7 +38,7 @@ SIMULATED_LANES = "simulated", "searches"
 LANES = *REAL_LANES, *SIMULATED_LANES
 USUAL = ExitCode.OK, ExitCode.TESTS_FAILED, ExitCode.NO_TESTS_COLLECTED
 PATIENCE_S, FULL_PATIENCE_S = 1_200, 7_200
-"""A test that takes longer fails. A search gets its share of the budget on top."""
+"""A test that takes longer fails. One at the lower priority gets the whole budget on top."""
 SEED_COUNT = 1_000_000
 """The size of a run's range of seeds. No search comes to its end."""
 
@@ -108,7 +108,7 @@ class Soak:
         else:
             command += [f"--soak-began={self.began}", f"--soak-budget={self.budget_s}"]
             command += [f"--seeds={self.first_seed}:{self.first_seed + SEED_COUNT}"]
-            command += [f"--timeout={PATIENCE_S + self.budget_s * (lane == 'searches')}"]
+            command += [f"--timeout={PATIENCE_S + self.budget_s * (lane in SIMULATED_LANES)}"]
         if lane in SIMULATED_LANES:
             # One worker takes the tests in their order, which the shares rely on.
             workers = "auto" if self.budget_s is None else "1"

@@ -54,9 +54,11 @@ def test_surplus_bytes_are_ignored_in_every_api_and_version(server: Server) -> N
                 body.resource_type_filter = body.operation = body.permission_type = 1
             request = Request(Channel("client", "broker"), body, version, 7, "client")
             frame = joined(encode_request(request))[4:]
-            usual, answer = answer_to(server, frame), answer_to(server, frame + SURPLUS)
-            # Some answers hold a new id each time, so only their lengths are compared.
-            assert len(answer) == len(usual) > 4, f"{body.NAME} v{version}"
+            # Some answers hold a new id each time, so only their lengths are compared. An answer
+            # may also change between two requests, as when a coordinator becomes available.
+            before, answer, after = (answer_to(server, frame + end) for end in (b"", SURPLUS, b""))
+            assert len(answer) in (len(before), len(after)), f"{body.NAME} v{version}"
+            assert len(answer) > 4, f"{body.NAME} v{version}"
 
 
 def request(key: int, version: int, client_id: str, rest: str) -> bytes:

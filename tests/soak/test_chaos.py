@@ -13,8 +13,9 @@ from tests.engine.cluster import bugs
 
 pytestmark = pytest.mark.simulated
 
+COVERAGE = sys.executable, "-m", "coverage"
 COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80}
-HUNDRED_SEEDS = "from minikafka.cli.chaos import play\nfor seed in range(100): play(seed, True)"
+PLAY = "from minikafka.cli.chaos import play\nfor seed in {seeds}: play(seed, True)"
 
 
 @pytest.mark.search("seed", range(5_000, 5_600), weight=16)
@@ -33,17 +34,25 @@ def test_a_plain_seed_passes(seed):
     assert play(seed) == (seed, None), f"minikafka chaos --seeds {seed}"
 
 
+def percent_covered(folders, tmp_path):
+    patterns = ",".join(f"*/minikafka/engine/{folder}/*" for folder in folders.split())
+    files = [f"--include={patterns}", "--omit=*/dump.py,*/regex.py"]
+    report = subprocess.check_output([*COVERAGE, "json", "-qo-", *files], cwd=tmp_path)
+    return json.loads(report)["totals"]["percent_covered"]
+
+
 def test_a_hundred_seeds_reach_most_lines(tmp_path):
-    (tmp_path / "seeds.py").write_text(HUNDRED_SEEDS)
-    coverage = [sys.executable, "-m", "coverage"]
-    subprocess.run([*coverage, "run", "--source=minikafka", "seeds.py"], cwd=tmp_path, check=True)
-    for folders, least in COVERED.items():
-        patterns = ",".join(f"*/minikafka/engine/{folder}/*" for folder in folders.split())
-        files = [f"--include={patterns}", "--omit=*/dump.py,*/regex.py"]
-        report = subprocess.check_output([*coverage, "json", "-qo-", *files], cwd=tmp_path)
-        percent = json.loads(report)["totals"]["percent_covered"]
-        print(f"{folders}: {percent:.1f} % of the lines")
-        assert percent >= least
+    """It stops as soon as they have, because further seeds can only add lines."""
+    packages = ",".join(f"minikafka.engine.{name}" for each in COVERED for name in each.split())
+    for end in range(10, 101, 10):
+        (tmp_path / "seeds.py").write_text(PLAY.format(seeds=range(end - 10, end)))
+        run = [*COVERAGE, "run", "--append", f"--source={packages}", "seeds.py"]
+        subprocess.run(run, cwd=tmp_path, check=True)
+        percents = {folders: percent_covered(folders, tmp_path) for folders in COVERED}
+        print(f"{end} seeds:", *(f"{name} {value:.1f} %" for name, value in percents.items()))
+        if not (missed := [name for name, least in COVERED.items() if percents[name] < least]):
+            break
+    assert not missed
 
 
 def play_with(name, seed):
