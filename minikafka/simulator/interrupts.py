@@ -22,20 +22,17 @@ INTERRUPTED = "this simulator was interrupted in the middle of an event; create 
 
 
 class Interrupt:
-    """The handler of SIGINT while a simulator runs, until `release`."""
+    """The handler of SIGINT while a simulator runs, until `release`.
+
+    A scheduled call that blocks is one event, so only the outermost run has a handler.
+    """
 
     def __init__(self, sim: Any) -> None:
         self.is_pending = False
-        self._sim, self._outer = sim, _signal.getsignal(_signal.SIGINT)
-        self._handler = self._outer._handler if type(self._outer) is Interrupt else self._outer
-        try:
-            if callable(self._handler):  # neither SIG_IGN nor SIG_DFL
+        self._sim, self._handler = sim, _signal.getsignal(_signal.SIGINT)
+        if callable(self._handler) and type(self._handler) is not Interrupt:
+            with suppress(ValueError):  # only the main thread gets signals
                 _signal.signal(_signal.SIGINT, self)
-        except ValueError:  # only the main thread gets signals
-            return
-        if type(self._outer) is Interrupt and self._outer.is_pending:  # a scheduled call blocks
-            self.is_pending = True
-            self._outer.is_pending = False
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         if self._sim is None:  # somebody has kept this handler
@@ -55,7 +52,7 @@ class Interrupt:
     def release(self) -> None:
         self._sim = None
         if _signal.getsignal(_signal.SIGINT) is self:
-            _signal.signal(_signal.SIGINT, self._outer)
+            _signal.signal(_signal.SIGINT, self._handler)
         if self.is_pending:
             self.deliver()
 

@@ -615,7 +615,7 @@ class Simulator(Transport):
             except Exception:
                 end()
                 raise
-            finally:  # Ctrl-C in a call that blocks does not end the arrivals
+            finally:  # a KeyboardInterrupt does not end the arrivals
                 due -= mean_us * log(1.0 - draw())
                 at = int(due)
                 if at < self.now:  # a blocking call has advanced the time

@@ -46,4 +46,5 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
 
 
 def _has_outage(sim: Simulator) -> bool:
-    return bool(sim.network.held) or any(it.is_paused or not it.alive for it in sim.servers.values())
+    is_down = any(host.is_paused or not host.alive for host in sim.servers.values())
+    return is_down or bool(sim.network.held)

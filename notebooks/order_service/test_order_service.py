@@ -30,7 +30,8 @@ def shop(sim, outage_ms=1_500, refuse_receipts=False):
     with closing(sqlite3.connect(":memory:")) as db:  # it is outside of the killed processes
         db.execute(TABLE)
         for name in "billing-1", "billing-2":
-            sim.process(mk.asyncio_program(partial(serve, handle, db)), name)
+            process = sim.process(mk.asyncio_program(partial(serve, handle, db)), name)
+            process.on_exit(db.rollback)  # a kill ends an open transaction
         sim.run(7_000)  # the group forms
 
         sender = sim.producer()

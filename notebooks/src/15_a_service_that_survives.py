@@ -37,7 +37,8 @@ GroupView([(2_000, "kill", "B")], partitions=2, seconds=12, protocols=["eager"],
 #
 # The story `shop` starts three brokers, SQLite and your service. It sends 20 orders such as `{"id":
 # "ann-1", "cents": 300}`, with the customer as the key, and counts the bills. If the service
-# crashes, the story restarts it, up to three times.
+# crashes, `mk.supervise` restarts it. If it dies in a transaction, `process.on_exit(db.rollback)`
+# undoes that, as a database would.
 
 # %%
 import asyncio

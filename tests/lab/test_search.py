@@ -178,7 +178,7 @@ def test_settings_and_seeds_may_come_from_numpy(cell):
     assert [(repr(row["linger_ms"]), row["seed"]) for row in rows] == [("5", 3)]
 
 
-def test_a_value_without_source_code_is_named(cell):
+def test_a_value_without_source_code_is_named(cell, caplog):
     lock = threading.Lock()
 
     def locked(sim):
@@ -186,8 +186,9 @@ def test_a_value_without_source_code_is_named(cell):
 
     with pytest.raises(ValueError, match=r"cannot recreate <unlocked _thread\.lock"):
         search(locked).pytest()
-    with pytest.raises(TypeError, match="pass workers=1"):
-        sweep(tiny, {"after": [lock]}, workers=2)
+    grid = {"after": [lambda sim: lock.locked()]}
+    assert sweep(tiny, grid, seeds=2, workers=2) == sweep(tiny, grid, seeds=2, workers=1)
+    assert "stay in this process" in caplog.text and "_thread.lock" in caplog.text
 
 
 def test_a_search_that_finds_nothing_says_what_it_tried(cell):
@@ -288,35 +289,35 @@ def test_a_sweep_times_each_record_and_counts_the_harm(cell, found):
     assert row["lost"] > 0 and row["unavailable_s"] > 0
 
 
-def test_our_workers_give_the_same_results_and_end(cell, rows, found):
+def test_our_workers_give_the_same_results_and_end(cell, rows, found, caplog):
     import psutil
 
     assert sweep(cell.shop, GRID, seeds=2, workers=2) == rows
     assert repr(search(cell.shop, rules=cell.RULES, workers=2)) == repr(found)
+    assert "stay in this process" not in caplog.text
     children = [" ".join(child.cmdline()) for child in psutil.Process().children()]
     assert not [each for each in children if "LokyProcess" in each]
 
 
-def test_spawned_workers_give_the_same_rows(cell, rows):
+def test_spawned_workers_give_the_same_rows(cell, rows, caplog):
     with ProcessPoolExecutor(2, get_context("spawn")) as pool:
         assert sweep(cell.shop, GRID, seeds=2, workers=pool) == rows
+    assert "stay in this process" not in caplog.text
 
 
-def test_an_interrupt_cancels_the_runs_on_an_executor(cell, monkeypatch):
+def test_an_interrupt_cancels_the_runs_on_an_executor(cell):
     futures = []
 
     class Idle(Executor):
         def submit(self, *arguments):
             futures.append(Future())
+            if len(futures) == 1:  # the sweep waits for this result first
+                futures[0].set_exception(KeyboardInterrupt())
             return futures[-1]
 
-    def interrupt(*arguments):
-        raise KeyboardInterrupt
-
-    monkeypatch.setattr(parallel, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
         sweep(cell.shop, GRID, seeds=1_000, workers=Idle())
-    assert len(futures) == parallel.MAX_PENDING and all(each.cancelled() for each in futures)
+    assert len(futures) == parallel.MAX_PENDING and all(it.cancelled() for it in futures[1:])
 
 
 def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, capsys):

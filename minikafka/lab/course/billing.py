@@ -5,6 +5,7 @@
     run(service, poison=True)                     plays one run, and reports what became of it
 
 The database is SQLite, in memory. It is outside of the service's process, so it survives a kill.
+What the service has not committed by then is rolled back.
 """
 
 from __future__ import annotations
@@ -12,19 +13,19 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import asyncio_program
-from minikafka.lab.course.exercises.chapter_15 import supervise
 from minikafka.lab.experiments.searching import Harm, Trial
 from minikafka.lab.experiments.work import count_work
 from minikafka.simulator.acts import parse_acts
 from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.supervisor import supervise
 
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 
@@ -75,18 +76,26 @@ def shop(
     )
     topics = ["orders", "dead-letters", *["receipts"] * receipts]
     sim.admin().create_topics([NewTopic(name, 1, 3) for name in topics])
-    till, sent_at, billed = sim.producer(client_id="shop"), dict[str, int](), list[str]()
+    till, sent_at = sim.producer(client_id="shop"), dict[str, int]()
     waits = [0]
 
     def note(name: str) -> None:
-        billed.append(name)
         waits.append(sim.now - sent_at.get(name, sim.now))
+
+    def billed() -> list[str]:
+        return [name for (name,) in db.execute("SELECT id FROM bills ORDER BY rowid")]
+
+    def roll_back() -> None:
+        with suppress(sqlite3.ProgrammingError):  # the story has ended, and closed the database
+            db.rollback()
 
     with closing(sqlite3.connect(":memory:")) as db:
         db.create_function("note", 1, note)
         db.execute(f"CREATE TABLE bills (id TEXT{' UNIQUE' * unique}, cents INTEGER)")
         db.execute("CREATE TRIGGER noted AFTER INSERT ON bills BEGIN SELECT note(new.id); END")
-        errors = supervise(sim, sim.process(asyncio_program(partial(service, db)), "billing"))
+        process = sim.process(asyncio_program(partial(service, db)), "billing")
+        process.on_exit(roll_back)
+        errors = supervise(sim, process)
         sim.run(1_000)
         for number, name in enumerate(NAMES):
             if outage and number in OUTAGE:
@@ -101,8 +110,9 @@ def shop(
         count_work(sim, NAMES, billed, key=lambda name: name[:3])
         if receipts:
             count_work(sim, [name.encode() for name in NAMES], "receipts", may_repeat=True)
+        bill_count = len(billed())
     (letters,) = sim.consumer().end_offsets([("dead-letters", 0)]).values()
-    return Report(len(billed), letters, [type(each).__name__ for each in errors], max(waits) / 1e6)
+    return Report(bill_count, letters, [type(each).__name__ for each in errors], max(waits) / 1e6)
 
 
 @closing_programs()

@@ -6,23 +6,26 @@
 A spawned worker cannot import a function that was defined in a cell, so cloudpickle sends its code.
 The executor sees only bytes, and can therefore be of any kind. Ours is loky's, which does not run
 the reader's script again in each worker. Without these packages, as in a browser, the runs are
-serial.
+serial. So are they if a worker might run other code than this process does (sameness.py).
 """
 
 from __future__ import annotations
 
+import logging
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import Executor, Future, wait
-from contextlib import contextmanager
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
+from contextlib import closing, contextmanager
 from importlib.util import find_spec
 from itertools import islice
-from pickle import PicklingError, dumps, loads
+from pickle import dumps, loads
 from signal import SIG_IGN, SIGINT, signal
-from types import FunctionType
+from types import FunctionType, ModuleType
 from typing import Any, TypeVar
 from uuid import uuid4
+
+from minikafka.lab.experiments.sameness import Differs, fingerprints, guarded
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -61,24 +64,32 @@ def fan_out(
     """
     if not isinstance(workers, Executor | None) and (type(workers) is not int or workers < 1):
         raise ValueError(f"workers must be at least 1, or an Executor, not {workers!r}")
-    pending: deque[Future[R]] = deque()
     if isinstance(workers, Executor):
-        try:
-            yield _results(workers, _packed(function, own), items, pending)
-        finally:
-            for future in pending:
-                future.cancel()
+        with closing(_there_or_here(workers, function, items, own)) as results:
+            yield results
     elif (count := min(_process_count(workers), len(items))) <= 1:
         yield map(function, items)
     else:
         from loky import ProcessPoolExecutor
 
-        packed = _packed(function, own)
         pool = ProcessPoolExecutor(count, initializer=signal, initargs=(SIGINT, SIG_IGN))
         try:
-            yield _results(pool, packed, items, pending)
+            yield _there_or_here(pool, function, items, own)
         finally:  # only this process handles Ctrl-C
             pool.shutdown(kill_workers=True)
+
+
+def _there_or_here(
+    executor: Executor, function: Callable[[T], R], items: Sequence[T], own: Iterable[object]
+) -> Generator[R, None, None]:
+    done = 0
+    try:
+        for result in results_of(executor, function, items, own):
+            done += 1
+            yield result
+    except Differs as reason:
+        logging.getLogger("minikafka.lab").warning("The runs stay in this process: %s.", reason)
+    yield from map(function, items[done:])
 
 
 def _process_count(workers: int | None) -> int:
@@ -93,44 +104,51 @@ def _process_count(workers: int | None) -> int:
     return workers or int(cpu_count())
 
 
-def _packed(function: Callable[..., Any], own: Iterable[object]) -> bytes:
+def _packed(function: Callable[..., Any], modules: list[ModuleType]) -> bytes:
     """The id keeps Dask from taking a run for one that an earlier search has cancelled."""
     if find_spec("cloudpickle") is None:
         return dumps((function, uuid4()))
     import cloudpickle
 
-    names = {each.__module__ for each in own if isinstance(each, FunctionType)}
-    names -= cloudpickle.list_registry_pickle_by_value()
-    modules = [sys.modules[name] for name in names & {*sys.modules} if "minikafka." not in name]
+    registered = cloudpickle.list_registry_pickle_by_value()
+    modules = [module for module in modules if module.__name__ not in registered]
     for module in modules:
         cloudpickle.register_pickle_by_value(module)
     try:
         return bytes(cloudpickle.dumps((function, uuid4())))
-    except (PicklingError, TypeError, AttributeError) as error:
-        raise TypeError(
-            f"the story, its settings or its rules cannot be sent to other processes ({error}); "
-            "create that object inside the story, or pass workers=1"
-        ) from None
+    except Exception as error:  # pickling user objects can raise any exception
+        raise Differs(f"the story, its settings or its rules cannot be sent ({error})") from None
     finally:
         for module in modules:
             cloudpickle.unregister_pickle_by_value(module)
 
 
-def _call(packed: bytes, item: object) -> Any:
-    return loads(packed)[0](item)
+def _call(packed: bytes, expected: bytes, item: object) -> Any:
+    with guarded(loads(expected)):
+        return loads(packed)[0](item)
 
 
-def _results(
-    executor: Executor, packed: bytes, items: Iterable[object], pending: deque[Future[R]]
+def results_of(
+    executor: Executor, function: Callable[[T], R], items: Iterable[T], own: Iterable[object]
 ) -> Iterator[R]:
-    rest = iter(items)
-    while True:
-        for item in islice(rest, MAX_PENDING - len(pending)):
-            pending.append(executor.submit(_call, packed, item))
-        if not pending:
-            return
-        if wait([pending[0]], WAKE_S).done or pending[0].cancelled():
-            yield pending.popleft().result()
+    """Run `function` on the executor. Raises Differs if that might run other code."""
+    names = {each.__module__ for each in own if isinstance(each, FunctionType)}
+    names = {name for name in names & {*sys.modules} if "minikafka." not in name}
+    sent = names if find_spec("cloudpickle") else set()
+    expected = dumps({} if isinstance(executor, ThreadPoolExecutor) else fingerprints(sent))
+    packed = _packed(function, [sys.modules[name] for name in sent])
+    rest, pending = iter(items), deque[Future[R]]()
+    try:
+        while True:
+            for item in islice(rest, MAX_PENDING - len(pending)):
+                pending.append(executor.submit(_call, packed, expected, item))
+            if not pending:
+                return
+            if wait([pending[0]], WAKE_S).done or pending[0].cancelled():
+                yield pending.popleft().result()
+    finally:
+        for future in pending:
+            future.cancel()
 
 
 @contextmanager

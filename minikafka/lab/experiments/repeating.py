@@ -14,7 +14,7 @@ from io import StringIO
 from itertools import zip_longest
 from typing import Any
 
-from minikafka.lab.experiments.parallel import fan_out
+from minikafka.lab.experiments.parallel import results_of
 from minikafka.simulator.process import closing_programs, muted
 
 CAUSES = (
@@ -43,10 +43,9 @@ def doubt(trial: Any) -> str:
     other_key = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
     pool = ProcessPoolExecutor(1, env={"PYTHONHASHSEED": other_key})
     try:
-        with fan_out(lambda _: _outline(trial), [0], pool, trial.functions) as results:
-            (theirs,) = results
+        (theirs,) = results_of(pool, lambda _: _outline(trial), [0], trial.functions)
     except Exception as error:
-        return f"It was not checked that a new process repeats this run: {error}"
+        return f"It was not checked that a new process repeats this run: {error}."
     finally:
         pool.shutdown(kill_workers=True)
     for ours, other in zip_longest(_outline(trial), theirs):

@@ -2,8 +2,10 @@
 
 import asyncio
 import gc
+import inspect
 import os
 import random
+import signal
 import socket
 import struct
 import subprocess
@@ -23,7 +25,7 @@ from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from faststream.kafka import KafkaBroker
 
 import minikafka as mk
-from minikafka.simulator.aio.loop import NotSimulated
+from minikafka.simulator.aio.loop import Loop, NotSimulated
 from minikafka.simulator.process import closing_programs
 
 pytestmark = pytest.mark.filterwarnings("ignore:Unclosed AIOKafka:ResourceWarning")
@@ -325,3 +327,73 @@ def test_a_closed_program_unwinds_nested_blocks_that_wait():
     with closing_programs():
         started(main)[0].run(100)
     assert unwound == ["inner"]
+
+
+def test_no_clock_goes_back_after_work_that_sleeps():
+    def clocks():
+        return time.time(), time.monotonic(), datetime.now(UTC).timestamp()
+
+    def work():
+        time.sleep(10)
+        return clocks()
+
+    async def main(_):
+        readings = [clocks()]
+        future = asyncio.get_running_loop().run_in_executor(None, work)
+        readings.append(clocks())
+        await asyncio.sleep(1)
+        readings += [clocks(), await future, clocks()]
+        return [{round(each - readings[0][0]) for each in reading} for reading in readings]
+
+    assert result_of(main) == [{0}, {0}, {1}, {10}, {10}]
+
+
+def test_signals_stay_inside_the_program():
+    async def main(_):
+        got = []
+        assert signal.signal(signal.SIGINT, lambda *_: got.append("int")) == signal.SIG_DFL
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, got.append, "term")
+        signal.raise_signal(signal.SIGINT)
+        os.kill(os.getpid(), signal.SIGTERM)
+        await asyncio.sleep(1)
+        assert got == ["int", "term"]
+        assert asyncio.get_running_loop().remove_signal_handler(sig=signal.SIGTERM)
+        signal.raise_signal(signal.SIGTERM)
+
+    before = [*map(signal.getsignal, (signal.SIGINT, signal.SIGTERM))]
+    assert repr(ended(main).error) == f"SystemExit({128 + signal.SIGTERM})"
+    assert [*map(signal.getsignal, (signal.SIGINT, signal.SIGTERM))] == before
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="has no alarms")
+def test_an_alarm_is_not_set_in_the_users_process():
+    async def main(_):
+        signal.alarm(100_000)
+
+    result_of(main)
+    assert signal.getitimer(signal.ITIMER_REAL)[0] < 90_000
+
+
+@pytest.mark.parametrize("name", [it for it in vars(asyncio.AbstractEventLoop) if it[0] != "_"])
+def test_the_loop_has_each_of_asyncios_methods_and_keywords(name):
+    ours, theirs = getattr(Loop, name), getattr(asyncio.SelectorEventLoop, name)
+    assert ours is not getattr(asyncio.AbstractEventLoop, name)
+    parameters = inspect.signature(theirs).parameters.values()
+    named = [it.name for it in parameters if it.kind not in (it.VAR_POSITIONAL, it.VAR_KEYWORD)]
+    inspect.signature(ours).bind(None, **dict.fromkeys(named[1:]))
+
+
+@pytest.mark.parametrize(
+    ("call", "advice"),
+    [
+        (lambda loop: loop.stop(), "return from main"),
+        (lambda loop: loop.close(), "already running"),
+        (lambda loop: loop.set_task_factory(print), "create_task"),
+        (lambda loop: loop.connect_read_pipe(None, None), "asyncio.Queue"),
+    ],
+)
+def test_a_call_that_the_loop_cannot_take_has_advice(call, advice):
+    async def main(_):
+        call(asyncio.get_running_loop())
+
+    assert advice in str(ended(main).error)

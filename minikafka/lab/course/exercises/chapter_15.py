@@ -20,11 +20,10 @@ from minikafka.engine.program import asyncio_program
 from minikafka.extras import needs
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.process import Process, closing_programs
+from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator
-from minikafka.trace import Event
+from minikafka.simulator.supervisor import supervise
 
-RESTARTS = 3
 ORDERS = [("ann-1", 300), ("ann-2", 300), ("ann-3", 50)]
 TABLES = """
 CREATE TABLE bills (id TEXT UNIQUE, cents INTEGER);
@@ -36,21 +35,6 @@ CREATE TRIGGER adding BEFORE UPDATE ON total BEGIN SELECT write(); END;
 VALUES = [(b"order %d" % n).ljust(20_000 if n % 50 == 25 else 0) for n in range(200)]
 """Each large value fills a batch, so the broker can refuse it and accept its neighbours."""
 LIMIT_MS = 2_000
-
-
-def supervise(sim: Simulator, process: Process) -> list[BaseException]:
-    """Restart a process a second after it fails, `RESTARTS` times. Returns its growing errors."""
-    errors: list[BaseException] = []
-
-    def on_event(_: int, event: Event) -> None:
-        if event.kind == "process_failed" and process.error is not None:
-            errors.append(process.error)
-            if len(errors) <= RESTARTS:
-                sim.call_later(1_000, lambda: process.state == "failed" and process.restart())
-
-    assert sim.trace is not None
-    sim.trace.listeners.append(on_event)
-    return errors
 
 
 def _books(add: Callable[..., object], failing_write: int) -> tuple[list[Any], int]:
