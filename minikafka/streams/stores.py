@@ -108,7 +108,7 @@ class SqliteRows:
     """
 
     _open: ClassVar[dict[tuple[Path, str], sqlite3.Connection]] = {}
-    """By path and process. A process that is killed in the simulator leaves its database open."""
+    """By path and process. A process whose simulator was dropped leaves its database open."""
 
     def __init__(self, codec: Codec, path: Path | None, process: str) -> None:
         self._codec, self._owner = codec, (path or Path(), process)

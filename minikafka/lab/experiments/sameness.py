@@ -46,7 +46,8 @@ def fingerprints(sent: Collection[str]) -> Fingerprints:
         raise Differs(f"{replaced[0]} is replaced, and only in this process")
     found: Fingerprints = {}
     for name, module in [*sys.modules.items()]:
-        if name in sent or not _variables(module).get("__spec__"):  # it has no file
+        is_imported = getattr(_variables(module).get("__spec__"), "name", None) == name
+        if name in sent or not is_imported:
             found[name] = None
         elif name in own or not _is_python(name):
             found[name] = _fingerprint(name, module)
@@ -207,16 +208,14 @@ class _Guard:
         if name not in self._expected:
             return None
         others = [each for each in sys.meta_path if type(each) is not _Guard]
-        spec = next(filter(None, (each.find_spec(name, path, target) for each in others)), None)
-        has_file = spec is not None and type(spec.loader) is SourceFileLoader
-        if (expected := self._expected[name]) is None:
-            if spec is None or has_file:
-                self._refuse(f"another process cannot import the same {name}")
-            return spec
-        for key in (key for key, digest in expected.items() if digest is None):
-            self._refuse(f"{name}.{key} cannot be compared with that of another process")
-        if has_file:
-            spec.loader.exec_module = partial(self._import, name, spec.loader.exec_module)
+        spec: Any = next(filter(None, (it.find_spec(name, path, target) for it in others)), None)
+        expected = self._expected[name]
+        if spec is None or (expected is None and spec.has_location):
+            self._refuse(f"another process cannot import the same {name}")
+        if unknown := [key for key, digest in (expected or {}).items() if digest is None]:
+            self._refuse(f"{name}.{unknown[0]} cannot be compared with that of another process")
+        if type(spec.loader) is SourceFileLoader:
+            vars(spec.loader)["exec_module"] = partial(self._import, name, spec.loader.exec_module)
         return spec
 
     def _import(self, name: str, run: Callable[[ModuleType], None], module: ModuleType) -> None:

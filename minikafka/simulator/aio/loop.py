@@ -228,7 +228,7 @@ class Loop(asyncio.AbstractEventLoop):
     def create_future(self) -> asyncio.Future[Any]:
         return _Future(loop=self)
 
-    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:  # type: ignore[override]
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         """The tasks inside aiokafka have no steps, because a user cannot change their code."""
         if not asyncio.iscoroutine(coro):
             raise TypeError(f"a coroutine was expected, got {coro!r}")
@@ -251,7 +251,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.call_later(slept_s, lambda: future.cancelled() or end(value))
         return future
 
-    async def create_connection(  # type: ignore[override]
+    async def create_connection(
         self, protocol_factory: Any, host: Any = None, port: Any = None, **options: Any
     ) -> tuple[Pipe, Any]:
         if f"{host}:{port}" not in self.addresses:

@@ -126,7 +126,7 @@ def start(run: Any, sim: Any, main: Callable[[str], Awaitable[Any]], servers: st
     """Give `main` a loop and a node. Returns its world, its task and its node."""
     random = sim.random_for(f"{run.name}/asyncio/{sim.starts[run.name]}")
     # Its first turn comes from the heap.
-    loop = Loop(sim.now + 1, random)  # type: ignore[abstract]
+    loop = Loop(sim.now + 1, random)
     world = World(loop, main)
     task = loop.create_task(_run_and_clean_up(main, servers, loop))
     return world, task, AsyncioNode(run, world, sim.servers)
