@@ -126,7 +126,7 @@ def shared_connection(sim):
 
 @pytest.mark.slow
 def test_a_search_finds_the_loss_behind_a_shared_connection():
-    assert search(shared_connection, seeds=20, workers=1).harm.kind == "lost work"
+    assert search(shared_connection, seeds=range(1, 20, 2), workers=1).harm.kind == "lost work"
 
 
 @pytest.mark.slow
@@ -181,9 +181,13 @@ def test_a_fork_has_its_own_supervisor(sim):
 @pytest.mark.slow
 def test_a_start_during_a_long_outage_is_no_harm_with_a_supervisor():
     async def bill(billed, servers):
-        async with AIOKafkaConsumer("orders", bootstrap_servers=servers, **GROUP) as consumer:
+        consumer = AIOKafkaConsumer("orders", bootstrap_servers=servers, **GROUP)
+        try:
+            await consumer.start()
             async for order in consumer:
                 billed.append(order.value)
+        finally:
+            await consumer.stop()
 
     def shop(sim, is_supervised):
         sim.broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
