@@ -273,12 +273,16 @@ class Chaos(Workload):
                 yield from self._probe(topic.name, index)
 
     def _repair(self) -> list[str]:
-        """Like `unrecovered`, but the operator elects leaders where no complete replica is left."""
+        """Like `unrecovered`, but the operator elects leaders where no complete replica is left.
+
+        A controller that knows neither such a replica nor the last leader gets no help.
+        """
         invariants = self.invariants
         given_up = [
             (topic.name, index)
             for topic, index, each in invariants.image.partitions()
             if each.leader < 0
+            and (each.complete_replicas or each.last_known_elr)
             and {*each.complete_replicas} <= invariants.unflushed
             and (topic.name, index, topic.topic_id) in invariants.unprotected
         ]

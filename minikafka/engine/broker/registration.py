@@ -34,6 +34,7 @@ from random import Random
 from typing import Any, Protocol
 
 from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.log.checkpoint import clean_shutdown_epoch
 from minikafka.engine.metadata.image import MetadataImage, is_active
 from minikafka.engine.peers import Peers
 from minikafka.engine.timers import Timer, Timers
@@ -77,6 +78,8 @@ def read_previous_epoch(files: Files) -> int:
 
     The metadata log also holds the epoch, but a restarted broker may not have read that far.
     """
+    if (kafkas_epoch := clean_shutdown_epoch(files)) >= 0:
+        return kafkas_epoch
     found = files.read(BOOT_ID).decode(errors="replace") if files.exists(BOOT_ID) else ""
     run, _, epoch = found.rpartition(" ")
     is_intact = run == STOPPED or run == files.boot_id != ""

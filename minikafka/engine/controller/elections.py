@@ -76,12 +76,21 @@ def settle(old: PartitionImage, wanted: PartitionImage, given: Conditions) -> Pa
         new = new._replace(isr=last_isr or new.replicas[:1])
     if leader >= 0:
         new = new._replace(last_known_elr=())
-    elif given.has_elr and old.leader in new.replicas and not old.last_known_elr:
-        new = new._replace(last_known_elr=(old.leader,))
+    elif given.has_elr and not old.last_known_elr:
+        new = new._replace(last_known_elr=_last_leader(old, new))
     # A removed replica must stop fetching from the leader, so a removal also starts a new epoch.
     is_new_epoch = leader != old.leader or not set(old.replicas) <= set(new.replicas)
     new = new._replace(leader=leader, leader_epoch=old.leader_epoch + is_new_epoch)
     return new._replace(partition_epoch=old.partition_epoch + (new != old))
+
+
+def _last_leader(old: PartitionImage, new: PartitionImage) -> tuple[int, ...]:
+    """The replica to remember for a partition without a leader, in case all of them lose records.
+
+    If the leader was lost before eligible replicas were turned on, only the ISR still names it.
+    """
+    candidates = [old.leader] if new.isr else [old.leader, *old.isr]
+    return tuple(each for each in candidates if each in new.replicas)[:1]
 
 
 def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
@@ -143,12 +152,15 @@ def _elect(old: PartitionImage, new: PartitionImage, given: Conditions) -> tuple
     first = new.replicas[:1] if given.election is Election.PREFERRED else ()
     current = [old.leader] if old.leader in (new.isr or new.eligible_leader_replicas) else []
     preferences = list(dict.fromkeys([*first, *current, *new.replicas]))
+    last = old.last_known_elr
+    if len(old.replicas) == 1 and not old.complete_replicas:
+        last = old.replicas  # no other replica can have more records
     leader = given.rules.next_leader(
         preferences,
         alive=list(filter(given.can_lead, preferences)),
         isr=new.isr,
         eligible=new.eligible_leader_replicas,
-        last_leader=old.last_known_elr[0] if len(old.last_known_elr) == 1 else None,
+        last_leader=last[0] if len(last) == 1 else None,
         allows_unclean=given.election is Election.UNCLEAN,
     )
     if leader is None:

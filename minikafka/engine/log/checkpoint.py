@@ -238,6 +238,12 @@ def take_clean_shutdown(files: Files, emit: Emit = None) -> bool:
     return mark is not None
 
 
+def clean_shutdown_epoch(files: Files) -> int:
+    """The broker epoch in the clean-shutdown file, or -1. Only Apache Kafka stores one there."""
+    epoch = (read_checked(files, CLEAN_SHUTDOWN, _mark, None) or {}).get("brokerEpoch")
+    return epoch if isinstance(epoch, int) else -1
+
+
 def _mark(data: bytes) -> dict[str, int]:
     mark = json.loads(data.decode())
     if not isinstance(mark, dict) or mark.get("version") != VERSION:

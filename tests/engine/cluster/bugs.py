@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from minikafka.engine.broker.member import Member
 from minikafka.engine.broker.registration import Registration
+from minikafka.engine.controller import elections
 from minikafka.engine.controller.controller import Controller
 from minikafka.engine.group.classic import ClassicGroup
 from minikafka.engine.log import checkpoint, gaps, recovery, retries
@@ -114,7 +115,17 @@ def cleared_eligible(patch):
     patch.setattr(Controller, "plan_after_configs", plan_after_configs)
 
 
+def forgotten_leader(patch):
+    """The last leader is not noted if it was lost before eligible replicas were turned on."""
+
+    def last_leader(old, new):
+        return (old.leader,) if old.leader in new.replicas else ()
+
+    patch.setattr(elections, "_last_leader", last_leader)
+
+
 FOUND_AS = {
+    "forgotten_leader": "Recovery",
     "unchecked_indexes": "wrong-index",
     "unnoticed_gap": "lost-write",
     "forgotten_gap": "KafkaError",

@@ -3,6 +3,8 @@
 import pytest
 
 import minikafka as mk
+from minikafka.engine.broker.registration import read_previous_epoch
+from minikafka.engine.log.checkpoint import write_clean_shutdown
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 
@@ -299,6 +301,35 @@ def test_a_partition_without_a_leader_recovers_after_eligible_replicas_are_turne
     hosts[1].restart()
     sim.run(2_000)
     assert (partition(admin).leader, values(sim)) == (2, [b"kept"])
+
+
+def test_the_last_leader_returns_after_eligible_replicas_are_turned_on():
+    sim, hosts, admin = cluster(brokers=4)
+    sim.producer().send("t", b"kept").result()
+    admin.update_features({"eligible.leader.replicas.version": 0}, downgrade=True)
+    for host in reversed(hosts[:3]):
+        host.close()
+    admin.update_features({"eligible.leader.replicas.version": 1})
+    hosts[0].files.remove("boot.id")  # so it cannot show that it has all its records
+    hosts[1].restart()
+    sim.run(2_000)
+    assert partition(admin).leader == -1
+    hosts[0].restart()
+    sim.run(2_000)
+    assert (partition(admin).leader, values(sim)) == (1, [b"kept"])
+
+
+def test_a_broker_stays_eligible_after_a_clean_shutdown_by_apache_kafka():
+    sim, hosts, admin = cluster(brokers=4)
+    for host in reversed(hosts[:3]):
+        host.close()
+    files = hosts[1].files
+    epoch = read_previous_epoch(files)
+    files.remove("boot.id")
+    write_clean_shutdown(files, epoch)
+    hosts[1].restart()
+    sim.run(2_000)
+    assert partition(admin).leader == 2
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

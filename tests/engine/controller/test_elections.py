@@ -78,3 +78,8 @@ def test_every_change_is_that_of_apache_kafka() -> None:
     assert len(lines) > 300
     ours = [f"{case} : {answer(case)}" for case in (line.split(" : ")[0] for line in lines)]
     assert ours == lines
+
+
+def test_an_only_replica_leads_although_nobody_noted_it_as_the_last_leader() -> None:
+    assert answer("- 1 - - - - - 0 1 1 elr online - 1 - - -") == "isr=1 leader=1 recovery=1"
+    assert answer("- 12 - - - - - 0 12 1 elr online - 12 - - -") == "nothing"

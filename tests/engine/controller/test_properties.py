@@ -4,6 +4,7 @@ Brokers stop, die, come back and are unregistered; leaders write, and change the
 elects leaders and reassigns partitions; the controller fails over. Meanwhile:
 
 - LeaderInIsr: a partition has a leader in its ISR, or none, and then no eligible replica is alive;
+- a partition without a leader names a complete replica or its last leader, unless any may lead;
 - a leader's broker is neither fenced nor shutting down; ISR and eligible replicas are replicas;
 - MonotonicEpoch: a change adds 1 to the partition epoch, and at most 1 to the leader epoch;
 - ConsistentCommittedData: a leader that was elected cleanly has every committed record, even if
@@ -25,15 +26,18 @@ import pytest
 from minikafka.engine.controller import brokers
 from minikafka.engine.controller.brokers import TRANSITIONS, State
 from minikafka.engine.controller.placement import place
+from minikafka.engine.metadata.cluster import ELR_VERSION
 from minikafka.engine.metadata.image import MetadataImage, PartitionImage, TopicImage, is_active
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import (
     NO_LEADER,
     RECOVERING,
+    ClearElrRecord,
     PartitionChangeRecord,
     RegisterBrokerRecord,
 )
 from minikafka.wire.messages.unregister_broker import UnregisterBrokerRequest
+from minikafka.wire.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
 from tests.engine.controller.cluster import World
 from tests.engine.group.world import SEEDS
 
@@ -75,6 +79,7 @@ class Story:
             for each in records
             if isinstance(each, PartitionChangeRecord)
         )
+        clears = any(isinstance(each, ClearElrRecord) for each in records)
         for broker_id in self.world.brokers:
             hosted = {(each.name, index) for each, index, _ in image.partitions_of(broker_id)}
             assert hosted == {
@@ -92,13 +97,16 @@ class Story:
             alive = {each for each in new.replicas if is_active(image.brokers.get(each))}
             if new.leader == NO_LEADER:
                 assert not (isr or elr) & alive, where
+                is_named = isr or elr or new.last_known_elr
+                assert is_named or cluster.allows_unclean_election(topic.name), where
             else:
                 assert new.leader in isr & alive, where
             assert isr <= alive or (not self.has_elr and new.leader == NO_LEADER), where
             old = self.before.get(at)
             if old is not None:
                 grown = new.partition_epoch - old.partition_epoch
-                assert grown == changes[topic.topic_id, index], where
+                had_elr = bool(old.eligible_leader_replicas or old.last_known_elr)
+                assert grown == changes[topic.topic_id, index] + (clears and had_elr), where
                 assert 0 <= new.leader_epoch - old.leader_epoch <= grown, where
                 assert new.leader == old.leader or new.leader_epoch > old.leader_epoch, where
             self.before[at] = new
@@ -197,6 +205,13 @@ class Story:
         wanted = None if self.random.random() < 0.3 else target
         self.world.reassign(topic.name, index, wanted)
 
+    def switch_elr(self) -> None:
+        level = int(not self.world.controller.has_elr)
+        update = FeatureUpdateKey(ELR_VERSION, level, upgrade_type=1 if level else 2)
+        request = UpdateFeaturesRequest(feature_updates=[update])
+        self.world.ask(self.world.controller.update_features, request)
+        assert self.world.controller.has_elr == level
+
     def wait(self) -> None:
         self.world.wait(self.random.randrange(12_000))
 
@@ -219,6 +234,16 @@ def test_partitions_stay_sound(seed: int, has_elr: bool) -> None:
     for record in image.records():
         copy.apply(record, image.offset)
     assert copy == image
+
+
+@pytest.mark.sample(where=lambda seed: seed < 10)
+@pytest.mark.search("seed", SEEDS)
+def test_partitions_stay_sound_while_eligible_replicas_are_switched(seed: int) -> None:
+    story = Story(seed, has_elr=False)
+    for _ in range(30):
+        for _ in range(5):
+            story.step()
+        story.switch_elr()
 
 
 def test_brokers_change_their_state_as_the_table_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
