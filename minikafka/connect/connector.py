@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
+from minikafka.connect.originals import log
 from minikafka.connect.schema import Schema
 from minikafka.engine.config import Config
 
@@ -79,6 +80,7 @@ class Context:
         self.all_configs: Callable[[], list[dict[str, str]]] = list
         """Returns the configs of all connectors in the worker's group."""
         self.rejected: list[tuple[Record, Exception]] = []
+        self.warnings: list[str] = []
         self.has_lease: Callable[[], bool] = lambda: True
 
     def offset(self, source_partition: Mapping[str, Any]) -> Mapping[str, Any] | None:
@@ -104,6 +106,12 @@ class Context:
         """
         if not self.has_lease():
             raise RetriableError(NO_LEASE)
+
+    def warn(self, text: str) -> None:
+        """Log a warning once, and show it in the task's status while the task runs."""
+        if text not in self.warnings:
+            self.warnings.append(text)
+            log.warning("connector %s: %s", self.name, text)
 
     def reject(self, record: Record, error: Exception) -> None:
         """Report a bad record. `errors.tolerance` applies after `put` or `poll` has returned."""

@@ -202,7 +202,9 @@ class Setup:
         self.key_converter: Converter = self._try(CONVERTERS[0], _converter, CONVERTERS[0], layers)
         self.value_converter: Converter
         self.value_converter = self._try(CONVERTERS[1], _converter, CONVERTERS[1], layers)
-        self.transform = self._try("transforms", transforms, merged)
+        self.warnings: list[str] = []
+        """What each task says at its start, in the log and in its status."""
+        self.transform = self._try("transforms", transforms, merged, self.warnings.append)
         self.clients = {
             kind: self._try(
                 kind, _client, kind, _overridden(worker.clients[kind], _under(prefix, merged))

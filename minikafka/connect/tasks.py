@@ -49,6 +49,7 @@ class Task:
     ) -> None:
         self.name, self.number, self.setup, self.store = name, number, setup, store
         self.state, self.trace = "UNASSIGNED", ""
+        self.warnings: list[str] = []  # those of the latest attempt
         self.is_stopping = False
         self.retry_ms = FIRST_RETRY_MS
         self.has_lease = has_lease
@@ -58,6 +59,10 @@ class Task:
         """Whether its config is the latest, and no task of an earlier one can still run."""
         offset = self.store.config_offset(self.name)
         return offset == self._config_offset and self.store.has_switched(self.name)
+
+    def details(self) -> str:
+        """The `trace` of its status: the reason why it does not run, or else its warnings."""
+        return self.trace or "\n".join(f"warning: {each}" for each in self.warnings[:20])
 
     def __str__(self) -> str:
         return f"{self.name}-{self.number}"
@@ -85,6 +90,9 @@ class Task:
             if self.is_stopping or not self.may_start():
                 return
             loop = (SourceLoop if issubclass(self.setup.plugin, Source) else SinkLoop)(self, app)
+            self.warnings = loop.context.warnings
+            for text in self.setup.warnings:
+                loop.context.warn(text)
             try:
                 await loop.connector.start()
                 self.state, self.trace = "RUNNING", ""

@@ -68,8 +68,11 @@ TIME_TYPES = {
 NANOSECONDS = {"seconds": 10**9, "milliseconds": 10**6, "microseconds": 10**3, "nanoseconds": 1}
 
 
-def transforms(config: Mapping[str, str]) -> Step:
-    """Build the chain from a connector's settings. It returns None for a record that it drops."""
+def transforms(config: Mapping[str, str], warn: Callable[[str], None] = log.warning) -> Step:
+    """Build the chain from a connector's settings. It returns None for a record that it drops.
+
+    `warn` is told of settings that lose data in a way that their names do not suggest.
+    """
     aliases = [each.strip() for each in config.get("transforms", "").split(",") if each.strip()]
     steps = []
     for alias in aliases:
@@ -80,7 +83,10 @@ def transforms(config: Mapping[str, str]) -> Step:
         kind, side = class_named(own.pop("type"), TRANSFORMS, "transform")
         try:
             require_known(kind.TABLE, own)
-            steps.append((alias, kind.of(own).build(side)))
+            transform = kind.of(own)
+            steps.append((alias, transform.build(side)))
+            if text := transform.warning():
+                warn(f"transforms.{alias}: {text}")
         except ConfigError as error:
             raise ConfigError(f"transforms.{alias}: {error}") from None
     for name in config:
@@ -109,6 +115,9 @@ class Transform(Config, kind="transform"):
     def build(self, side: str) -> Step:
         """`side` is "key" or "value"."""
         raise NotImplementedError
+
+    def warning(self) -> str | None:
+        return None
 
     def require(self, *names: str) -> None:
         for name in names:
@@ -493,6 +502,23 @@ class ExtractNewRecordState(FieldTransform, kind="ExtractNewRecordState"):
         if is_older and not self.delete_tombstone_handling_mode:
             return self.delete_handling_mode or "drop", self.drop_tombstones is False
         return DELETES[self.delete_tombstone_handling_mode or "tombstone"]
+
+    def warning(self) -> str | None:
+        """One of the older settings alone gives the other a default that drops deletes."""
+        if self.delete_tombstone_handling_mode:
+            return None
+        effect = "so a copy keeps the deleted rows; to pass deletes on"
+        match self.delete_handling_mode, self.drop_tombstones:
+            case None, True:
+                cause = "drop.tombstones=true alone drops deletes"
+                return f"{cause}, {effect}, add delete.handling.mode=none"
+            case None, False:
+                cause = "drop.tombstones=false alone drops each delete that has no tombstone"
+                return f"{cause}, {effect}, add delete.handling.mode=none"
+            case "drop", None:
+                cause = "delete.handling.mode=drop alone also drops tombstones"
+                return f"{cause}, {effect}, add drop.tombstones=false"
+        return None
 
     def _paths(self) -> dict[str, tuple[str, str]]:
         """For each added field, the part of the envelope ("" for the whole) and the field there."""

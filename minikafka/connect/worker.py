@@ -276,7 +276,7 @@ class Member:
             target = self._store.target(name)
             state, trace = "UNASSIGNED" if target == "STARTED" else target, ""
             if running := self._tasks.get((name, number)):
-                state, trace = running[0].state, running[0].trace
+                state, trace = running[0].state, running[0].details()
             statuses[f"status-task-{name}-{number}"] = self._status(state, trace)
             if number == 0:
                 state = "RUNNING" if running or target == "STARTED" else target

@@ -1,7 +1,8 @@
-"""A seeded search: a copy by change data capture equals its source, or a task fails with the cause.
+"""A seeded search: a copy by change data capture equals its source, or a task says why not.
 
 The worker and the broker run in the simulator, and PostgreSQL is real. An even seed has only
 ordinary writes, restarts and kills, and must end equal. An odd seed also has an administrator.
+A task may fail after a risky step, and a copy may differ if the task warns of a narrow publication.
 """
 
 from contextlib import closing
@@ -15,7 +16,8 @@ from tests.connect.databases import Sqlite
 
 COLUMNS = "n int, name text, big text"
 PARTITIONS = """PARTITION BY RANGE (id); CREATE TABLE t0 PARTITION OF t FOR VALUES FROM (0) TO (10);
-    CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (10) TO (40)"""
+    CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (10) TO (40);
+    CREATE TABLE empty PARTITION OF t FOR VALUES FROM (90) TO (99)"""
 SHAPES = {
     "plain": f"CREATE TABLE t (id int PRIMARY KEY, {COLUMNS})",
     "full": f"CREATE TABLE t (id int PRIMARY KEY, {COLUMNS}); ALTER TABLE t REPLICA IDENTITY FULL",
@@ -49,6 +51,9 @@ HARMLESS = (
     f"{RENAME} name TO title{{v}}",
     f"{RENAME} n TO m; UPDATE t SET m = {{v}}; {RENAME} m TO n",
     "ALTER TABLE t ALTER n TYPE bigint USING n + 1",
+    *["ALTER TABLE t ALTER id TYPE bigint"] * 3,
+    "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)",
+    "ALTER PUBLICATION p SET (publish = 'insert, update, delete, truncate')",
     "ALTER TABLE t ALTER n SET DEFAULT 3",
     "ALTER TABLE t REPLICA IDENTITY FULL",
     "CREATE INDEX ON t (n)",
@@ -65,6 +70,8 @@ HARMLESS = (
 )
 """After these, too, the copy must end equal."""
 HARMLESS_FOR_PARTITIONS = (
+    "DROP TABLE empty",
+    "ALTER TABLE t DETACH PARTITION empty",
     "CREATE TABLE t2 PARTITION OF t FOR VALUES FROM (40) TO (50); INSERT INTO t (id) VALUES (41)",
     """CREATE TABLE t3 (LIKE t INCLUDING ALL); INSERT INTO t3 (id) VALUES (51);
         ALTER TABLE t ATTACH PARTITION t3 FOR VALUES FROM (50) TO (60)""",
@@ -72,7 +79,6 @@ HARMLESS_FOR_PARTITIONS = (
 TWIN = "CREATE TABLE twin (LIKE t INCLUDING ALL); INSERT INTO twin (id) VALUES ({a})"
 RISKY = (
     "ALTER TABLE t DROP CONSTRAINT t_pkey",
-    "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)",
     "UPDATE t SET n = 0; ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n)",
     "ALTER TABLE t ALTER id TYPE bigint USING id + 1",
     "ALTER TABLE t REPLICA IDENTITY NOTHING",
@@ -83,6 +89,8 @@ RISKY = (
     "CREATE SCHEMA IF NOT EXISTS s; ALTER TABLE t SET SCHEMA s; CREATE TABLE t (LIKE s.t)",
     "ALTER PUBLICATION p DROP TABLE t",
     "ALTER PUBLICATION p DROP TABLE t; UPDATE t SET n = {v}; ALTER PUBLICATION p ADD TABLE t",
+    "ALTER PUBLICATION p DROP TABLE t; DELETE FROM t WHERE id < 9; ALTER PUBLICATION p ADD TABLE t",
+    "ALTER PUBLICATION p SET TABLE t",
     "ALTER PUBLICATION p SET TABLE t WHERE (id > 9)",
     "ALTER PUBLICATION p SET TABLE t (id, n)",
     "ALTER PUBLICATION p SET (publish = 'insert')",
@@ -92,6 +100,7 @@ RISKY = (
 )
 RISKY_FOR_PARTITIONS = (
     *("TRUNCATE t0", "DROP TABLE t0", "ALTER TABLE t DETACH PARTITION t1") * 2,
+    "DELETE FROM t0; DROP TABLE t0",
     """ALTER TABLE t DETACH PARTITION t0; DELETE FROM t0;
         ALTER TABLE t ATTACH PARTITION t0 FOR VALUES FROM (0) TO (10)""",
 )
@@ -102,6 +111,9 @@ PUBLICATIONS = (
 )
 END_SESSIONS = """SELECT pg_terminate_backend(pid) FROM pg_stat_activity
     WHERE application_name = 'minikafka'"""
+IS_NARROW = """SELECT FROM pg_publication JOIN pg_publication_rel ON prpubid = pg_publication.oid
+    WHERE NOT pubdelete OR prqual IS NOT NULL OR prattrs IS NOT NULL
+    UNION SELECT FROM pg_publication WHERE NOT pubdelete"""
 CAUSES = ("a copy would differ", "replication slot", "publication", "needs a primary key")
 SINK = {
     "connector.class": "JdbcSinkConnector",
@@ -209,6 +221,12 @@ class Search:
         failed = [each["trace"] for each in self.tasks() if each["state"] == "FAILED"]
         return failed[0].splitlines()[0] if failed else None
 
+    def warning(self):
+        """The status's first word of a narrow publication, if the publication is narrow."""
+        lines = [line for each in self.tasks() for line in each.get("trace", "").splitlines()]
+        warned = [line for line in lines if "so a copy can differ" in line]
+        return warned[0] if warned and self.connection.execute(IS_NARROW).rowcount else None
+
     def run(self):
         has_administrator = self.seed % 2
         assert self.sim.run_until(lambda: self.worker.is_ready, 60_000)
@@ -222,19 +240,37 @@ class Search:
             else:
                 self.do(self.random.choice(WRITES))
             self.sim.run(self.random.choice([0, 0, 10, 600]))
-        self.connection.execute("SET synchronous_commit = on; CREATE TABLE copies.flush ()")
+        cause = self.settle()
+        if has_administrator and not self.is_risky and self.random.random() < 0.5:
+            self.rename_key()
+            cause = self.settle()
+        return cause
+
+    def rename_key(self):
+        """The sink adds no key to a table, so the administrator renames the copy's too."""
+        self.sim.run(5_000)  # no record with the old name is left
+        self.copy(f"ALTER TABLE {self.target} RENAME id TO number")
+        self.do(f"{RENAME} id TO number")
+        self.sim.run(self.random.choice([0, 600]))
+        self.do("DELETE FROM t WHERE number < {a}; INSERT INTO t (number) VALUES (0)")
+        self.disturb()
+
+    def settle(self):
+        """Wait for the verdict, and check it. Returns what a task has said against the copy."""
+        flush = f"SET synchronous_commit = on; CREATE TABLE copies.flush{len(self.story)} ()"
+        self.connection.execute(flush)
         equal_count = 0
         for _ in range(90):
             self.sim.run(1_000)
             wanted, got = self.rows()
             is_running = [each["state"] for each in self.tasks()] == ["RUNNING"] * 2
             equal_count = equal_count + 1 if wanted == got and is_running else 0
-            if self.failure() or equal_count == 2:
+            if self.failure() or self.warning() or equal_count == 2:
                 break
         story = "\n".join([f"seed {self.seed}", *self.story, str(self.tasks())[:1500]])
         if cause := self.failure():
             assert self.is_risky and any(each in cause for each in CAUSES), story
-        else:
+        elif not (cause := self.warning()):
             assert [each[:60] for each in got] == [each[:60] for each in wanted], story
             assert got == wanted and is_running, story
         return cause
@@ -247,6 +283,6 @@ class Search:
 
 
 def search(seed, server, folder):
-    """Returns the cause if a task has failed, and None if the copy is equal."""
+    """Returns the cause if a task has failed or warned, and None if the copy is equal."""
     with closing(Search(seed, server, folder)) as one:
         return one.run()

@@ -22,6 +22,14 @@ PARTITIONED = """CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY RANGE (
 SWAP = """CREATE TABLE new (LIKE t INCLUDING ALL); INSERT INTO new VALUES (3, 3);
     ALTER TABLE t RENAME TO old; ALTER TABLE new RENAME TO t"""
 LARGE = "(SELECT string_agg(md5(n || '{}'), '') FROM generate_series(1, 500) n)".format
+RENAME = "ALTER TABLE t RENAME {} TO {}".format
+UNPUBLISHED = "ALTER PUBLICATION p DROP TABLE t; {}; ALTER PUBLICATION p ADD TABLE t".format
+MOVE_KEY = """ALTER TABLE t ADD wide bigint; UPDATE t SET wide = {}; ALTER TABLE t DROP id, DROP n,
+    ADD PRIMARY KEY (wide); ALTER TABLE t RENAME wide TO id""".format
+EMPTY = "CREATE TABLE t2 PARTITION OF t DEFAULT"
+ATTACH = """CREATE TABLE t3 (LIKE t INCLUDING ALL); INSERT INTO t3 VALUES ({}, 7);
+    ALTER TABLE t ATTACH PARTITION t3 DEFAULT""".format
+FULL = f"{PLAIN}; ALTER TABLE t REPLICA IDENTITY FULL"
 NAMED = {"table_include_list": "public.t", "publication_name": "p"}
 THEIRS = NAMED | {"publication_autocreate_mode": "disabled"}
 
@@ -44,15 +52,20 @@ class Copy:
         self.db, self.settings, self.rows = db, db.capture | settings, {}
         self.task = Driver(PostgresSource, self.settings).__enter__()
 
+    def key(self, record):
+        """The key's only column, whatever its name is."""
+        (value,) = record.key.values()
+        return value
+
     def poll(self):
         records = [each for each in self.task.poll() if each.value]
         for each in (each for each in records if each.topic == "shop.public.t"):
             if each.value["op"] == "t":
                 self.rows.clear()
             elif each.value["op"] == "d":
-                self.rows.pop(each.key["id"], None)
+                self.rows.pop(self.key(each), None)
             else:
-                self.rows.setdefault(each.key["id"], {}).update(each.value["after"])
+                self.rows.setdefault(self.key(each), {}).update(each.value["after"])
         self.task.call("commit")
         return records
 
@@ -65,7 +78,8 @@ class Copy:
 
     def check(self):
         self.poll()
-        wanted = [row for (row,) in self.db("SELECT to_json(t) FROM t ORDER BY id")]
+        rows = self.db("SELECT to_json(t), t.* FROM t ORDER BY 2")
+        wanted = [row[0] for row in rows]
         got = [self.rows[key] for key in sorted(self.rows)]
         assert [{name: row.get(name) for name in wanted[0]} for row in got] == wanted
 
@@ -374,7 +388,12 @@ def test_an_attached_partition_is_copied(db, copy, caplog):
         (PLAIN, "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n)", "the key of"),
         (PLAIN, "ALTER PUBLICATION p DROP TABLE t", "p does not have public.t"),
         (PLAIN, "DROP PUBLICATION p", "p does not have public.t"),
-        (PLAIN, "ALTER PUBLICATION p DROP TABLE t; ALTER PUBLICATION p ADD TABLE t", "has changed"),
+        (PLAIN, UNPUBLISHED("DELETE FROM t WHERE id = 1"), "p has changed"),
+        (PLAIN, "ALTER TABLE t ALTER id TYPE bigint USING id + 1", "the key of"),
+        (PLAIN, f"{RENAME('id', 'x')}; {RENAME('n', 'id')}; {RENAME('x', 'n')}", "the key of"),
+        (PLAIN, MOVE_KEY("id + 1"), "the key of"),
+        (f"{PARTITIONED}; {EMPTY}", "INSERT INTO t VALUES (21); DROP TABLE t2", "or dropped"),
+        (PARTITIONED, f"DROP TABLE t0; {ATTACH(21)}", "or dropped"),
     ],
     ids=lambda text: text[-30:],
 )
@@ -382,6 +401,119 @@ def test_a_loss_that_no_copy_can_mend_fails_the_task(tables, change, cause, db, 
     made = copy(tables, **NAMED)
     db(change)
     fails(made, cause)
+
+
+@pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
+@pytest.mark.parametrize(
+    ("tables", "change"),
+    [
+        (PLAIN, "ALTER TABLE t ALTER id TYPE bigint"),
+        (FULL, "ALTER TABLE t ALTER id TYPE bigint USING 13 - id"),
+        (FULL, "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)"),
+        (PLAIN, RENAME("id", "number")),
+        (FULL, RENAME("id", "number")),
+        (PARTITIONED, RENAME("id", "number")),
+        (PLAIN, MOVE_KEY("id")),
+        (f"{PARTITIONED}; {EMPTY}", "DROP TABLE t2"),
+        (f"{PARTITIONED}; {EMPTY}", "TRUNCATE t2"),
+        (f"{PARTITIONED}; {EMPTY}", f"DROP TABLE t2; {ATTACH(21)}"),
+        (PARTITIONED, "DELETE FROM t0; ALTER TABLE t DETACH PARTITION t0"),
+        (PARTITIONED, f"DROP TABLE t0; {ATTACH(1)}"),
+        (PLAIN, SWAP.replace("VALUES (3, 3)", "SELECT id, 9 FROM t")),
+        (PLAIN, UNPUBLISHED("UPDATE t SET n = 9")),
+        (PLAIN, "ALTER PUBLICATION p SET (publish_via_partition_root)"),
+    ],
+    ids=lambda text: text[-30:],
+)
+def test_a_table_that_has_kept_its_keys_is_still_copied(tables, change, is_running, db, copy):
+    made = copy(tables, **NAMED)
+    db("INSERT INTO t VALUES (14), (15); UPDATE t SET id = 16 WHERE id = 15")
+    db("DELETE FROM t WHERE id IN (14, 16)")
+    db(change)
+    if "new RENAME" not in change:  # the new table is not published yet
+        db("INSERT INTO t VALUES (13)")
+    if not is_running:
+        made.restart()
+    made.check()
+    db("INSERT INTO t VALUES (17); DELETE FROM t WHERE t::text LIKE '(12%'")
+    made.restart()
+    made.check()
+
+
+@pytest.mark.parametrize(
+    "key", ["'주 문'::text", "'a'::char(3)", "true", "1.50", "now()", "'\\x00'::bytea", "0.1::real"]
+)
+def test_the_sum_of_keys_is_the_same_in_the_log_and_in_the_table(key, db):
+    db(f"CREATE TABLE t AS SELECT {key} k, 1 id; ALTER TABLE t ADD PRIMARY KEY (id, k)")
+    with Driver(PostgresSource, db.capture) as task:
+        task.poll()
+        db("INSERT INTO t SELECT k, 2 FROM t; UPDATE t SET id = 3 WHERE id = 1")
+        db("ALTER TABLE t ALTER id TYPE bigint")
+        assert [it.value["op"] for it in task.poll() if it.value] == [*"cdcrr"]
+
+
+def test_a_table_may_be_truncated_just_after_it_has_lost_a_partition(db, copy):
+    made = copy(f"{PARTITIONED}; CREATE PUBLICATION p FOR ALL TABLES", **THEIRS)
+    db("DROP TABLE t0; TRUNCATE t; INSERT INTO t VALUES (13)")
+    made.check()
+
+
+def test_an_interrupted_copy_after_a_wider_key_goes_on(db, copy):
+    made = copy(PLAIN)
+    made.settings["max_batch_size"] = "1"
+    made.restart()
+    db("ALTER TABLE t ALTER id TYPE bigint, ALTER n TYPE bigint USING n + 5")
+    while not made.poll():
+        pass
+    made.settings["max_batch_size"] = "100"
+    made.restart()
+    made.check()
+
+
+@pytest.mark.parametrize("has_notes", [True, False])
+def test_the_offsets_of_an_earlier_release_get_their_sums(has_notes, db, copy):
+    made = copy(f"{PARTITIONED}; {EMPTY}")
+    made.task.offsets = [
+        (partition, {k: v for k, v in offset.items() if k not in ("sums", "sum_lsn")})
+        for partition, offset in made.task.offsets
+        if has_notes or "table" not in partition
+    ]
+    made.restart()
+    assert made.ops() == []
+    db("DROP TABLE t2")
+    assert made.ops() == []
+    db("DROP TABLE t0")
+    fails(made, "detached or dropped")
+
+
+@pytest.mark.parametrize("terms", ["", "CREATE PUBLICATION p FOR ALL TABLES"])
+@pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
+def test_no_data_sends_each_first_row_of_a_new_table_once(terms, is_running, db, copy):
+    tables = f"{PARTITIONED.replace(' PRIMARY KEY', '')}; {terms}"
+    full = "ALTER TABLE {} REPLICA IDENTITY FULL".format
+    db(f"CREATE TABLE old (id int PRIMARY KEY); INSERT INTO old VALUES (5); {tables}")
+    db(f"{full('t0')}; {full('t1')}")
+    settings = {"snapshot_mode": "no_data", "publication_name": "p", "table_exclude_list": ".*old"}
+    with Driver(PostgresSource, db.capture | settings) as task:
+        assert task.poll() == []
+        db(f"{EMPTY}; {full('t2')}; INSERT INTO t VALUES (21)")
+        db("CREATE TABLE users (id int PRIMARY KEY); INSERT INTO users VALUES (101)")
+        sent = task.poll() if is_running else []
+    settings["table_exclude_list"] = ""
+    with Driver(PostgresSource, db.capture | settings, offsets=task.offsets) as task:
+        db("INSERT INTO users VALUES (102)")
+        sent += task.poll() + task.poll()
+    assert sorted(each.value["after"]["id"] for each in sent) == [21, 101, 102]
+
+
+def test_no_data_warns_of_a_new_table_that_it_cannot_read(ada, db, copy):
+    made = copy(
+        f"{PLAIN}; CREATE PUBLICATION p FOR TABLE t",
+        snapshot_mode="no_data",
+        **ada | THEIRS | {"table_include_list": ""},
+    )
+    db("CREATE TABLE u AS SELECT 1 id; ALTER PUBLICATION p ADD TABLE u")
+    assert made.ops() == [] and "first rows of public.u" in str(made.task.context.warnings)
 
 
 def test_a_task_that_skips_truncates_keeps_the_old_rows(db, copy, caplog):
@@ -430,17 +562,47 @@ def test_the_offsets_of_an_earlier_release_copy_nothing_again(db, copy):
 
 # --- an administrator's publication ---
 @pytest.mark.parametrize(
-    ("terms", "cause"),
+    ("tables", "terms", "cause", "rows"),
     [
-        ("FOR TABLE t WHERE (id > 5)", "has a row filter for public.t"),
-        ("FOR TABLE t (id)", "has a column list for public.t"),
-        ("FOR TABLE t WITH (publish = 'insert, delete')", "does not publish update"),
-        ("", "does not have public.t"),
+        (PLAIN, "t WHERE (id % 2 = 0)", "has a row filter for public.t", [[4, 4], [12, 2]]),
+        (PARTITIONED, "t0 WHERE (id > 3), t1", "row filter for public.t0", [[4, 4], [12, 2]]),
+        (PLAIN, "t (id)", "has a column list for public.t", [[1], [3], [4], [12]]),
+        (
+            PLAIN,
+            "t WITH (publish = 'insert')",
+            "not publish update",
+            [[1, 1], [3, 3], [4, 4], [12, 2]],
+        ),
     ],
+    ids=["rows", "partitions", "columns", "inserts"],
 )
-def test_a_publication_that_holds_back_changes_is_refused(terms, cause, copy):
-    with pytest.raises(ConfigError, match=cause):
-        copy(f"{PLAIN}; CREATE PUBLICATION p {terms}", **THEIRS)
+def test_a_narrow_publication_gets_a_warning(tables, terms, cause, rows, db, copy, caplog):
+    made = copy(f"{tables}; CREATE PUBLICATION p FOR TABLE {terms}", **THEIRS)
+    db("INSERT INTO t VALUES (3, 3), (4, 4)")
+    made.poll()
+    assert [[*made.rows[key].values()] for key in sorted(made.rows)] == rows
+    assert cause in caplog.text and cause in str(made.task.context.warnings)
+
+
+def test_a_publication_may_be_narrowed_later(db, copy):
+    made = copy(f"{PLAIN}; CREATE PUBLICATION p FOR TABLE t", **THEIRS)
+    db("ALTER PUBLICATION p SET TABLE t WHERE (id > 5); INSERT INTO t VALUES (3), (13)")
+    made.poll()
+    assert sorted(made.rows) == [1, 12, 13] and "row filter" in str(made.task.context.warnings)
+    db("DELETE FROM t WHERE id = 1; ALTER PUBLICATION p SET TABLE t")
+    fails(made, "p has changed")
+
+
+def test_a_publication_without_deletes_outlives_rows_that_have_gone(db, copy):
+    terms = "FOR TABLE t WITH (publish = 'insert', publish_via_partition_root)"
+    made = copy(f"{PARTITIONED}; CREATE PUBLICATION p {terms}", **THEIRS)
+    db("DELETE FROM t0; DROP TABLE t0; INSERT INTO t VALUES (13)")
+    assert made.ops() == [("c", 13)]
+
+
+def test_a_publication_must_have_a_named_table(copy):
+    with pytest.raises(ConfigError, match=r"does not have public\.t"):
+        copy(f"{PLAIN}; CREATE PUBLICATION p", **THEIRS)
 
 
 def test_a_publication_may_lack_what_the_settings_skip(db, copy):

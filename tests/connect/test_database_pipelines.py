@@ -131,3 +131,28 @@ def test_the_status_says_that_the_database_is_missing(tmp_path):
     Sqlite(tmp_path / "a.db")
     sim.run(15_000)
     assert worker.connectors.status("in")["tasks"][0]["state"] == "RUNNING"
+
+
+@pytest.mark.parametrize(
+    ("settings", "step"),
+    [
+        ({"drop.tombstones": "true"}, "add delete.handling.mode=none"),
+        ({"drop.tombstones": "false"}, "add delete.handling.mode=none"),
+        ({"delete.handling.mode": "drop"}, "add drop.tombstones=false"),
+        ({"drop.tombstones": "true", "delete.handling.mode": "none"}, None),
+        ({"drop.tombstones": "true", "delete.tombstone.handling.mode": "tombstone"}, None),
+    ],
+)
+def test_a_task_warns_if_one_older_setting_drops_deletes(settings, step, tmp_path, caplog):
+    sim = mk.Simulator(seed=1, trace=False)
+    sim.broker(group_initial_rebalance_delay_ms=0)
+    sink = SINK | {"connection.url": Sqlite(tmp_path / "a.db").url, "transforms": "row"}
+    settings = settings | {"type": "ExtractNewRecordState"}
+    sink |= {f"transforms.row.{name}": value for name, value in settings.items()}
+    worker, process = start(sim, tmp_path, {"out": sink})
+    sim.run(2_000)
+    (task,) = worker.connectors.status("out")["tasks"]
+    process.kill()
+    assert task["state"] == "RUNNING"
+    assert task["trace"].endswith(step) if step else "trace" not in task
+    assert caplog.text.count("keeps the deleted rows") == bool(step)

@@ -1,12 +1,15 @@
-"""The database sink stores each value as it is, or refuses the record."""
+"""The database sink stores each value as it is, rounds a measurement, or refuses the record."""
 
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from random import Random
 
 import pytest
 
 from minikafka.connect import Record
 from minikafka.connect.connectors.databases import SqlSink
+from minikafka.connect.connectors.sql_values import parameter
+from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change, transforms
 from tests.connect.databases import Driver, Sqlite, postgres_server
 
@@ -41,6 +44,14 @@ IN_POSTGRES = [
     ("numeric(9,2)", "0.000", "0.00"),
     ("numeric(9,2)", 0.1 + 0.2, "0.30"),
     ("numeric(9,2)", 1.1 * 3, "3.30"),
+    ("numeric(9,2)", 26.0 - 25.71, "0.29"),
+    ("numeric(9,2)", 0.1 + 0.2 - 0.3, "0.00"),
+    ("numeric(9,2)", 9_000_000.1 - 9_000_000, "0.10"),
+    ("numeric(9,2)", Decimal("19.989999999999998"), "19.99"),
+    ("numeric(9,2)[]", [26.0 - 25.71], "{0.29}"),
+    ("numeric(9,2)", 1 / 3, REFUSED),
+    ("numeric(9,2)", 1e-9, REFUSED),
+    ("numeric(9,2)", Decimal("0.2900000001"), REFUSED),
     ("numeric(9,2)", 0.30000000001, REFUSED),
     ("numeric(20,2)", 1234567890123.456, REFUSED),
     ("real", 0.1 + 0.2, "0.3"),
@@ -52,11 +63,11 @@ IN_POSTGRES = [
     ("money", 1.239, REFUSED),
     ("int", "007", REFUSED),
     ("int", 2.0, "2"),
-    ("real", 0.123456789012, REFUSED),
+    ("real", 2**24 + 1, REFUSED),
+    ("real", 1e300, REFUSED),
     ("real", 0.1, "0.1"),
     ("real", 0, "0"),
     ("float8", 2**53 + 1, REFUSED),
-    ("float8", Decimal("0.12345678901234567890"), REFUSED),
     ("float8", 0.1 + 0.2, "0.30000000000000004"),
     ("int[]", [1.5], REFUSED),
     ("int[]", [[1, None], [2, 3]], "{{1,NULL},{2,3}}"),
@@ -85,11 +96,8 @@ IN_POSTGRES = [
     ("time", "1/2/2024 03:04", REFUSED),
     ("time", "2024-01-02 03:04", REFUSED),
     ("time", "03:04:05+09", REFUSED),
-    ("time(0)", "03:04:05.6", REFUSED),
-    ("interval(0)", "00:00:01.5", REFUSED),
-    ("timestamp(3)", datetime(2024, 1, 2, microsecond=1), REFUSED),
     ("timestamp(3)", datetime(2024, 1, 2, microsecond=1000), "2024-01-02 09:00:00.001"),
-    ("timestamp", "2024-01-02T03:04:05.123456789Z", REFUSED),
+    ("date", "2024-01-02T00:00:00.000000001", REFUSED),
     ("timestamp", "2024-01-02T03:04:05.123456000Z", "2024-01-02 12:04:05.123456"),
     ("timestamp", "2024-01-02 03:04:05 Europe/Paris", REFUSED),
     ("timestamp", "2024-01-02 03:04:05 UTC", REFUSED),
@@ -98,6 +106,18 @@ IN_POSTGRES = [
     ("timestamptz", "2024-01-01T09:00:00Z", "2024-01-01 09:00:00+00"),
     ("timestamptz", datetime(2024, 1, 1, tzinfo=UTC), "2024-01-01 00:00:00+00"),
     ("timestamptz[]", ["2024-01-01T09:00:00"], '{"2024-01-01 00:00:00+00"}'),
+]
+ROUNDED = [
+    ("real", 37.566535123, "37.566536"),
+    ("real", 123456789.0, "1.2345679e+08"),
+    ("real[]", [126.9779692], "{126.97797}"),
+    ("float8", Decimal("0.12345678901234567890"), "0.12345678901234568"),
+    ("time(0)", "03:04:05.6", "03:04:06"),
+    ("interval(0)", "00:00:01.5", "00:00:02"),
+    ("timestamp(3)", datetime(2024, 1, 2, microsecond=1), "2024-01-02 09:00:00"),
+    ("timestamp", "2024-01-02T03:04:05.123456789Z", "2024-01-02 12:04:05.123457"),
+    ("timestamp", "2024-01-02T03:04:05.999999999+01:00", "2024-01-02 11:04:06"),
+    ("timestamptz", "2024-01-02T03:04:05.123456789Z", "2024-01-02 03:04:05.123457+00"),
 ]
 
 
@@ -114,6 +134,12 @@ def store(db, records, folder=None, **more):
         return writer.put(records)
 
 
+def texts(db):
+    with db.connect() as connection:
+        connection.execute("SET TimeZone = UTC; SET DateStyle = ISO")
+        return connection.execute("SELECT v::text FROM t").fetchall()
+
+
 @pytest.mark.parametrize(("declared", "value", "stored"), IN_SQLITE)
 def test_sqlite_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, tmp_path):
     db = Sqlite(tmp_path / "a.db")
@@ -124,22 +150,50 @@ def test_sqlite_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, tm
 
 
 @pytest.mark.parametrize(("declared", "value", "stored"), IN_POSTGRES)
-def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, server):
+def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, server, caplog):
     db = server.database()
     db(f"CREATE DOMAIN cents AS numeric(9,2); CREATE TABLE t (v {declared})")
     messages = store(db, [Record("t", {"v": value})])
-    with db.connect() as connection:
-        connection.execute("SET TimeZone = UTC; SET DateStyle = ISO")
-        found = connection.execute("SELECT v::text FROM t").fetchall()
-    assert found == ([] if stored is REFUSED else [(stored,)]), messages
+    assert texts(db) == ([] if stored is REFUSED else [(stored,)]), messages
     assert len(messages) == (stored is REFUSED)
+    assert stored is REFUSED or "is rounded" not in caplog.text
+
+
+@pytest.mark.parametrize(("declared", "value", "stored"), ROUNDED)
+def test_postgres_rounds_a_measurement_but_no_key(declared, value, stored, server, caplog):
+    db = server.database()
+    db(f"CREATE TABLE t (v {declared})")
+    assert store(db, [Record("t", {"v": value})] * 2) == []
+    assert caplog.text.count("the field v of t is rounded") == 1
+    (message,) = store(db, [Record("t", {"v": value})], pk_mode="record_value")
+    assert "would round the key" in message
+    assert texts(db) == [(stored,)] * 2
+
+
+def test_sqlite_rounds_a_fraction_for_a_column_of_floats(tmp_path, caplog):
+    db = Sqlite(tmp_path / "a.db")
+    db("CREATE TABLE t (v REAL)")
+    assert store(db, [Record("t", {"v": Decimal("0.12345678901234567890")})], tmp_path) == []
+    assert db("SELECT v FROM t") == [(0.12345678901234568,)] and "is rounded" in caplog.text
+
+
+def test_sums_and_differences_of_amounts_fit_their_column():
+    random = Random(7)
+    for _ in range(2_000):
+        cents = random.randrange(10 ** random.randint(2, 9))
+        paid, change = (cents + random.randrange(500)) / 100, cents / 100
+        for amount in paid - change, paid + change, (paid - change) * 3:
+            stored = Decimal(parameter(amount, "numeric(12,2)", UTC, False))
+            assert abs(stored - round(stored, 2)) < Decimal("1e-6")
+        with pytest.raises(DataError):
+            parameter(paid + 0.001, "numeric(12,2)", UTC, False)
 
 
 def test_text_may_name_the_zone_utc_if_that_is_the_databases(server):
     db = server.database()
     db("CREATE TABLE t (at timestamp, clock time)")
-    texts = "2024-01-02 03:04:05 UTC", "Tue, 02 Jan 2024 03:04:05 GMT"
-    records = [Record("t", {"at": text, "clock": "03:04:05Z"}) for text in texts]
+    times = "2024-01-02 03:04:05 UTC", "Tue, 02 Jan 2024 03:04:05 GMT"
+    records = [Record("t", {"at": text, "clock": "03:04:05Z"}) for text in times]
     assert store(db, records, db_timezone="UTC") == []
     moment = datetime(2024, 1, 2, 3, 4, 5)
     assert db("SELECT * FROM t") == [(moment, moment.time())] * 2

@@ -323,3 +323,16 @@ def test_both_kinds_lead_one_quorum(tmp_path: Path, kafka_tool: Callable[..., st
         for node in cluster.nodes.values():
             with Admin(node.address) as one:
                 assert set(one.list_topics()) == topics
+
+
+@pytest.mark.slow
+def test_a_stand_alone_brokers_folder_returns_from_apache_kafka(
+    tmp_path: Path, kafka_tool: Callable[..., str]
+) -> None:
+    """The fixture skips this test without Apache Kafka."""
+    with Cluster(tmp_path, [MinikafkaNode]).nodes[1] as first, Producer(first.address) as shop:
+        shop.send("orders", b"tea").result()
+    text = (first.directory / "server.properties").read_text(encoding="utf-8")
+    for offset, kind in enumerate((ApacheNode, MinikafkaNode, MinikafkaNode), 1):
+        with kind(first.directory, first.port, text) as node, Producer(node.address) as shop:
+            assert shop.send("orders", b"tea").result().offset == offset

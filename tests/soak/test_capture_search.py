@@ -16,7 +16,7 @@ def test_each_copy_is_equal_or_a_task_says_why_not(seeds, tmp_path):
         causes = Counter(search(seed, server, tmp_path) for seed in seeds)
     count = causes.total()
     failed_count = count - causes.pop(None, 0)
-    print(f"\n{failed_count} of {count} seeds end with a failed task", end=" ")
+    print(f"\n{failed_count} of {count} seeds end with a failure or a warning", end=" ")
     print(f"({failed_count / count:.0%})")
     for cause, times in causes.most_common():
         print(f"{times:5}  {cause.partition(', so')[0]}")

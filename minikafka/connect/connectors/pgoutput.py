@@ -24,6 +24,7 @@ from typing import Any
 
 from minikafka.connect.connector import Record
 from minikafka.connect.connectors.columns import INT64, Column, Shape, topic_of
+from minikafka.connect.connectors.postgres_sums import Sums, hash_of
 from minikafka.connect.converters import STRING, json_text
 from minikafka.connect.schema import Schema
 from minikafka.connect.transforms import UNAVAILABLE
@@ -63,6 +64,7 @@ class Table:
         self, prefix: str, schema: str, name: str, columns: dict[str, Column], keys: Sequence[str]
     ) -> None:
         self.schema, self.name, self.columns = schema, name, list(columns)
+        self.title = f"{schema}.{name}"
         self.keys = [each for each in columns if each in keys]
         self.topic = f"{prefix}.{topic_of(schema)}.{topic_of(name)}"
         self._row = Shape(f"{self.topic}.Value", columns)
@@ -74,6 +76,9 @@ class Table:
     def _header(self, name: str, row: Row) -> list[tuple[str, bytes]]:
         key = self._key.read(row[each] for each in self.keys)[0]
         return [(f"__debezium.{name}", json_text(key).encode())]
+
+    def _hash(self, row: Row | None) -> int:
+        return hash_of(row[each] for each in self.keys) if row else 0
 
     def record(self, op: str, before: Row | None, after: Row | None, source: Row) -> Record:
         absent = None, self._row.schema()
@@ -94,7 +99,7 @@ class Table:
         return Record(self.topic, value, key, schema, key_schema)
 
     def changes(
-        self, message: Message, source: Row, look_up: Callable[..., Row]
+        self, message: Message, source: Row, look_up: Callable[..., Row], sums: Sums
     ) -> Iterator[Record]:
         """The records for the rest of an I, U or D message. A new key is a delete and an insert."""
         rows = {}
@@ -106,6 +111,9 @@ class Table:
             after = {k: known.get(k, v) if v is UNAVAILABLE else v for k, v in after.items()}
             if names := [name for name, value in after.items() if value is UNAVAILABLE]:
                 after |= look_up(self, after, names, source["txId"])
+        is_insert = message.getbuffer()[0] == ord("I")
+        if before or is_insert:  # an update without the old row has kept its key
+            sums.add(self.title, source["lsn"], self._hash(after) - self._hash(before))
         is_moved = before and after and any(before[each] != after[each] for each in self.keys)
         if before and (is_moved or not after):
             headers = self._header("newkey", after) if after else []
@@ -118,6 +126,4 @@ class Table:
             headers = self._header("oldkey", before)
             yield self.record("c", None, after, source)._replace(headers=headers)
         elif after:
-            yield self.record(
-                "c" if message.getbuffer()[0] == ord("I") else "u", before, after, source
-            )
+            yield self.record("c" if is_insert else "u", before, after, source)

@@ -2,6 +2,7 @@
 
     postgres_catalog.py   which tables, and their publication
     postgres_drift.py     what has happened to them outside the log
+    postgres_sums.py      whether they still have the keys that were sent
     postgres_stream.py    the log's messages ─► pgoutput.py ─► records
 
 A replication slot makes the server keep its log. The task moves the slot when the worker has stored
@@ -15,7 +16,8 @@ changes until then are sent first, because they may have other columns than the 
 Differs: Only the chosen tables are published, and never one without a replica identity, because
 PostgreSQL would then refuse the application's updates. Debezium publishes all tables by default.
 Differs: UUIDs, JSON, arrays, intervals and other such types are sent as PostgreSQL's text.
-Differs: A new table is copied. Debezium sends only its changes.
+Differs: A new table is copied. Debezium sends only its changes. With `snapshot.mode=no_data`, it is
+copied only if it was published after its creation.
 Differs: All times have microseconds, unless `time.precision.mode` is set.
 Differs: Records lack the `__debezium.context.*` headers.
 """
@@ -25,7 +27,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Generator, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
 from secrets import token_hex
 from typing import Any
@@ -46,10 +48,13 @@ from minikafka.connect.connectors.postgres_drift import (
     Note,
     filters,
     has_joined,
+    has_same_key,
     limits,
     note_of,
+    published_late,
 )
 from minikafka.connect.connectors.postgres_stream import Stream
+from minikafka.connect.connectors.postgres_sums import MODULUS, Sums, sum_in_sql
 from minikafka.engine.config import ConfigError
 
 log = logging.getLogger("minikafka.connect")
@@ -87,6 +92,10 @@ IS_VISIBLE = """SELECT txid_visible_in_snapshot(
     next + (%s::bigint - next << 32 >> 32), txid_current_snapshot())
 FROM txid_snapshot_xmax(txid_current_snapshot()) next"""
 """The log has only the lower 32 bits of a transaction's id."""
+OLDEST_XID = "SELECT txid_snapshot_xmin(txid_current_snapshot())"
+NEXT_XID = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
+FILES = """SELECT relid, pg_relation_filenode(relid) FROM unnest(%s::oid[]) top,
+    LATERAL (SELECT top UNION SELECT relid FROM pg_partition_tree(top)) tree(relid)"""
 
 
 class Capture:
@@ -95,6 +104,8 @@ class Capture:
         self.partition = {"server": config.topic_prefix}
         self.slot = config.slot_name.lower() or f"minikafka_{crc32(context.name.encode()):08x}"
         self.offset = dict(context.offset(self.partition) or {"lsn": None, "copied": []})
+        self.is_copy = config.snapshot_mode == "initial"
+        self.sums = Sums(self.offset.pop("sums", {}))
         self.notes: dict[str, Note] = {}
         """By `schema.table`, for each table whose copy has begun."""
         self.source: Row = {"connector": "postgresql", "name": config.topic_prefix}
@@ -145,8 +156,8 @@ class Capture:
         open transaction holds the restart back.
         """
         position, restart = self._slot()
-        oldest = self._one("SELECT txid_snapshot_xmin(txid_current_snapshot())")
-        is_open = oldest < self._one("SELECT txid_snapshot_xmax(txid_current_snapshot())")
+        oldest = self._one(OLDEST_XID)
+        is_open = oldest < self._one(NEXT_XID)
         is_pinned = is_open and oldest == self._pinned_by and position - restart > FAR_BYTES
         if lsn > position and not is_pinned:
             self._one("SELECT pg_replication_slot_advance(%s, '0/0'::pg_lsn + %s)", self.slot, lsn)
@@ -181,12 +192,13 @@ class Capture:
 
     def _moved(self, **changes: Any) -> Record:
         self.offset = self.offset | changes
-        return Record(None, None, source_partition=self.partition, source_offset=self.offset)
+        offset = self.offset | {"sums": dict(self.sums.sent)}
+        return Record(None, None, source_partition=self.partition, source_offset=offset)
 
     def _noted(self, title: str, note: Note) -> Record:
         """Each note has a source partition of its own, so it is written only when it changes."""
         self.notes[title], partition = note, self.partition | {"table": title}
-        offset = note | {"lsn": self.offset["lsn"]}
+        offset = note | {"lsn": self.offset["lsn"], "sum_lsn": self.sums.start(title)}
         return Record(None, None, source_partition=partition, source_offset=offset)
 
     def _start(self) -> Iterator[Record]:
@@ -201,8 +213,15 @@ class Capture:
         for label in labels["copied"] + labels["begun"]:
             oid, _, title = label.partition(" ")
             note = dict(self.context.offset(self.partition | {"table": title}) or {})
-            lsn = max(lsn, note.pop("lsn", 0))  # a crash may have stored only one of the two
+            # A crash may have stored only the note, and not the offset and the sum before it.
+            lsn = max(lsn, note.pop("lsn", 0))
+            if note.pop("sum_lsn", 0) > self.sums.start(title):
+                self.sums.sent.pop(title, None)
             self.notes[title] = note if note.get("oid") in (0, int(oid)) else {"oid": int(oid)}
+        are_valid = self.is_copy and lsn == self.offset["lsn"]
+        self.sums.sent = {k: v for k, v in self.sums.sent.items() if are_valid and k in self.notes}
+        if not self.is_copy:  # a table is new if this transaction or a later one has created it
+            self.offset.setdefault("first_xid", self._one(OLDEST_XID))
         if lsn is not None:
             self.offset["lsn"] = lsn
             self.confirm(lsn)
@@ -219,8 +238,7 @@ class Capture:
 
     def _refuse(self, reason: str | None, is_removal: bool = False) -> None:
         """Fail, unless the settings say that the topic is not a copy in this respect."""
-        is_copy = self.config.snapshot_mode == "initial"
-        if reason and is_copy and not (is_removal and "t" in self.config.skipped_operations):
+        if reason and self.is_copy and not (is_removal and "t" in self.config.skipped_operations):
             hint = ConfigError(f"{lost(reason)}; to keep the old rows, set skipped.operations=t")
             raise hint if is_removal else lost(reason)
         if reason:
@@ -235,11 +253,17 @@ class Capture:
         tables = catalog.publish(self._is_known, is_start=self._compared is None)
         for table in tables:
             for reason in filters(table, catalog, self.config.skipped_operations):
-                self._refuse(reason)
-        changed = self._changed(tables)
+                self.context.warn(f"{reason}, so a copy can differ from its source")
+        changed, intact = self._changed(tables), set()
+        published |= {each.oid for each in tables if each.title in self.notes}
         if self.offset["lsn"] and published & changed.keys():
             self._one(AWAIT_FLUSH)
             yield from self._follow()
+            doubted = [it for it in catalog.tables.values() if it.oid in changed]
+            if doubted := [each for each in doubted if self._is_in_doubt(each)]:
+                if self._compared is not None and self._is_held_up():
+                    return False
+                intact = yield from self._intact(doubted)
             catalog.read()  # a table that has changed once more waits for the next comparison
             again = self._changed([catalog.tables[oid] for oid in changed if oid in catalog.tables])
             changed = {oid: note for oid, note in again.items() if note == changed[oid]}
@@ -251,16 +275,18 @@ class Capture:
                 if not any(matches((pattern,), each.title) for each in catalog.tables.values()):
                     self.warn(f"no table matches {pattern} in table.include.list")
         tables = [catalog.tables[oid] for oid in changed]
-        plans = [(each, changed[each.oid], self._stale(each)) for each in tables]
+        plans = [(it, changed[it.oid], self._stale(it, it.oid in intact)) for it in tables]
+        if not self.is_copy:
+            plans = [(table, note, self._missed(table)) for table, note, _ in plans]
         for table, note, stale in plans:  # from here on, a new partition's changes are the table's
             old = self.notes.get(table.title, {})
             if stale and "parts" in old and (arrivals := note["parts"].keys() - old["parts"]):
                 yield self._noted(table.title, old | {"arrivals": sorted(arrivals)})
-        if self._compared is not None and any(plan[2] for plan in plans) and self._is_held_up():
-            self.warn("a copy waits for an open transaction to end, or for a restart of the task")
+        has_rows = any(stale for _, _, stale in plans)
+        may_wait = has_rows and self._compared is None
+        if (has_rows or any(map(self._lacks_sum, tables))) and not may_wait and self._is_held_up():
             return False
         if plans:
-            self._finish_stream()
             yield from self._copy(plans, now_ms)
         return True
 
@@ -268,7 +294,36 @@ class Capture:
         """Whether a snapshot would wait for a long transaction, and delay all other changes."""
         if oldest := self._one(OLDEST):
             time.sleep(0.2)
-        return bool(oldest and oldest == self._one(OLDEST))
+        if is_held_up := bool(oldest and oldest == self._one(OLDEST)):
+            self.warn("a copy waits for an open transaction to end, or for a restart of the task")
+        return is_held_up
+
+    def _lacks_sum(self, table: Relation) -> bool:
+        return self.is_copy and table.is_readable and table.title not in self.sums.sent
+
+    def _is_in_doubt(self, table: Relation) -> bool:
+        """Whether the task must fail unless the table has the keys that were sent."""
+        old = self.notes.get(table.title, {})
+        can_compare = table.title in self.sums.sent and table.is_readable and "parts" in old
+        if not can_compare or not has_same_key(old, table.keys):
+            return False
+        drift = Drift(old, table, self.catalog)
+        if drift.gap() or not self._is_known(table):
+            return bool(table.keys)  # otherwise a new copy would double the rows
+        return bool(drift.removal()) and "t" not in self.config.skipped_operations
+
+    def _intact(self, tables: list[Relation]) -> Generator[Record, None, set[int]]:
+        """The oids of the tables that have the keys that were sent, apart from new partitions."""
+        allowed = {}
+        with self._snapshot(tables) as (reader, lsn):
+            for table in tables:
+                self.sums.found[table.title] = lsn, _sum(reader, table, table.parts)
+                new = Drift(self.notes[table.title], table, self.catalog).unlogged()
+                surplus = _sum(reader, table, new) if new else 0
+                # A new partition may also have taken the rows of an old one.
+                allowed[table.oid] = (surplus, 0) if table.keys else (surplus,)
+        yield from self._follow()
+        return {each.oid for each in tables if self.sums.surplus(each.title) in allowed[each.oid]}
 
     def _changed(self, tables: list[Relation]) -> dict[int, Note]:
         """The new notes of the tables that need one."""
@@ -277,7 +332,8 @@ class Capture:
             for each in limits(table, self.catalog):
                 self.warn(each)
             old = self.notes.get(table.title, {})
-            if (new := note_of(table, self.catalog, old)) != old or table.label not in copied:
+            new = note_of(table, self.catalog, old)
+            if new != old or table.label not in copied or self._lacks_sum(table):
                 changed[table.oid] = new
         return changed
 
@@ -294,31 +350,54 @@ class Capture:
                 yield from self._follow()
                 yield self._noted(title, {"oid": 0})
 
-    def _stale(self, table: Relation) -> list[Relation]:
+    def _stale(self, table: Relation, is_intact: bool) -> list[Relation]:
         """What to copy: the table, some of its partitions, or nothing."""
         old, stale = self.notes.get(table.title, {}), []
         if old and not self._is_known(table):
-            self._refuse(f"{table.title} was replaced, or was missing for a while", is_removal=True)
+            reason = f"{table.title} was replaced, or was missing for a while"
+            self._refuse(None if is_intact else reason, is_removal=True)
             return [table]
         if not old and self.context.offset(self.partition | {"table": table.title}):
             self.warn(f"{table.title} was captured before; its topic lacks the deletes since then")
         if "parts" in old:  # the offsets of earlier releases have no notes
             drift = Drift(old, table, self.catalog)
-            self._refuse(drift.gap())
-            if old["publication"] != drift.new["publication"]:
+            if not is_intact:
+                is_rewrite = has_same_key(old, table.keys) and not drift.is_republished()
+                self._refuse(drift.gap(), is_removal=is_rewrite)
+                self._refuse(drift.removal(), is_removal=True)
+            if old["publication"] != drift.new["publication"] or drift.is_republished():
                 self.warn("the publication was altered; changes that it held back are not sent")
-            self._refuse(drift.removal(), is_removal=True)
-            if (stale := drift.stale()) and self.config.snapshot_mode == "initial":
+            if drift.is_rekeyed():
+                self.warn(f"the key of {table.title} was altered; rows may get other partitions")
+            if (stale := drift.stale()) and self.is_copy:
                 self.warn(f"rows of {table.title} have changed outside the log, and are sent again")
         return stale if table.label in self.offset["copied"] else [table]
+
+    def _missed(self, table: Relation) -> list[Relation]:
+        """What even no_data copies: new tables and partitions, whose first rows the log lacks."""
+        if not self.offset["copied"] or "c" in self.config.skipped_operations:
+            return []  # at the first start, all rows are old
+        note = self.notes.get(table.title, {}) if table.label in self.offset["copied"] else {}
+        first, late = self.offset["first_xid"], published_late(table, self.catalog, note)
+        span = self._one(NEXT_XID) - first if late else 0
+        missed = [each for each in late if (each.creator - first) % (1 << 32) < span]
+        missed = [table] if missed and missed == table.parts else missed
+        for each in missed:
+            if not each.is_readable:
+                self.context.warn(
+                    f"the first rows of {each.title} cannot be read, and are not sent"
+                )
+        return [each for each in missed if each.is_readable]
 
     def _copy(self, plans: list[tuple[Any, Note, list[Any]]], now_ms: float) -> Iterator[Record]:
         """Send the rows of each plan's relations, and then store its table's note."""
         with ExitStack() as stack:
-            if relations := [each for _, _, stale in plans for each in stale]:
-                reader = stack.enter_context(self._connect())
-                stack.enter_context(reader.transaction())
-                self._take_snapshot(reader, relations)
+            summed = [table for table, _, stale in plans if stale or self._lacks_sum(table)]
+            summed = [each for each in summed if self.is_copy and each.is_readable]
+            relations = summed + [each for _, _, stale in plans for each in stale]
+            if relations or not self.offset["lsn"]:
+                reader, lsn = stack.enter_context(self._snapshot(relations))
+                self.sums.sent |= {it.title: (lsn, _sum(reader, it, it.parts)) for it in summed}
             first = {
                 t.title: (t, note) for t, note, _ in plans if t.label not in self.offset["copied"]
             }
@@ -333,7 +412,7 @@ class Capture:
             source = self.source | {"snapshot": "true", "ts_ms": int(now_ms), "txId": None}
             source["lsn"] = self.offset["lsn"]
             for table, note, stale in plans:
-                for each in stale if self.config.snapshot_mode == "initial" else ():
+                for each in stale:
                     yield from self._rows(reader, table, each, source)
                 if table.title in first:
                     begun = [each for each in self.offset["begun"] if each != table.label]
@@ -341,24 +420,31 @@ class Capture:
                 else:
                     yield self._noted(table.title, note)
 
-    def _take_snapshot(self, reader: Any, relations: list[Relation]) -> None:
+    @contextmanager
+    def _snapshot(self, relations: list[Relation]) -> Iterator[tuple[Any, int]]:
+        """A connection that sees exactly the commits before a position, and that position."""
+        self._finish_stream()
+        with self._connect() as reader, reader.transaction():
+            yield reader, self._take_snapshot(reader, relations)
+
+    def _take_snapshot(self, reader: Any, relations: list[Relation]) -> int:
         # A slot also waits for running transactions, which may not know of the publication yet.
         slot = f"minikafka_{token_hex(8)} TEMPORARY" if self.offset["lsn"] else self.slot
         command = f"CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput EXPORT_SNAPSHOT"
         with self._connect(replication="database") as connection:
-            snapshot = Literal(connection.execute(command).fetchone()[2])
+            _, position, snapshot, _ = connection.execute(command).fetchone()
             reader.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-            reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(snapshot))
+            reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(Literal(snapshot)))
             if slot != self.slot:  # the server would drop it only a moment after `close`
                 connection.execute(f"DROP_REPLICATION_SLOT {slot.split()[0]}")
-        if self.config.snapshot_mode == "initial":
+        if relations:
             # A table that ALTER TABLE has rewritten would look empty in the snapshot.
             names = SQL(", ").join(Identifier(each.schema, each.name) for each in relations)
             reader.execute(SQL("LOCK {} IN ACCESS SHARE MODE").format(names))
             files = {part.oid: part.file for each in relations for part in each.parts}
-            query = "SELECT oid, pg_relation_filenode(oid) FROM unnest(%s::oid[]) oid"
-            if dict(reader.execute(query, (list(files),))) != files:
+            if not files.items() <= {*reader.execute(FILES, ([each.oid for each in relations],))}:
                 raise RetriableError("a table was rewritten just before its copy")
+        return int(self._one("SELECT %s::pg_lsn - '0/0'", position))
 
     def _table(self, schema: str, name: str, types: dict[str, str], keys: list[str]) -> Table:
         modes = self.config.decimal_handling_mode, self.config.time_precision_mode
@@ -368,7 +454,9 @@ class Capture:
     def _rows(self, reader: Any, found: Relation, part: Relation, source: Row) -> Iterator[Record]:
         with reader.cursor("copy") as cursor:
             as_text(cursor.adapters)
-            cursor.execute(_select(found.columns, part))
+            lists = [(it.terms or {}).get("attnames") for it in (found, *part.parts)]
+            names = [name for name in found.columns if all(name in it for it in lists if it)]
+            cursor.execute(_select(map(Identifier, names), part) + _row_filter(found, part.parts))
             types = {each.name: each.type_display for each in cursor.description}
             table = self._table(found.schema, found.name, types, found.keys)
             for values in cursor:
@@ -409,7 +497,7 @@ class Capture:
                 case b"R":
                     yield from self._relation(message)
                 case b"I" | b"U" | b"D" if table := tables[message.take(">I")[0]]:
-                    records += table.changes(message, source, self._look_up)
+                    records += table.changes(message, source, self._look_up, self.sums)
                 case b"T":
                     oids = set(message.take(f">{message.take('>IB')[0]}I"))
                     yield from self._truncate(oids, source)
@@ -425,14 +513,16 @@ class Capture:
         """A message may name a table's partitions instead of the table. It must then name all."""
         tables = {each.topic: each for oid in sorted(oids) if (each := self._tables[oid])}
         for table in tables.values():
-            title = f"{table.schema}.{table.name}"
+            title = table.title
             if table.found and table.found.is_partitioned and (note := self.notes.get(title)):
                 parts = {int(each.split()[0]) for each in note.get("parts", ())}
+                parts &= {each.oid for each in table.found.parts}  # `_compare` judges the others
                 if table.found.oid not in oids and not parts <= oids:
                     self._refuse(f"a partition of {title} was truncated", is_removal=True)
                     continue
                 self._await(source["txId"])
                 yield self._noted(title, note | {"truncated": 1})
+            self.sums.add(title, source["lsn"], None)
             if "t" not in self.config.skipped_operations:
                 yield table.record("t", None, None, source)
 
@@ -453,19 +543,24 @@ class Capture:
         line = catalog.line(found) if found else []
         found = next((each for each in line if each.oid in catalog.tables), found)
         note = self.notes.get(found.title, {}) if found and self._is_known(found) else {}
-        is_copy = self.config.snapshot_mode == "initial"
-        if is_copy and note and has_joined(line[0], found, catalog, note):
+        if self.is_copy and note and has_joined(line[0], found, catalog, note):
             found, note = line[0], {}  # the change may be older, and the copy will have its rows
         if note:  # it may have had another name for a while
             schema, name = found.schema, found.name
         if identity == b"f" or (note and not keys) or (note and oid != found.oid):
             keys = note.get("keys") or (found.keys if found else [])  # the log does not have them
+            if not {*keys} <= {*types}:  # one of them was renamed
+                catalog.read()
+                keys = catalog.relations.get(found.oid, found).keys
         self._tables[oid] = None
         if catalog.wants(schema, name):
             self._tables[oid] = table = self._table(schema, name, types, keys)
             table.found = found
         if note.get("keys") and {*keys} != {*note["keys"]} and not line[0].is_partitioned:
-            self._refuse(f"the key of {found.title} has changed")
+            if not has_same_key(note, keys):
+                self._refuse(f"the key of {found.title} has changed")
+            note = note | {"rekeyed": True}
+            yield self._noted(found.title, note)
         if "columns" in note and not {*types} <= {*note["columns"], *found.columns}:
             yield self._noted(found.title, note | {"stale": True})  # a column had another name
 
@@ -485,7 +580,8 @@ class Capture:
             return {}
         self._await(xid)
         where = [SQL("{} = {}").format(Identifier(each), row[each]) for each in table.keys]
-        query = _select(names, table.found) + SQL(" WHERE ") + SQL(" AND ").join(where)
+        query = _select(map(Identifier, names), table.found)
+        query += SQL(" WHERE ") + SQL(" AND ").join(where)
         try:
             with self.control.cursor() as cursor:
                 as_text(cursor.adapters)
@@ -494,7 +590,7 @@ class Capture:
         except InsufficientPrivilege as error:
             self._refuse(f"a value that the log lacks cannot be read: {error}")
         except DataError:
-            pass  # the key has another type now, so the next comparison fails
+            pass  # the key has another type now, so the next comparison copies again or fails
         return {}
 
 
@@ -503,9 +599,27 @@ def _title(label: str) -> str:
     return label.partition(" ")[2]
 
 
-def _select(names: Any, relation: Relation) -> Any:
+def _sum(reader: Any, table: Relation, parts: list[Relation]) -> int:
+    """The sum of the keys in these parts of the table."""
+    query = _select([sum_in_sql(table.keys)], table) + _row_filter(table, parts)
+    query += SQL(" AND tableoid = ANY({}::oid[])").format([each.oid for each in parts])
+    return int(reader.execute(query).fetchone()[0]) % MODULUS
+
+
+def _row_filter(table: Relation, parts: list[Relation]) -> Any:
+    """A copy leaves out the rows that the publication does, because no change would follow them."""
+    conditions = ["true"]
+    for each in [table] if table.terms else parts:
+        if text := (each.terms or {}).get("rowfilter"):
+            conditions.append(
+                f"({text})" if each is table else f"(tableoid <> {each.oid} OR {text})"
+            )
+    return SQL(" WHERE " + " AND ".join(conditions))
+
+
+def _select(columns: Any, relation: Relation) -> Any:
     return SQL("SELECT {} FROM {} {}").format(
-        SQL(", ").join(map(Identifier, names)),
+        SQL(", ").join(columns),
         SQL("" if relation.is_partitioned else "ONLY"),
         Identifier(relation.schema, relation.name),
     )

@@ -50,6 +50,7 @@ SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS t
     -- ATTACH PARTITION rewrites the entries of the columns, but not those of the system columns.
     (SELECT count(DISTINCT xmin || ' ' || cmin) = 1 FROM pg_attribute
         WHERE attrelid = c.oid AND relispartition) AS began_empty,
+    (SELECT xmin::text::int8 FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1) AS creator,
     coalesce(k.names, '{}') AS keys, k.constraint, k.is_reordered OR relreplident = 'i' AS odd_key,
     k.indimmediate IS FALSE AS is_deferrable,
     relreplident = 'f' OR relreplident <> 'n' AND k.indimmediate IS TRUE AS has_identity,

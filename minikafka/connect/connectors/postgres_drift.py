@@ -5,12 +5,13 @@ offsets, and compares it with the catalog:
 
     rows have appeared or changed     a filled partition is attached; a column    copy them again
                                       is renamed, rewritten or added with values
-    rows have gone                    a partition is truncated, detached or       fail
+    rows may have gone                a partition is truncated, detached or       compare the keys
                                       dropped; the table is replaced
-    changes may be missing or         the publication or the key has changed      fail
-    have another key
+    changes may be missing or         the publication has changed; the key is     compare the keys,
+    have another key                  renamed or rewritten                        and copy again
 
-A new copy cannot mend the last two, because it does not remove a row from a target.
+A new copy does not remove a row from a target. The task therefore fails unless the table still has
+the keys that were sent (postgres_sums.py).
 
 Differs: Debezium notices none of these, and sends no record for them.
 Not done: What is done and undone between two comparisons can go unnoticed, such as a partition that
@@ -67,12 +68,27 @@ def has_joined(part: Relation, table: Relation, catalog: Catalog, note: Note) ->
     return is_new and not all(each.began_empty for each in _links(part, table, catalog))
 
 
+def has_same_key(note: Note, keys: list[str]) -> bool:
+    """Whether the key has the noted columns. A name that is new in the table may be a rename."""
+    pairs = zip(note["keys"], keys, strict=False)
+    is_same = all(old == new or not note["columns"].get(new) for old, new in pairs)
+    return is_same and len(keys) == len(note["keys"])
+
+
+def published_late(table: Relation, catalog: Catalog, note: Note) -> list[Relation]:
+    """The table's parts that the note lacks, and that could get rows before they were published."""
+    if "parts" not in note:
+        return [] if catalog.publication.puballtables or table.schema_entries else table.parts
+    drift = Drift(note, table, catalog)
+    return [each for each in drift.added if each.entry or each not in drift.born()]
+
+
 def filters(table: Relation, catalog: Catalog, skipped: tuple[str, ...]) -> Iterator[str]:
     """Each way in which the publication holds back a part of the table's changes."""
     start = f"the publication {catalog.name}"
     for op, verb in (("c", "insert"), ("u", "update"), ("d", "delete")):
         if op not in skipped and not getattr(catalog.publication, f"pub{verb}"):
-            yield f"{start} does not publish {verb}, and skipped.operations does not have {op}"
+            yield f"{start} does not publish {verb}"
     for each in [table] if table.terms or not table.parts else table.parts:
         terms = each.terms or {}
         if terms.get("rowfilter"):
@@ -118,33 +134,46 @@ class Drift:
         self.moved = [part for place, part in kept.items() if part.space != old["parts"][place][2]]
         self.altered = {k for k, v in table.columns.items() if v != old["columns"].get(k)}
 
-    def gap(self) -> str | None:
-        """Why changes may be missing, or have another key."""
-        old, new, title = self.old, self.new, self.table.title
+    def is_republished(self) -> bool:
+        """Whether the publication may have held back changes for a while."""
+        old, new = self.old, self.new
         entries = [({*old["parts"][each][1]}, {*new["parts"][each][1]}) for each in self.kept]
         was_out = any(before and before.isdisjoint(now) for before, now in entries)
         is_explained = old["owner"] != new["owner"] or old["truncates"] < new["truncates"]
         is_same = old["publication"][0] == new["publication"][0] and is_explained
-        if was_out or not (is_same or old["publication"] == new["publication"]):
-            return f"the publication {self.catalog.name} has changed for {title}"
+        return was_out or not (is_same or old["publication"] == new["publication"])
+
+    def is_rekeyed(self) -> bool:
+        """Whether the key's columns or values may have changed."""
+        old, new = self.old, self.new
         is_remade = old["constraint"] != new["constraint"]
         if self.altered & {*old["keys"]}:  # a new type remakes the constraint, and can alter values
             is_suspect = bool(self.refiled) and (is_remade or self.table.odd_key)
         else:  # with REPLICA IDENTITY FULL, the log does not show that the key was missing
             is_suspect = is_remade and old["is_full"] and new["is_full"]
-        if old["keys"] and (old["keys"] != new["keys"] or is_suspect):
-            return f"the key of {title} has changed"
+        is_other = _key_columns(old) != _key_columns(new) or old.get("rekeyed")
+        return bool(old["keys"] and (is_other or is_suspect))
+
+    def gap(self) -> str | None:
+        """Why changes may be missing, or have another key. A narrow publication promises less."""
+        table, catalog = self.table, self.catalog
+        is_narrow = any(filters(table, catalog, catalog.config.skipped_operations))
+        if self.is_republished() and not is_narrow:
+            return f"the publication {catalog.name} has changed for {table.title}"
+        keeps_rows = has_same_key(self.old, table.keys) and not catalog.publication.pubdelete
+        if self.is_rekeyed() and not keeps_rows:
+            return f"the key of {table.title} has changed"
         return None
 
     def removal(self) -> str | None:
-        """How rows have left the table."""
+        """How rows may have left the table."""
         old, table = self.old, self.table
-        if len(self.kept) < len(old["parts"]):
+        if len(self.kept) < len(old["parts"]) and self.catalog.publication.pubdelete:
             return f"a partition of {table.title} was detached or dropped"
         if not table.is_partitioned and old["truncates"] and self.new["truncates"]:
             return None
         refiled = [each for each in self.refiled if each not in self.moved]
-        refiled += [each for each in self._born() if each.file != each.oid]
+        refiled += [each for each in self.born() if each.file != each.oid]
         # TRUNCATE also forgets the statistics, but an empty table has none after a rewrite either.
         is_altered = self.altered & {*old["columns"]} or table.last_computed > old["width"]
         emptied = [it for it in refiled if it.truncater or (it.lacks_statistics and not is_altered)]
@@ -153,10 +182,15 @@ class Drift:
             return f"the partition or table {emptied[0].title} was truncated, but not in the log"
         return None
 
-    def _born(self) -> list[Relation]:
+    def born(self) -> list[Relation]:
         """The new partitions whose rows have all come through the log."""
         links = [_links(part, self.table, self.catalog) for part in self.added]
-        return [line[0] for line in links if all(each.began_empty for each in line)]
+        return [line[0] for line in links if line and all(it.began_empty for it in line)]
+
+    def unlogged(self) -> list[Relation]:
+        """The new partitions that may have rows from outside the log."""
+        born = self.born() if self.table.terms else []
+        return [each for each in self.added if each not in born]
 
     def stale(self) -> list[Relation]:
         """The table or the partitions whose rows must be copied again."""
@@ -176,8 +210,13 @@ class Drift:
             or is_moved
             or old.get("stale")
             or old["keys"] != table.keys
+            or (table.keys and (self.is_republished() or self.is_rekeyed()))
         ):
             return [table]
-        born = self._born() if table.terms else []
-        added = [each for each in self.added if each not in born]
+        added = self.unlogged()
         return added if all(each.is_readable for each in added) else [table]
+
+
+def _key_columns(note: Note) -> list[tuple[str, int]]:
+    """The name and the number of each column of the key."""
+    return [(name, (note["columns"].get(name) or [0])[0]) for name in note["keys"]]

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, date, time
 from decimal import Decimal
+from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -157,7 +158,7 @@ class Writer(Database):
             types, statements = plans.get(kind) or self._plan(run)
             if len(types) == len(run[0].row):  # otherwise a later row may need a new column
                 plans[kind] = types, statements
-            rows = [self._parameters(each.row, types) for each in run]
+            rows = [self._parameters(each, types) for each in run]
             if len(statements) == 1:
                 self.connection.execute(statements[0], rows)
             elif statements:
@@ -166,18 +167,25 @@ class Writer(Database):
                     if not self.connection.execute(update, row).rowcount:
                         self.connection.execute(insert, row)
 
-    def _parameters(self, row: dict[str, Any], types: dict[str, str]) -> dict[str, Any]:
-        found = {}
+    def _parameters(self, change: Change, types: dict[str, str]) -> dict[str, Any]:
+        found, row = {}, change.row
         for number, (name, declared) in enumerate(types.items()):
             if self.is_sqlite and isinstance(row[name], date | time):
                 self.warn_once("times are stored as ISO 8601 text; Confluent's sink stores numbers")
             if self.zone is not UTC and type(row[name]) in (date, time):
                 self.warn_once("db.timezone shifts no date or time of day, unlike in Confluent's")
+            on_round = partial(self._on_round, change, name, declared)
             try:
-                found[f"p{number}"] = parameter(row[name], declared, self.zone, self.is_sqlite)
+                value = parameter(row[name], declared, self.zone, self.is_sqlite, on_round)
             except DataError as error:
                 raise DataError(f"field {name}: {error}") from None
+            found[f"p{number}"] = value
         return found
+
+    def _on_round(self, change: Change, name: str, declared: str) -> None:
+        if name in change.keys:
+            raise DataError(f"a column of type {declared} would round the key, and merge rows")
+        self.warn_once(f"the field {name} of {change.record.topic} is rounded to fit {declared}")
 
     def _plan(self, run: list[Change]) -> tuple[dict[str, str], list[Any]]:
         """Each field's column type, and the statements. A second one runs if no row matched."""

@@ -9,20 +9,24 @@ Neither database reports such a change, so the sink refuses these records itself
 values as text, so it parses them for the column's type, and refuses 1.5 for an integer. SQLite
 gets numbers as numbers, because it reads text through a float.
 
-Differs: Confluent's sink lets the database round and cut. It stores dates and times in SQLite as
-the driver's numbers, where this one stores ISO 8601 text. It also shifts a date or a time of day
-by `db.timezone`, which applies only to timestamps here.
+A measurement is never exact, so the database may round a fraction for a column of floats, and the
+seconds of a time. It may also round away the noise of binary arithmetic.
+
+Differs: Confluent's sink lets the database round and cut any value. It stores dates and times in
+SQLite as the driver's numbers, where this one stores ISO 8601 text. It also shifts a date or a time
+of day by `db.timezone`, which applies only to timestamps here.
 """
 
 from __future__ import annotations
 
 import re
 from array import array
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, tzinfo
 from decimal import Decimal
 from functools import lru_cache
-from math import isclose
+from math import isclose, isfinite
 from typing import Any
 
 from minikafka.connect.connectors.columns import instant
@@ -37,28 +41,42 @@ IN_UTC = re.compile(r"(:[\d.]+)\s*(Z|UTC|GMT|\+00(:?00)?)$")
 NO_TIME = re.compile(r"[+-]\d\d:\d\d$|\b12(:00)+ ?AM", re.IGNORECASE)
 """In a date, an offset or the American way to write midnight is no time of day."""
 INTEGERS = "smallint", "integer", "bigint"
+NANOSECONDS = re.compile(r"(?<=:\d\d)[.,](\d{7,})")
+NOISE = 1e-4
+"""A float that is this share of a column's last place away from a round number counts as it."""
+
+OnRound = Callable[[], None]
 
 
-def parameter(value: Any, declared: str, zone: tzinfo, is_sqlite: bool) -> Any:
-    """What to bind for a column of the type `declared`. Raises DataError if it would change."""
+def parameter(
+    value: Any, declared: str, zone: tzinfo, is_sqlite: bool, on_round: OnRound = lambda: None
+) -> Any:
+    """What to bind for a column of the type `declared`. Raises DataError if it would change.
+
+    Calls `on_round` instead if the database rounds a measurement.
+    """
     kind, sizes = _parts(declared)
     if value is None or (isinstance(value, bytes) and (is_sqlite or kind == "bytea")):
         return value
     if isinstance(value, list) and kind.endswith("[]") and not is_sqlite:
         item = declared.removesuffix("[]")
-        return [parameter(v, declared if type(v) is list else item, zone, False) for v in value]
+        return [
+            parameter(each, declared if type(each) is list else item, zone, False, on_round)
+            for each in value
+        ]
     try:
         value = _simple(value, kind, zone, is_sqlite)
         if is_sqlite:
-            return _for_sqlite(value, declared)
+            return _for_sqlite(value, declared, on_round)
         if isinstance(value, float) and value.is_integer() and kind in INTEGERS:
             value = int(value)
         text = value if isinstance(value, str) else json_text(value).strip('"')
         items = re.findall(r'[^{},"]+', text) if kind.endswith("[]") else [text]
-        # Only the noise of binary arithmetic may be rounded away: 0.1 + 0.2 fits where 0.3 does.
-        if isinstance(value, float) and isclose(float(f"{value:.12g}"), value, rel_tol=1e-15):
-            items = [f"{value:.12g}"]
-        if isinstance(value, bytes) or not all(_fits(each, kind, sizes) for each in items):
+        # Some writers of JSON print each float with 17 digits, which then arrives as a decimal.
+        is_printed = isinstance(value, Decimal) and text == f"{float(value):.17g}"
+        if (isinstance(value, float) or (is_printed and "." in text)) and isfinite(value):
+            items = [_without_noise(float(value), _scale(kind, sizes)) or text]
+        if isinstance(value, bytes) or not all(_fits(it, kind, sizes, on_round) for it in items):
             raise ArithmeticError
         return text
     except ArithmeticError:
@@ -73,12 +91,41 @@ def _parts(declared: str) -> tuple[str, list[int]]:
     return re.sub(r"\(.*\)", "", declared), [int(n) for n in re.findall(r"-?\d+", declared)]
 
 
+def _scale(word: str, sizes: list[int]) -> int | None:
+    """The decimal places of an exact type, if they are limited."""
+    if word == "numeric" and sizes:
+        return [*sizes, 0][1]
+    return 2 if word == "money" else None
+
+
+def _without_noise(value: float, scale: int | None) -> str | None:
+    """The number that a result of binary arithmetic stands for, if there is an obvious one.
+
+    The noise of 0.1 + 0.2 is small beside the result. That of 26.0 - 25.71 comes from the larger
+    operands, so it is small only beside the column's last place.
+    """
+    short = float(f"{value:.12g}")
+    if scale is not None:
+        error = abs(value - round(value, scale))
+        # 0.30000000001 was written like that. A difference is off by at most its lowest bit.
+        is_written = short == value and error > 1 / value.as_integer_ratio()[1]
+        if error <= NOISE * 10.0**-scale and not is_written:
+            return repr(round(value, scale))
+    return repr(short) if isclose(short, value, rel_tol=1e-15) else None
+
+
 def _simple(value: Any, kind: str, zone: tzinfo, is_sqlite: bool) -> Any:
     """Times and nested values become text."""
     has_zone = kind in ("timestamptz", "timestamp with time zone")
     # PostgreSQL would ignore an offset for a column without a zone. SQLite's session has no zone.
     needs_zone = has_zone and zone is not UTC if is_sqlite else kind.startswith("timestamp witho")
-    if isinstance(value, str) and needs_zone and not _has_more_places(value, 6):
+    if isinstance(value, str) and needs_zone and _has_more_places(value, 6):
+        if is_sqlite or not (found := NANOSECONDS.search(value)):
+            return value
+        # Python would cut the fraction, so only the whole seconds are shifted to the zone.
+        whole = _simple(value.replace(found[0], ""), kind, zone, is_sqlite)
+        return re.sub(r"\d:\d\d:\d\d", rf"\g<0>.{found[1]}", whole, count=1)
+    if isinstance(value, str) and needs_zone:
         with suppress(ValueError):
             moment = datetime.fromisoformat(value)
             if is_sqlite or moment.tzinfo:
@@ -105,8 +152,8 @@ def _has_more_places(text: str, places: int) -> bool:
     return re.search(rf"\d\d[.,]\d{{{places}}}0*[1-9]", text) is not None
 
 
-def _fits(text: str, kind: str, sizes: list[int]) -> bool:
-    """Whether PostgreSQL stores this text as it is, unless it raises an error."""
+def _fits(text: str, kind: str, sizes: list[int], on_round: OnRound) -> bool:
+    """Whether PostgreSQL stores this text as it is or as a rounded measurement, or raises."""
     word = kind.removesuffix("[]").partition(" ")[0]
     text = re.sub("[$,]", "", text) if word == "money" else text
     if word in (*INTEGERS, "numeric", "money", "real", "double") and NUMBER.fullmatch(text):
@@ -115,14 +162,18 @@ def _fits(text: str, kind: str, sizes: list[int]) -> bool:
         if word in ("real", "double"):
             nearest = array("f" if word == "real" else "d", [float(text)])[0]
             is_kept = Decimal(f"{nearest:.{len(digits)}g}") == number or text == repr(nearest)
+            if not is_kept and not _is_whole(text):
+                on_round()
+                is_kept = True
         else:
-            scale = 2 if word == "money" else [*sizes, 0][1] if sizes else None
+            scale = _scale(word, sizes)
             is_kept = scale is None or not digits or len(digits) - 1 - number.adjusted() <= scale
         return is_kept and not PADDED.match(text)
     if word in ("date", "time", "timestamp", "interval"):
         clock = NO_TIME.sub("", text)
-        is_cut = _has_more_places(text, [*sizes, 6][0])
-        is_cut |= word == "date" and bool(re.search(r"[1-9]\d?:|[:T][\d.]*[1-9]", clock))
+        if word != "date" and _has_more_places(text, [*sizes, 6][0]):
+            on_round()
+        is_cut = word == "date" and bool(re.search(r"[1-9]\d?:|[:T][\d.]*[1-9]", clock))
         is_cut |= word == "time" and bool(re.search(r"\d[-/]\d+[-/]\d", text))
         is_cut |= "without time zone" in kind and bool(ZONE.search(text))
         # It would read 20100, which counts days since 1970, as the 100th day of 2020. A date
@@ -134,7 +185,12 @@ def _fits(text: str, kind: str, sizes: list[int]) -> bool:
     return word != "name" or len(text.encode()) <= 63
 
 
-def _for_sqlite(value: Any, declared: str) -> Any:
+def _is_whole(text: str) -> bool:
+    """A number without a point or an exponent counts or names something, and must stay exact."""
+    return not re.search("[.eE]", text)
+
+
+def _for_sqlite(value: Any, declared: str, on_round: OnRound) -> Any:
     """Follows "Determination Of Column Affinity" in SQLite's "Datatypes In SQLite"."""
     is_text = "int" not in declared and re.search("char|clob|text", declared)
     is_untyped = "int" not in declared and (not declared or "blob" in declared)
@@ -153,6 +209,10 @@ def _for_sqlite(value: Any, declared: str) -> Any:
         if str(stored) != text:  # a column of type INTEGER or STRING turns "1e3" into 1000
             raise ArithmeticError
         return text
-    if number not in (stored, Decimal(str(stored))) or PADDED.match(text):
+    if PADDED.match(text):
         raise ArithmeticError
+    if number not in (stored, Decimal(str(stored))):
+        if not is_real or _is_whole(text) or not (stored and isfinite(stored)):
+            raise ArithmeticError
+        on_round()
     return stored
