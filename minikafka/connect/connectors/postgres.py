@@ -259,8 +259,8 @@ class Capture:
         if self.offset["lsn"] and published & changed.keys():
             self._one(AWAIT_FLUSH)
             yield from self._follow()
-            doubted = [it for it in catalog.tables.values() if it.oid in changed]
-            if doubted := [each for each in doubted if self._is_in_doubt(each)]:
+            present = [catalog.tables[oid] for oid in changed if oid in catalog.tables]
+            if doubted := [each for each in present if self._is_in_doubt(each)]:
                 if self._compared is not None and self._is_held_up():
                     return False
                 intact = yield from self._intact(doubted)
@@ -283,7 +283,7 @@ class Capture:
             if stale and "parts" in old and (arrivals := note["parts"].keys() - old["parts"]):
                 yield self._noted(table.title, old | {"arrivals": sorted(arrivals)})
         has_rows = any(stale for _, _, stale in plans)
-        may_wait = has_rows and self._compared is None
+        may_wait = has_rows and self._compared is None  # a start waits for a copy, not for a sum
         if (has_rows or any(map(self._lacks_sum, tables))) and not may_wait and self._is_held_up():
             return False
         if plans:
@@ -379,14 +379,12 @@ class Capture:
             return []  # at the first start, all rows are old
         note = self.notes.get(table.title, {}) if table.label in self.offset["copied"] else {}
         first, late = self.offset["first_xid"], published_late(table, self.catalog, note)
-        span = self._one(NEXT_XID) - first if late else 0
+        span = self._one(NEXT_XID) - first if late else 0  # `creator` has only the lower 32 bits
         missed = [each for each in late if (each.creator - first) % (1 << 32) < span]
         missed = [table] if missed and missed == table.parts else missed
         for each in missed:
             if not each.is_readable:
-                self.context.warn(
-                    f"the first rows of {each.title} cannot be read, and are not sent"
-                )
+                self.context.warn(f"the first rows of {each.title} are unreadable, and not sent")
         return [each for each in missed if each.is_readable]
 
     def _copy(self, plans: list[tuple[Any, Note, list[Any]]], now_ms: float) -> Iterator[Record]:
@@ -551,7 +549,7 @@ class Capture:
             keys = note.get("keys") or (found.keys if found else [])  # the log does not have them
             if not {*keys} <= {*types}:  # one of them was renamed
                 catalog.read()
-                keys = catalog.relations.get(found.oid, found).keys
+                keys = (catalog.relations.get(found.oid) or found).keys
         self._tables[oid] = None
         if catalog.wants(schema, name):
             self._tables[oid] = table = self._table(schema, name, types, keys)
@@ -611,9 +609,8 @@ def _row_filter(table: Relation, parts: list[Relation]) -> Any:
     conditions = ["true"]
     for each in [table] if table.terms else parts:
         if text := (each.terms or {}).get("rowfilter"):
-            conditions.append(
-                f"({text})" if each is table else f"(tableoid <> {each.oid} OR {text})"
-            )
+            elsewhere = "false" if each is table else f"tableoid <> {each.oid}"
+            conditions.append(f"({elsewhere} OR {text})")
     return SQL(" WHERE " + " AND ".join(conditions))
 
 

@@ -15,6 +15,8 @@ Differs: in Kafka a broker can stay eligible, or lead as the last leader, after 
 a replica.
 Differs: a change of min.insync.replicas keeps the eligible replicas of a partition whose ISR is
 still too small. Kafka clears them, and may then need an unclean election for that partition.
+Differs: a partition's only replica leads even if no last leader is known. In Kafka, that partition
+stays without a leader.
 """
 
 from __future__ import annotations
