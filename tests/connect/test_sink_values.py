@@ -159,6 +159,7 @@ def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, 
     assert stored is REFUSED or "is rounded" not in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("declared", "value", "stored"), ROUNDED)
 def test_postgres_rounds_a_measurement_but_no_key(declared, value, stored, server, caplog):
     db = server.database()
