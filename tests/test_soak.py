@@ -137,6 +137,61 @@ def test_the_command_of_a_failure_repeats_its_seed(project):
     assert len(passed) == 4 and played("each") == [failed]
 
 
+def test_the_next_soak_repeats_the_seeds_of_a_failure_until_they_pass(project):
+    fails_once = """
+        import os, pytest
+
+        @pytest.mark.search("seeds", [range(2)])
+        def test_all(seeds):
+            for seed in seeds:
+                open("all.txt", "a").write(f"{seed} ")
+                if seed % 10 == 2 and not os.path.exists("bad"):
+                    open("bad", "w").write(str(seed))
+                assert not os.path.exists("bad") or open("bad").read() != str(seed)
+    """
+    project({"tests/soak/test_search.py": fails_once})
+    assert soak()[0] == 1
+    seeds = played("all")
+    assert (soak("--minutes=0")[0], played("all")) == (1, seeds)
+    project({"bad": "none"})
+    assert (soak("--minutes=0")[0], played("all")) == (0, seeds)
+
+
+def test_a_search_whose_worker_has_died_has_a_command_and_a_skipped_one_has_no_seeds(project):
+    searches = """
+        import os, pytest
+
+        pytestmark = pytest.mark.simulated
+
+        @pytest.mark.search("seed", range(2))
+        def test_skips(seed):
+            pytest.skip("a tool is missing")
+
+        @pytest.mark.search("seed", range(2))
+        def test_dies(seed):
+            if seed % 10 == 4:
+                os._exit(7)
+    """
+    project({"tests/soak/test_search.py": searches})
+    done = run_soak()
+    command = re.search("Repeat a failure with: (.*)", done.stdout)[1]
+    assert subprocess.run(shlex.split(command), capture_output=True).returncode == 7
+    assert "test_skips" not in done.stdout
+
+
+def test_a_lane_that_fails_without_a_result_is_no_success(project):
+    dies = """
+        import os
+
+        def pytest_sessionstart(session):
+            if session.config.getoption("soak").name == "searches":
+                os._exit(1)
+    """
+    project({"conftest.py": dies, "tests/soak/test_long.py": "def test_long(): pass"})
+    done = run_soak()
+    assert done.returncode == 1 and "The lane 'searches' ended early" in done.stdout
+
+
 def test_without_time_each_test_runs_once_and_the_next_soak_takes_what_was_left_out(project):
     cases = """
         import pytest

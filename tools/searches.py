@@ -21,6 +21,8 @@ import pytest
 
 DEADLINE = pytest.StashKey[float]()
 """The time after which a search begins no further seed."""
+REPLAY = pytest.StashKey[range]()
+"""The seeds of an earlier failure. The search plays all of them, and no others."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -53,6 +55,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         return None
     arguments = {name: test.funcargs[name] for name in inspect.signature(test.obj).parameters}
     takes_all = mark.args[0] == "seeds"
+    if REPLAY in test.stash:
+        chosen, test.stash[DEADLINE] = test.stash[REPLAY], math.inf
     last = chosen.start
 
     def seeds() -> Iterator[int]:

@@ -7,8 +7,9 @@
 
 A *part* is a test file: one in tests/soak, or any other that has tests marked `soak`. Every part
 runs, and soak_lane.py shares the time between them. Each result is stored in build/soak at once, so
-the next run continues with the cases that have not passed, and with new seeds. A change of a source
-file, an installed package or a MINIKAFKA_ variable starts it again.
+the next run continues with the cases that have not passed, and with new seeds. A search that has
+failed repeats the failure's seeds instead. A change of a source file, an installed package or a
+MINIKAFKA_ variable starts the soak again.
 """
 
 from __future__ import annotations
@@ -72,7 +73,9 @@ class Soak:
             print(
                 "Some cases did not fit into the budget. Another `make soak` continues with them."
             )
-        unusual = [lane for lane, code in codes.items() if code not in USUAL]
+        # Python also exits with TESTS_FAILED's code when it crashes.
+        usual = {*USUAL} if "failed" in outcomes else {*USUAL} - {ExitCode.TESTS_FAILED}
+        unusual = [lane for lane, code in codes.items() if code not in usual]
         for lane in unusual:
             log = lines_of(self.folder / f"{lane}.log")
             print(f"The lane {lane!r} ended early:", *log[-10:], sep="\n")

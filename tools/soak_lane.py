@@ -13,6 +13,7 @@ remaining time for their other cases. Each run begins those at another place.
 from __future__ import annotations
 
 import json
+import re
 import sys
 import time
 from collections import Counter, defaultdict
@@ -22,13 +23,15 @@ from random import Random
 from typing import Any
 
 import pytest
-from searches import DEADLINE
+from searches import DEADLINE, REPLAY, seed_range
 from soak_results import LEFT_OUT, Result, lines_of, part_of, row, stored_results
 
 USED_SHARE = 0.97
 """The last cases begin within this share of the budget."""
 KILL_ROUNDS_SHARE = 1 / 40
 """The share of each search with real processes. The other tests of that lane need the rest."""
+SEARCH_ID = re.compile(r"[\[-]search[\]-]")
+"""The case that a search has only with `--seeds`."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -125,16 +128,17 @@ class Lane:
         self._path: Path = config.getoption("soak")
         self._is_worker = hasattr(config, "workerinput")
         self._results = stored_results(self._path.parent)
-        self._earlier = {test: each.outcome for test, each in self._results.items()}
         if self._is_worker:  # one that replaces a dead worker must collect the same tests
-            self._earlier = config.workerinput["earlier"]  # type: ignore[attr-defined]
+            earlier = config.workerinput["earlier"]  # type: ignore[attr-defined]
+            self._results = {each[0]: Result(*each) for each in earlier}
+        self._earlier = dict(self._results)
         self._uncollected: list[pytest.CollectReport] = []
         self._reports: dict[str, list[pytest.TestReport]] = defaultdict(list)
         self._pending: Counter[str] = Counter()  # for each part, the tests that have yet to end
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
-        node.workerinput["earlier"] = self._earlier
+        node.workerinput["earlier"] = [list(each) for each in self._earlier.values()]
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         """A file that is skipped or broken as a whole counts as one test, in one of the lanes."""
@@ -158,15 +162,18 @@ class Lane:
         if self._config.getoption("soak_budget") is not None:
             shares = Shares(self._config)
             self._config.pluginmanager.register(shares)
-            failed = {test for test, outcome in self._earlier.items() if outcome == "failed"}
+            failed = {test for test, each in self._earlier.items() if each.outcome == "failed"}
             items[:] = shares.order(items, failed)
+            for item in items:  # new seeds would pass, and hide the failure
+                if item.nodeid in failed and self._earlier[item.nodeid].seeds:
+                    item.stash[REPLAY] = seed_range(self._earlier[item.nodeid].replay)
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_node_collection_finished(self, ids: Sequence[str]) -> None:
         self._pending = self._pending or Counter(map(part_of, ids))
 
     def _is_due(self, item: pytest.Item) -> bool:
-        outcome = self._earlier.get(item.nodeid)
+        outcome = self._earlier[item.nodeid].outcome if item.nodeid in self._earlier else None
         if self._config.getoption("soak_left_out"):
             return outcome == LEFT_OUT
         has_new_seeds = is_search(item) and self._config.getoption("seeds") is not None
@@ -193,6 +200,8 @@ class Lane:
         outcome: str = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
         if LEFT_OUT in notes and reports[-1].passed:  # a module's fixture may fail at its end
             outcome = LEFT_OUT
+        if (seeds := self._config.getoption("seeds")) and SEARCH_ID.search(test):
+            notes.setdefault("replay", f"{seeds.start}:{seeds.stop}")  # a dead worker leaves none
         seconds = sum(getattr(each, "duration", 0) for each in reports)
         result = Result(test, outcome, seconds, notes.get("seeds", ""), notes.get("replay", ""))
         self._results[test] = result

@@ -67,7 +67,8 @@ def row(name: str, tests: Sequence[str], results: dict[str, Result]) -> str:
 
 
 def seed_ranges(results: Sequence[Result]) -> list[str]:
-    return [f"seeds {each.seeds}  {each.test}" for each in results if each.seeds]
+    played = [each for each in results if each.seeds and each.outcome != "skipped"]
+    return [f"seeds {each.seeds}  {each.test}" for each in played]
 
 
 def failures(results: Sequence[Result]) -> list[str]:
