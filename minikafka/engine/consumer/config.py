@@ -247,7 +247,9 @@ class ConsumerConfig(ClientConfig, kind="consumer"):
         at_least(1),
     )
     enable_auto_commit: bool = boolean(
-        True, "Automatically commit, during poll, the positions reached by earlier polls."
+        True,
+        "Automatically commit, during poll, the positions reached by earlier polls. "
+        "Without a group.id, the default is false.",
     )
     auto_commit_interval_ms: int = int_(
         5_000, "The interval between automatic commits.", at_least(0)

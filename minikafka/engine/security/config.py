@@ -107,7 +107,9 @@ class SecurityConfig(SslConfig, kind="security"):
         PLAINTEXT, f"The protocol of the broker's listener: one of {', '.join(PROTOCOLS)}."
     )
     sasl_mechanism: str = string(
-        "GSSAPI", f"How the password is checked: one of {', '.join(MECHANISMS)}."
+        "GSSAPI",
+        f"How the password is checked: one of {', '.join(MECHANISMS)}. "
+        "The default is Kafka's, and is not supported.",
     )
     sasl_jaas_config: str | None = password(None, "The user's name and password, in Java's syntax.")
     sasl_username: str | None = string(None, "The user's name, instead of sasl.jaas.config.")
