@@ -172,6 +172,11 @@ def test_a_substitute_in_a_library_is_found(service, monkeypatch, target, substi
         fingerprints(())
 
 
+def test_a_part_of_python_is_not_the_users_own(service):
+    service.the_driver.Str = pytest.importorskip("xxlimited").Str  # not in stdlib_module_names
+    assert fingerprints(())["the_driver"] == {"EXTRA": "0"}
+
+
 def test_any_active_patch_is_found():
     with mock.patch.object(json, "_default_encoder", None), pytest.raises(Differs, match="json"):
         fingerprints(())
@@ -188,6 +193,7 @@ def test_any_active_patch_is_found():
         "Settings.more = property(lambda self: 1)",
         "count.__defaults__ = (1,)",
         "NEW = 1",
+        "for _ in range(50): COUNT = frozenset({(1, COUNT), (2, COUNT)})",
         "del COUNT",
         "import sqlite3; COUNT = sqlite3.connect(':memory:'); COUNT.close()",
     ],

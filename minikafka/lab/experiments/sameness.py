@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import gc
 import sys
+import sysconfig
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -31,6 +32,9 @@ Fingerprints = dict[str, Fingerprint | None]
 """By module. None stands for a module that the other process must not import."""
 
 SCALARS = str, bytes, int, float, bool, type(None)
+PYTHON_FOLDER = sysconfig.get_path("stdlib")
+MAX_OBJECTS = 20_000
+"""A variable with more parts is not compared. Some values have no end."""
 HOOKED = "sys", "warnings", "_py_warnings", "__mp_main__"
 """Modules that hold the user's objects without any mock: hooks, the last error, the script."""
 
@@ -46,8 +50,9 @@ def fingerprints(sent: Collection[str]) -> Fingerprints:
         raise Differs(f"{replaced[0]} is replaced, and only in this process")
     found: Fingerprints = {}
     for name, module in [*sys.modules.items()]:
-        is_imported = getattr(_variables(module).get("__spec__"), "name", None) == name
-        if name in sent or not is_imported:
+        variables = _variables(module)
+        is_imported = getattr(variables.get("__spec__"), "name", None) == name
+        if name in sent or not is_imported or "@pytest_ar" in variables:  # pytest has rewritten it
             found[name] = None
         elif name in own or not _is_python(name):
             found[name] = _fingerprint(name, module)
@@ -69,8 +74,9 @@ def _is_python(name: str) -> bool:
 
 
 def _is_own(name: str, module: object) -> bool:
-    is_installed = "-packages" in (_variables(module).get("__file__") or "-packages")
-    return not (is_installed or _is_python(name) or name.partition(".")[0] == "minikafka")
+    file = _variables(module).get("__file__") or ""
+    is_installed = "-packages" in file or file.startswith(PYTHON_FOLDER) or _is_python(name)
+    return file.endswith(".py") and not is_installed and name.partition(".")[0] != "minikafka"
 
 
 # --- mocks ---
@@ -121,34 +127,41 @@ def _fingerprint(name: str, module: object) -> Fingerprint:
         constants = (key for key in variables if key.isupper() and not key.startswith("_"))
         return {key: repr(variables[key]) for key in constants if type(variables[key]) in SCALARS}
     return {
-        key: _digest(value)
+        key: _digest_or_none(value)
         for key, value in variables.items()
         if not key.startswith("__") and value is not sys.modules.get(f"{name}.{key}", variables)
     }
 
 
-def _digest(value: object) -> str | None:
-    digest = sha256()
+def _digest_or_none(value: object) -> str | None:
     try:
-        _Describer(SimpleNamespace(write=digest.update)).dump(value)
+        return _digest(value, iter(range(MAX_OBJECTS)))
     except Exception:  # such as a connection, or a mock
         return None
+
+
+def _digest(value: object, steps: Iterator[int]) -> str:
+    digest = sha256()
+    _Describer(SimpleNamespace(write=digest.update), steps).dump(value)
     return digest.hexdigest()
 
 
 class _Describer(Pickler):
     """Pickles the contents of the user's functions and classes, and not only their names."""
 
-    def __init__(self, file: Any) -> None:
+    def __init__(self, file: Any, steps: Iterator[int]) -> None:
         super().__init__(file)
+        self._steps = steps
         self._seen: set[int] = set()
 
     def persistent_id(self, value: Any) -> object:
+        if next(self._steps, None) is None:
+            raise ValueError("too large")
         kind = type(value)
         if kind in SCALARS:
             return repr(value)  # pickle would note which equal strings are one object
         if kind in (set, frozenset):
-            return sorted(_digest(each) or repr(each) for each in value)
+            return sorted(_digest(each, self._steps) for each in value)
         if issubclass(kind, ModuleType):
             return [_variables(value).get("__name__")]
         if kind is CodeType:
