@@ -52,7 +52,8 @@ def fingerprints(sent: Collection[str]) -> Fingerprints:
     for name, module in [*sys.modules.items()]:
         variables = _variables(module)
         is_imported = getattr(variables.get("__spec__"), "name", None) == name
-        if name in sent or not is_imported or "@pytest_ar" in variables:  # pytest has rewritten it
+        is_rewritten = name in own and "@pytest_ar" in variables  # by pytest
+        if name in sent or is_rewritten or not is_imported:
             found[name] = None
         elif name in own or not _is_python(name):
             found[name] = _fingerprint(name, module)
