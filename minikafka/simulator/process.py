@@ -121,6 +121,8 @@ class Process:
     def _start(self) -> None:
         self.result: Any = None
         self.error: BaseException | None = None
+        self.is_recovering = False
+        """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
         self._run = _Run(self._sim, self)
 
     @recorded

@@ -36,7 +36,10 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
             return
         errors.append(error)
         kind = "Kafka" if is_kafka_error(error) else "own"
-        if kind == "own" or not _has_outage(sim):
+        is_excused = kind == "Kafka" and _has_outage(sim)
+        is_first = kind == "Kafka" and left[kind] == KAFKA_RESTARTS
+        process.is_recovering = (is_excused or is_first) and left[kind] >= 0
+        if not is_excused:
             left[kind] -= 1
         if left[kind] >= 0:
             sim.call_later(1_000, lambda: process.error is error and process.restart())

@@ -203,3 +203,25 @@ def test_a_start_during_a_long_outage_is_no_harm_with_a_supervisor():
     verify(shop, {"is_supervised": True}, acts=acts)
     with pytest.raises(AssertionError, match="KafkaConnectionError"):
         verify(shop, {"is_supervised": False}, acts=acts)
+
+
+def test_a_story_may_end_before_a_supervisor_has_restarted_its_program():
+    def shop(sim, run_ms):
+        sim.broker()
+        mk.supervise(sim, sim.process(failing(mk.KafkaError(mk.ErrorCode.NETWORK_EXCEPTION))))
+        sim.run(run_ms)
+
+    def healthy(sim):
+        async def main(servers):
+            async with AIOKafkaConsumer(bootstrap_servers=servers):
+                await asyncio.sleep(10)
+
+        sim.broker()
+        sim.run(1_000)
+        mk.supervise(sim, sim.process(mk.asyncio_program(main)))
+        sim.run(2_500)
+
+    verify(healthy, acts=["0.5 s: kill broker-1", "3.2 s: repair broker-1"])
+    verify(shop, {"run_ms": 500})
+    with pytest.raises(AssertionError, match="fails with KafkaError"):  # again and again
+        verify(shop, {"run_ms": 2_500})

@@ -232,7 +232,9 @@ class _Failures:
     def harms(self, sim: Simulator) -> Iterator[Harm]:
         """Faults can make any call fail, so a KafkaError is no harm if the program restarts."""
         for event, error in self._errors:
-            if not is_kafka_error(error) or sim.processes[event.node].error is error:
+            process = sim.processes[event.node]
+            stays_down = process.error is error and not process.is_recovering
+            if stays_down or not is_kafka_error(error):
                 kind = type(error).__name__  # aiokafka's texts begin with it
                 text = f"{kind}: {str(error).removeprefix(f'{kind}: ')}"
                 text = text.partition("\n")[0].rstrip(".: ")
