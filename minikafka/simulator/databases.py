@@ -5,7 +5,7 @@ hook keeps only the connection's id: a reference would keep its file open, and a
 connection is not possible. The garbage collector finds the connection again.
 
 A connection stays open if it can. A module's variable survives a simulated kill, and the restarted
-program may find the connection there.
+program may find the connection there, or in a pool. The next kill then ends its transaction too.
 """
 
 from __future__ import annotations
@@ -24,17 +24,20 @@ _openers: dict[int, Databases | None] = {}
 
 
 class Databases:
-    """The connections that one run of a program has opened."""
+    """The connections that a process has opened, since its first start."""
 
     def __init__(self) -> None:
         self.classes: set[type] = set()
+        self.released: set[int] = set()  # the ids of the connections from its earlier runs
         _add_hook()
 
     def release(self) -> None:
-        classes, self.classes = self.classes, set()
-        for found in gc.get_referrers(*classes) if classes else ():
-            if type(found) in classes and _openers.get(id(found)) is self:
-                _release(found)
+        for found in gc.get_referrers(*self.classes) if self.classes else ():
+            if type(found) in self.classes and _openers.get(id(found)) is self:
+                # A release searches all objects, so an old connection must be in use to get one.
+                if id(found) not in self.released or _has_transaction(found):
+                    _release(found)
+                self.released.add(id(found))
 
 
 @cache
@@ -44,8 +47,17 @@ def _add_hook() -> None:
             _openers[id(arguments[0])] = databases = opener.get()
             if databases is not None:
                 databases.classes.add(type(arguments[0]))
+                databases.released.discard(id(arguments[0]))
 
     sys.addaudithook(hook)
+
+
+def _has_transaction(connection: Any) -> bool:
+    import sqlite3
+
+    with suppress(sqlite3.ProgrammingError):  # it is closed
+        return bool(connection.in_transaction)
+    return False
 
 
 def _release(connection: Any) -> None:

@@ -100,6 +100,7 @@ class Process:
         self.killed_at: list[Line | None] = []
         """Its line at each kill of any kind. None if no code of the user's was waiting."""
         self.exit_calls: list[Callable[[], object]] = []
+        self.databases = Databases()
         self._start()
 
     def __repr__(self) -> str:
@@ -245,7 +246,7 @@ class _Run:
         self._struck_line: Line | None = None
         self._main_task: Any = None  # of an asyncio program
         self._finalizers: list[Any] = []
-        self._databases = Databases()
+        self._databases = process.databases
         self._remains = _killed
         if (runs := _runs.get()) is not None:
             self._remains = []

@@ -3,7 +3,7 @@
 import asyncio
 import sqlite3
 from contextlib import closing
-from functools import partial
+from functools import cache, partial
 from sqlite3 import connect
 
 import pytest
@@ -89,6 +89,18 @@ def test_a_kill_leaves_other_connections_alone_and_its_own_usable(sim, kind):
     victim.kill()
     rows = {name: db.execute("SELECT * FROM t").fetchall() for name, db in connections.items()}
     assert rows == {"victim": [], "other": [(1,)], "story": [(1,)]}
+
+
+@pytest.mark.parametrize("kind", [native, with_asyncio])
+def test_each_kill_ends_the_transaction_of_a_connection_from_a_pool(sim, path, kind):
+    pool = cache(partial(connect, path))
+    process = sim.process(kind(lambda: pool().execute("INSERT INTO t VALUES (4)")))
+    for _ in range(2):
+        sim.run(10)
+        assert pool().in_transaction
+        process.kill()
+        assert pool().execute("SELECT count(*) FROM t").fetchall() == [(3,)]
+        process.restart()
 
 
 @pytest.mark.parametrize("kind", [native, with_asyncio])
