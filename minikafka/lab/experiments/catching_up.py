@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from minikafka.engine.client.arguments import TopicPartition
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -59,12 +60,19 @@ def has_caught_up(sim: Simulator) -> bool:
         for name, group in groups.items():
             committed = admin.list_consumer_group_offsets(name)
             assigned = [each for member in group.members for each in member.assignment]
+            if not group.members:  # `assign` tells the group nothing, so any partition may be next
+                assigned = _partitions(sim, {topic for topic, _ in committed})
             starts += [(each, None) for each in assigned if each not in committed]
             starts += [(each, commit.offset) for each, commit in committed.items()]
         if not starts:  # a consumer that commits nothing may be anywhere
             return not _has_consumers(sim)
         return not any(_has_record(sim, partition, offset) for partition, offset in starts)
     return False
+
+
+def _partitions(sim: Simulator, topics: set[str]) -> list[TopicPartition]:
+    with sim.consumer(client_id="audit") as reader:
+        return [each for topic in sorted(topics) for each in reader.partitions_for(topic)]
 
 
 def _has_consumers(sim: Simulator) -> bool:

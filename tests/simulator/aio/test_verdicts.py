@@ -60,6 +60,27 @@ def test_work_that_may_still_come_is_not_called_lost():
     assert harm.brief.startswith("'bob-2' and 1 other item were still not done after 32")
 
 
+def test_a_partition_without_a_commit_may_still_be_read():
+    async def one_by_one(db, app):
+        orders = app.consumer(**GROUP, enable_auto_commit=False)
+        for partition in 0, 1:
+            orders.assign([("orders", partition)])
+            db += [record.value for record in await orders.poll(5_000)]
+            await orders.commit()
+            await app.sleep(120_000)
+
+    def two_partitions(sim):
+        sim.broker(offsets_topic_num_partitions=1)
+        sim.admin().create_topics([mk.NewTopic("orders", 2)])
+        for partition, order in enumerate([b"tea", b"rice"]):
+            sim.producer().send("orders", order, partition=partition).result()
+        sim.process(partial(one_by_one, db := []))
+        count_work(sim, [b"tea", b"rice"], db)
+
+    found = judge(two_partitions)
+    assert not found and "over 90 s late" in repr(found)
+
+
 def test_a_program_that_stays_down_is_named_as_the_cause():
     harm = judge(shop, acts=["1 s: kill program billing"]).harm
     assert harm.kind == "unfinished work" and "The program billing is not running." in str(harm)
