@@ -29,7 +29,7 @@ from minikafka.simulator.acts import (
 )
 from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.losses import Tally
+from minikafka.simulator.losses import Tally, partition_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 
@@ -191,6 +191,8 @@ def _leaders_for(sim: Simulator, act: Act) -> list[SimulatedBroker]:
         names = [each.node for each in hit if each.what["leader_of"] == act.leader_of]
     else:
         leaders = Tally(sim.trace).leaders
+        if act.leader_of.startswith("__"):  # a tally leaves out Kafka's own topics
+            leaders = [(it.time, partition_of(it.what), it.node) for it in sim.trace.of("leads")]
         names = [node for time, name, node in leaders if name == act.leader_of and time <= until]
         names = names[-1:]
     return [host for host in sim.broker_hosts() if host.name in names]

@@ -116,6 +116,17 @@ def test_an_act_hits_whoever_leads_at_its_time(replicas):
     assert all(host.alive for host in sim.broker_hosts())
 
 
+def test_an_act_can_hit_a_groups_coordinator():
+    def group(sim):
+        sim.cluster(brokers=3, offsets_topic_num_partitions=1)
+        sim.admin().list_consumer_group_offsets("billing")
+        sim.run(2_500 - sim.now / 1_000)
+
+    sim = play(group, 7, ["2.4 s: kill the leader of __consumer_offsets-0"], network="one rack")
+    leads = [it.node for it in sim.trace.of("leads") if it.what["topic"] == "__consumer_offsets"]
+    assert [event.node for event in sim.trace.of("killed")] == leads[:1] != []
+
+
 @pytest.mark.slow
 def test_the_theatre_plays_an_act_on_a_leader():
     theatre = Theatre(shop, acts=[*KILL, "3 s: restart the former leader of orders-0"], at_ms=3_500)
