@@ -2,6 +2,7 @@
 
 import asyncio
 import importlib
+import io
 import json
 import sys
 from concurrent.futures import ProcessPoolExecutor
@@ -174,7 +175,33 @@ def test_a_substitute_in_a_library_is_found(service, monkeypatch, target, substi
 
 def test_a_part_of_python_is_not_the_users_own(service):
     service.the_driver.Str = pytest.importorskip("xxlimited").Str  # not in stdlib_module_names
-    assert fingerprints(())["the_driver"] == {"EXTRA": "0"}
+    assert fingerprints(())["the_driver"]["EXTRA"] == "0"
+
+
+def test_a_folder_may_have_packages_in_its_name(tmp_path, monkeypatch):
+    (folder := tmp_path / "my-packages").mkdir()
+    (folder / "the_shop.py").write_text("commits_first = False")
+    monkeypatch.syspath_prepend(folder)
+    importlib.import_module("the_shop")
+    try:
+        assert "commits_first" in fingerprints(())["the_shop"]
+    finally:
+        del sys.modules["the_shop"]
+
+
+@pytest.mark.parametrize(("name", "fake"), [("Client", io.StringIO), ("write", json.dumps)])
+def test_a_fake_from_another_library_is_found(service, name, fake):
+    setattr(service.the_driver, name, fake)  # as in `redis.Redis = fakeredis.FakeRedis`
+    expected = {"the_driver": fingerprints(())["the_driver"]}
+    del sys.modules["the_driver"]
+    with pytest.raises(Differs, match=f"the_driver.{name}"), guarded(expected):
+        importlib.import_module("the_driver")
+
+
+def test_a_patched_dict_is_found():
+    with mock.patch.dict({"host": "real"}, host="fake"), pytest.raises(Differs, match="dict"):
+        fingerprints(())
+    fingerprints(())
 
 
 def test_any_active_patch_is_found():

@@ -8,8 +8,9 @@ Another process imports the user's modules from their files. It knows nothing of
 was set since, or of a mock, and it reads a file that was edited since. Such state cannot be copied
 in general, so any difference raises `Differs`, and the caller stays in this process.
 
-The user's *own* modules are compared completely. Libraries keep caches, so only their constants are
-compared, and this process looks for mocks and the user's own objects in them.
+The user's *own* modules are compared completely. Libraries keep caches, so only their constants and
+the origins of their classes and functions are compared. This process also looks for mocks and the
+user's own objects in them.
 """
 
 from __future__ import annotations
@@ -33,6 +34,9 @@ Fingerprints = dict[str, Fingerprint | None]
 
 SCALARS = str, bytes, int, float, bool, type(None)
 PYTHON_FOLDER = sysconfig.get_path("stdlib")
+INSTALLED = "site-packages", "dist-packages"
+CALLABLE = "()"
+"""Ends the key of a library's class or function in a fingerprint."""
 MAX_OBJECTS = 20_000
 """A variable with more parts is not compared. Some values have no end."""
 HOOKED = "sys", "warnings", "_py_warnings", "__mp_main__"
@@ -76,7 +80,8 @@ def _is_python(name: str) -> bool:
 
 def _is_own(name: str, module: object) -> bool:
     file = _variables(module).get("__file__") or ""
-    is_installed = "-packages" in file or file.startswith(PYTHON_FOLDER) or _is_python(name)
+    is_installed = any(each in file for each in INSTALLED)
+    is_installed = is_installed or file.startswith(PYTHON_FOLDER) or _is_python(name)
     return file.endswith(".py") and not is_installed and name.partition(".")[0] != "minikafka"
 
 
@@ -88,6 +93,10 @@ def _patched() -> Iterator[str]:
             if type(patch) is module._patch and hasattr(patch, "temp_original"):
                 target = getattr(patch.target, "__name__", type(patch.target).__name__)
                 yield f"{target}.{patch.attribute}"
+        for patch in gc.get_referrers(module._patch_dict):
+            is_used = type(patch) is module._patch_dict and patch._original is not None
+            if is_used and {**patch.in_dict} != {**patch._original}:
+                yield "an item of a dict"
 
 
 def _replaced(own: set[str]) -> Iterator[str]:
@@ -126,11 +135,21 @@ def _fingerprint(name: str, module: object) -> Fingerprint:
     variables = _variables(module)
     if not _is_own(name, module):
         constants = (key for key in variables if key.isupper() and not key.startswith("_"))
-        return {key: repr(variables[key]) for key in constants if type(variables[key]) in SCALARS}
+        found = {key: repr(variables[key]) for key in constants if type(variables[key]) in SCALARS}
+        return {**found, **_homes(variables)}
     return {
         key: _digest_or_none(value)
         for key, value in variables.items()
         if not key.startswith("__") and value is not sys.modules.get(f"{name}.{key}", variables)
+    }
+
+
+def _homes(variables: dict[str, Any]) -> dict[str, str]:
+    """The package that each public class or function comes from. A fake comes from another one."""
+    return {
+        key + CALLABLE: str(getattr(value, "__module__", "")).partition(".")[0]
+        for key, value in variables.items()
+        if issubclass(type(value), type | FunctionType) and not key.startswith("_")
     }
 
 
@@ -249,6 +268,10 @@ class _Guard:
             return
         found = _fingerprint(name, module)
         for key in expected | found:
+            if key.endswith(CALLABLE) and not (key in expected and key in found):
+                continue  # a library may define it on its first use
+            if key.endswith(CALLABLE) and found[key] == "minikafka":
+                continue  # the simulator replaces it while a program runs
             if found.get(key) is None or found[key] != expected.get(key):
                 self._refuse(f"{name}.{key} is not what a new import of {name} gives")
 

@@ -202,7 +202,9 @@ def _own_modules() -> Iterator[dict[str, Any]]:
         is_known = package == "minikafka" or package in sys.stdlib_module_names
         if type(module) is ModuleType and not is_known:
             names = vars(module)
-            if name == "__main__" or "-packages" not in (names.get("__file__") or "-packages"):
+            file = names.get("__file__") or ""
+            is_installed = "site-packages" in file or "dist-packages" in file
+            if name == "__main__" or (file and not is_installed):
                 yield names
 
 
