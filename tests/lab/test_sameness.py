@@ -41,7 +41,13 @@ class Settings(abc.ABC):
     def less():
         return 0
 
-settings = Settings()
+class Session:  # as in requests
+    def __getstate__(self):
+        return {}
+
+    def post(self): ...
+
+settings, session = Settings(), Session()
 
 def save(value):
     the_driver.write(value)
@@ -220,6 +226,7 @@ def test_any_active_patch_is_found():
         "Settings.more = property(lambda self: 1)",
         "count.__defaults__ = (1,)",
         "NEW = 1",
+        "session.post = lambda: None",
         "for _ in range(50): COUNT = frozenset({(1, COUNT), (2, COUNT)})",
         "del COUNT",
         "import sqlite3; COUNT = sqlite3.connect(':memory:'); COUNT.close()",

@@ -194,6 +194,8 @@ class _Describer(Pickler):
             return [value.__wrapped__, value.cache_info().currsize]
         if kind is FunctionType or issubclass(kind, type):
             return [value.__module__, value.__qualname__, self._contents(value)]
+        if any(type(getattr(kind, key, None)) is FunctionType for key in _variables(value)):
+            raise ValueError("a method is replaced")  # `__getstate__` could leave that out
         return None
 
     def _contents(self, value: Any) -> object:
