@@ -5,9 +5,9 @@ from functools import partial
 import pytest
 
 import minikafka as mk
-from minikafka.lab import search, sweep, verify
+from minikafka.lab import count_work, search, sweep, verify
 from minikafka.lab.experiments.stopwatch import WITH_START, WITHOUT_START
-from minikafka.lab.experiments.sweeping import Rows
+from minikafka.lab.experiments.sweeping import UNFINISHED_NOTE, Rows
 from minikafka.simulator.acts import Act
 from minikafka.simulator.losses import ACKS_0_NOTE
 from minikafka.simulator.stories import FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE, play
@@ -72,6 +72,22 @@ def test_the_table_shows_the_records_that_still_wait():
 def test_a_median_of_0_does_not_hide_a_loss():
     rows = Rows({"acks": 1, "seed": seed, "lost": lost} for seed, lost in enumerate([0, 4, 0]))
     assert repr(rows).endswith("Where its median is 0, lost is above 0 in 1 of 3 runs.")
+
+
+def test_a_sweep_says_that_missing_work_may_be_only_late():
+    def stopped(sim, is_killed):
+        async def idle(app):
+            await app.sleep(1_000)
+
+        sim.broker()
+        process = sim.process(idle)
+        if is_killed:
+            process.kill()
+        count_work(sim, ["tea"], [])
+
+    for is_killed in False, True:
+        rows = sweep(stopped, {"is_killed": [is_killed]}, **REGION)
+        assert rows[0]["work_lost"] == 1 and (UNFINISHED_NOTE in rows.notes) == is_killed
 
 
 def test_a_storys_dict_becomes_columns():

@@ -26,6 +26,7 @@ from minikafka.extras import needs
 from minikafka.lab.experiments.parallel import bar, fan_out, plain, progress, seeds_of
 from minikafka.lab.experiments.searching import Trial
 from minikafka.lab.experiments.stopwatch import Stopwatch, Timing
+from minikafka.lab.experiments.verdicts import harms_of_work
 from minikafka.ruleset import Rules
 from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.losses import ACKS_0_NOTE, Tally, total
@@ -64,6 +65,9 @@ MORE = {
 }
 """Further columns. A setting may take one's name. The last three need `count_work`."""
 HARMS = ("lost", "duplicated", "work_lost", "work_repeated", "work_reordered")
+UNFINISHED_NOTE = (
+    "In some runs, work_lost counts work that was still not done, and may be only late."
+)
 IDEAS = ("write", "commit", "read", "rule", "lost")
 
 
@@ -255,6 +259,8 @@ def _measure(
     notes = [*timing.notes, *notes_on(sim, trial.network)]
     if tally.has_acks_0:
         notes.append(ACKS_0_NOTE)
+    if any(harm.kind == "unfinished work" for harm in harms_of_work(sim)):
+        notes.append(UNFINISHED_NOTE)
     return _measures(sim, tally, timing) | _more(sim) | own, notes
 
 
