@@ -132,11 +132,11 @@ def _send(
 
 
 def _asyncio_producers(sim: Simulator) -> list[_Times]:
-    """The records of each asyncio program. Their timestamps say when they were sent."""
+    """The records of each asyncio program."""
     assert sim.trace is not None
     programs: dict[str, _Times] = {}
     for time, node, kind, _, what in sim.trace.of("batch_closed", "batch_acknowledged"):
-        sends = [each * MS for each in what.get("timestamps", ())]
+        sends = what.get("sent_us", ())
         times = programs.setdefault(node, _Times())
         if kind == "batch_closed":
             times.sends += sends

@@ -31,7 +31,7 @@ class AsyncioNode(Node):
         self._frames: dict[Pipe, ServerConnection] = {}
         self._pipes: dict[Channel, Pipe] = {}
         self._produced: dict[tuple[Channel, int], Request] = {}  # those without a response
-        self._batches: dict[bytes, list[int]] = {}  # the timestamps of unacknowledged ones
+        self._batches: dict[bytes, list[int]] = {}  # when the unacknowledged records were sent
         self._positions: dict[tuple[str, int], int] = {}
 
     def receive(self, now: int, message: Message) -> None:
@@ -105,10 +105,19 @@ class AsyncioNode(Node):
 
     def _note_batch(self, batch: bytes, **place: Any) -> None:
         if (key := _key(batch, **place)) not in self._batches:  # otherwise it is a retry
-            times = self._batches[key] = [each.timestamp for each in records_in(batch)]
+            times = self._batches[key] = [self._sent_at(it.timestamp) for it in records_in(batch)]
             self.emit("batch_opened", **place)
             sizes = {"records": len(times), "size_bytes": len(batch)}
-            self.emit("batch_closed", **place, **sizes, reason="request", timestamps=times)
+            self.emit("batch_closed", **place, **sizes, reason="request", sent_us=times)
+
+    def _sent_at(self, timestamp: int) -> int:
+        """A timestamp has only whole milliseconds, and a program may choose any."""
+        times = self._loop.sends.pop(timestamp, None)
+        if times is None:  # the batch is not from aiokafka
+            return self._loop.now
+        if len(times) > 1:
+            self._loop.sends[timestamp] = times
+        return times.popleft()
 
     def _note_response(self, response: Response) -> None:
         request = self._produced.pop((response.channel, response.correlation_id), None)
@@ -118,7 +127,7 @@ class AsyncioNode(Node):
             if result is not None and result.error_code:
                 continue
             if times := self._batches.pop(_key(bytes(entry.records or b""), **place), None):
-                fields = {"base_offset": result.base_offset if result else -1, "timestamps": times}
+                fields = {"base_offset": result.base_offset if result else -1, "sent_us": times}
                 self.emit("batch_acknowledged", **place, records=len(times), **fields)
 
 

@@ -19,6 +19,7 @@ import signal
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
@@ -139,8 +140,12 @@ WITH_SETS = [
 
 
 def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: Any) -> Any:
-    """aiokafka reads the clock for a record's timestamp in C."""
-    return real(builder, timestamp=loop.now // 1_000 if timestamp is None else timestamp, **fields)
+    """aiokafka reads the clock for a record's timestamp in C. A sweep needs the exact time."""
+    timestamp = loop.now // 1_000 if timestamp is None else timestamp
+    appended = real(builder, timestamp=timestamp, **fields)
+    if appended is not None:  # otherwise the batch is full
+        loop.sends.setdefault(timestamp, deque()).append(loop.now)
+    return appended
 
 
 async def _run_in_place(work: Any, *arguments: Any, **_: Any) -> Any:

@@ -144,6 +144,27 @@ def test_a_sweep_measures_aiokafkas_producer():
     assert 1 < row["p50_ms"] < 5
 
 
+@pytest.mark.parametrize("timestamp_ms", [None, 5])
+def test_a_sweep_agrees_with_the_programs_own_clock(timestamp_ms):
+    async def timed(latencies_ms, servers):
+        async with AIOKafkaProducer(bootstrap_servers=servers) as producer:
+            for _ in range(10):
+                await asyncio.sleep(0.0333)
+                began = asyncio.get_running_loop().time()
+                await producer.send_and_wait("orders", b"tea", timestamp_ms=timestamp_ms)
+                latencies_ms.append(1_000 * (asyncio.get_running_loop().time() - began))
+
+    def story(sim, _):
+        sim.broker()
+        sim.admin().create_topics([mk.NewTopic("orders")])
+        sim.process(mk.asyncio_program(partial(timed, latencies_ms := [])))
+        sim.run(1_000)
+        return {"slowest_ms": max(latencies_ms[1:])}
+
+    (row,) = sweep(story, {"_": [0]}, seeds=1, network="one rack")
+    assert row["p99_ms"] == pytest.approx(row["slowest_ms"], abs=0.01)
+
+
 def test_the_theatre_plays_a_kill_at_a_step():
     act = Act.parse("3.329 s: kill program billing at step 2")
     assert Act.parse(str(act)) == Act.parse(act.spelled) == act and str(act) == "3329k2@billing"
