@@ -3,6 +3,8 @@
 searching.py   `search` and `verify`; strikes.py, repeating.py and pasting.py help them
 sweeping.py    `sweep`: every combination of some settings; stopwatch.py times its records
 work.py        `count_work`: what a story's programs have lost or repeated
+catching_up.py whether missing work is lost, or only late
+verdicts.py    the harm of a run, in words
 parallel.py    spreads the runs over processes
 rehearsal.py   `rehearse`: failures in a copy of a real cluster
 museum.py      bugs from the history of Kafka and Raft
