@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from minikafka.record.batch import batches
+from minikafka.simulator.losses import not_committed as not_committed  # its earlier place
 from minikafka.trace import Trace
 from minikafka.viz.index import Index
 from minikafka.wire.messages.produce import ProduceRequest
