@@ -28,6 +28,9 @@ PATIENCE_MS = 90_000
 """`count_work` waits this long after the last fault and the last other work."""
 LONG_PATIENCE_MS = 320_000
 """And this long if records are still unread. A client's metadata can be five minutes old."""
+LONGEST_PATIENCE_MS = 620_000
+"""And this long if a program still asks a former leader. After five minutes, the controller returns
+the partition to its preferred leader, so fresh metadata can be stale again at once."""
 FAULTS = "killed", "crashed", "paused", "resumed", "cut", "healed", "slowed", "quickened"
 PROGRAM_FAULTS = "process_killed", "process_failed", "process_paused", "process_resumed"
 
@@ -105,11 +108,12 @@ def _await_work(
                 continue
             is_final = has_read_all
             cause = STALE_METADATA if asks_former_leader(sim) else ""
-            if is_final or patience_ms == LONG_PATIENCE_MS:
+            limit_ms = LONGEST_PATIENCE_MS if cause else LONG_PATIENCE_MS
+            if is_final or patience_ms >= limit_ms:
                 break
-            patience_ms = LONG_PATIENCE_MS
+            patience_ms = LONG_PATIENCE_MS if patience_ms == PATIENCE_MS else limit_ms
             sim.record("story", "work_overdue", {"cause": cause})
-        if sim.now - progress_at > 5 * PATIENCE_MS * MS:
+        if sim.now - progress_at > (patience_ms + 4 * PATIENCE_MS) * MS:
             is_final, cause = False, "The faults do not end."
             break
         sim.run(500)

@@ -12,6 +12,7 @@ from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search
+from minikafka.lab.experiments.searching import judge
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
@@ -132,6 +133,11 @@ RIGHT = (
     keeps_its_offset_in_the_database,
 )
 OURS = remembers_in_memory, commits_in_poll, keeps_its_offset_in_the_database
+STALE_TWICE = (
+    *("5.887 s: kill broker-3", "6.511 s: kill program billing at step 7"),
+    *("6.517 s: power off broker-1", "6.52 s: repair broker-3", "6.54 s: isolate program billing"),
+    *("6.626 s: repair program billing", "6.644 s: repair broker-1"),
+)
 
 
 def shop(sim, service, brokers):
@@ -162,6 +168,12 @@ def test_twenty_seeds_find_the_harm(service, brokers):
     assert found and found.harm.kind == WRONG[service]
     assert found.harm.words.startswith("b'order-")
     assert "The program billing was killed" in found.harm.details
+
+
+def test_metadata_that_is_stale_twice_only_delays_the_work():
+    """The preferred leader returns just after aiokafka has refreshed its metadata."""
+    found = judge(shop, {"service": commits_each_batch, "brokers": 3}, seed=13, acts=STALE_TWICE)
+    assert not found and "metadata_max_age_ms" in repr(found)
 
 
 @pytest.mark.soak
