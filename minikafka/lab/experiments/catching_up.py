@@ -13,8 +13,12 @@ from minikafka.engine.client.arguments import TopicPartition
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
+from minikafka.wire.messages.join_group import JoinGroupRequest
 from minikafka.wire.messages.list_offsets import ListOffsetsResponse
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest
+from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
 from minikafka.wire.topics import partitions_of
 
 STALE_METADATA = (
@@ -22,6 +26,12 @@ STALE_METADATA = (
     "old; set metadata_max_age_ms=10_000 on the consumer."
 )
 RECENT_MS = 30_000
+GROUP_REQUESTS = (
+    JoinGroupRequest,
+    ConsumerGroupHeartbeatRequest,
+    OffsetCommitRequest,
+    TxnOffsetCommitRequest,
+)
 
 
 def obstacle(sim: Simulator) -> str:
@@ -54,6 +64,9 @@ def has_caught_up(sim: Simulator) -> bool:
     """Whether no record is left for the programs to read. False if that cannot be known."""
     if sim.processes and all(each.state == "ended" for each in sim.processes.values()):
         return True
+    readers = _programs_that_send(sim, FetchRequest)
+    if readers - _programs_that_send(sim, *GROUP_REQUESTS):
+        return False  # no group knows how far such a program has come
     with suppress(KafkaError), sim.admin(client_id="audit") as admin:
         groups = admin.describe_consumer_groups(admin.list_consumer_groups())
         starts: list[tuple[tuple[str, int], int | None]] = []
@@ -65,7 +78,7 @@ def has_caught_up(sim: Simulator) -> bool:
             starts += [(each, None) for each in assigned if each not in committed]
             starts += [(each, commit.offset) for each, commit in committed.items()]
         if not starts:  # a consumer that commits nothing may be anywhere
-            return not _has_consumers(sim)
+            return not readers
         return not any(_has_record(sim, partition, offset) for partition, offset in starts)
     return False
 
@@ -75,10 +88,10 @@ def _partitions(sim: Simulator, topics: set[str]) -> list[TopicPartition]:
         return [each for topic in sorted(topics) for each in reader.partitions_for(topic)]
 
 
-def _has_consumers(sim: Simulator) -> bool:
+def _programs_that_send(sim: Simulator, *requests: type) -> set[str]:
     assert sim.trace is not None
-    sent = (each for each in sim.trace.of("sent") if sim.network.place(each.node) in sim.processes)
-    return any(isinstance(getattr(each.what, "body", None), FetchRequest) for each in sent)
+    sent = (it for it in sim.trace.of("sent") if isinstance(getattr(it.what, "body", 0), requests))
+    return {sim.network.place(each.node) for each in sent} & sim.processes.keys()
 
 
 def _has_record(sim: Simulator, partition: tuple[str, int], offset: int | None) -> bool:

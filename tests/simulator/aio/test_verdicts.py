@@ -54,6 +54,28 @@ def test_late_work_is_no_harm_but_gets_a_note():
     assert not found and "Some work was done, but over 90 s late." in repr(found)
 
 
+def test_another_group_says_nothing_about_a_consumer_without_one():
+    async def slow(db, app):
+        orders = app.consumer(auto_offset_reset="earliest")
+        orders.assign([("orders", 0)])
+        while True:
+            for order in await orders.poll(5_000):
+                await app.sleep(150_000)
+                db.append(order.value)
+
+    def story(sim):
+        sim.broker(offsets_topic_num_partitions=1)
+        sim.admin().create_topics([mk.NewTopic("orders")])
+        db = []
+        sim.process(partial(slow, db), "slow")
+        sim.process(partial(billing, []), "billing")
+        sim.producer().send("orders", b"tea")
+        count_work(sim, [b"tea"], db)
+
+    found = judge(story)
+    assert not found and "over 90 s late" in repr(found)
+
+
 def test_work_that_may_still_come_is_not_called_lost():
     harm = judge(shop, {"wait_ms": 10**9}).harm
     assert harm.kind == "unfinished work"
