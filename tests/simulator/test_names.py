@@ -10,7 +10,8 @@ import pytest
 import minikafka as mk
 from minikafka.trace import KINDS
 
-pytestmark = pytest.mark.filterwarnings("error")
+# The garbage of earlier tests, such as a killed program's clients, may be collected at any time.
+pytestmark = pytest.mark.filterwarnings("error", "ignore::ResourceWarning")
 
 MISTAKES = {
     "cut": (lambda sim: sim.cut("broker-9", "producer-1"), "node 'broker-9'.* are broker-1"),

@@ -220,7 +220,7 @@ def test_an_invariant_catches(
     assert wrong is not None and wrong.partition(":")[0] == invariant, wrong
 
 
-@pytest.mark.filterwarnings("error")
+@pytest.mark.filterwarnings("error", "ignore::ResourceWarning")  # from earlier tests' garbage
 def test_a_story_may_cut_off_a_client_that_does_not_exist_yet() -> None:
     fault = Fault(100, "cut", "broker-1", "consumer-7", for_ms=100)
     assert Chaos(1, [fault], setup={"tail.ms": "300"}).outcome() is None
