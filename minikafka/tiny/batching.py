@@ -21,6 +21,7 @@ from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
+from typing import TypedDict
 
 from minikafka.node import MS, NEVER, World, duration_us
 from minikafka.record.builder import BatchBuilder
@@ -33,6 +34,12 @@ from minikafka.wire.topics import partitions_of, with_partitions
 
 RETRY_BACKOFF_MS = 100
 MAX_BLOCK_MS = 120_000
+
+
+class ProduceEntry(TypedDict):
+    """The fields for one partition in a request to append."""
+
+    records: bytes
 
 
 @dataclass
@@ -253,7 +260,7 @@ class Producer(Client):
         batches = [waiting[place] for place in chosen]
         data = {}
         for batch in batches:
-            data[self.topic, batch.index] = {"records": self.seal(batch)}
+            data[self.topic, batch.index] = ProduceEntry(records=self.seal(batch))
         timeout_ms = self.request_timeout_ms
         request = with_partitions(ProduceRequest, data, acks=self.acks, timeout_ms=timeout_ms)
         try:

@@ -22,6 +22,7 @@ of the group must read the same topic.
 """
 
 from dataclasses import dataclass
+from typing import TypedDict
 
 from minikafka.record.batch import batches
 from minikafka.record.records import Record, records_in
@@ -47,6 +48,23 @@ REJOIN = (
 
 Position = int | str
 """An offset. It is "earliest" or "latest" until a broker has said which offset that is."""
+
+
+class FetchEntry(TypedDict, total=False):
+    """The fields for one partition in a fetch."""
+
+    fetch_offset: int
+    partition_max_bytes: int
+    last_fetched_epoch: int  # only a follower sends this and the next: see partitions.py
+    current_leader_epoch: int
+
+
+class ListOffsetsEntry(TypedDict):
+    timestamp: int  # one of the numbers in RESETS
+
+
+class OffsetCommitEntry(TypedDict):
+    committed_offset: int
 
 
 @dataclass
@@ -172,12 +190,12 @@ class Consumer(Client):
         known = {}
         for index, position in wanted.items():
             if isinstance(position, str):
-                unknown[self.topic, index] = {"timestamp": RESETS[position]}
+                unknown[self.topic, index] = ListOffsetsEntry(timestamp=RESETS[position])
             else:
-                known[self.topic, index] = {
-                    "fetch_offset": position,
-                    "partition_max_bytes": self.max_partition_fetch_bytes,
-                }
+                known[self.topic, index] = FetchEntry(
+                    fetch_offset=position,
+                    partition_max_bytes=self.max_partition_fetch_bytes,
+                )
         if unknown:
             return with_partitions(list_offsets.ListOffsetsRequest, unknown, replica_id=-1)
         return with_partitions(
@@ -259,7 +277,7 @@ class Consumer(Client):
         offsets = {}
         for index, position in self.positions.items():
             if isinstance(position, int):
-                offsets[self.topic, index] = {"committed_offset": position}
+                offsets[self.topic, index] = OffsetCommitEntry(committed_offset=position)
         if not offsets:
             return
         request = with_partitions(

@@ -40,6 +40,7 @@ from minikafka.record.batch import batches
 from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import records_in
 from minikafka.tiny.broker import METADATA, Broker, FetchResult, Part, Partition, State
+from minikafka.tiny.fetcher import FetchEntry, ListOffsetsEntry
 from minikafka.tiny.segments import MEGABYTE, EpochStart, batch_of
 from minikafka.tiny.tasks import ALL, NOBODY, TIMEOUT_MS, checked
 from minikafka.wire import schema, types
@@ -228,12 +229,12 @@ class Replica(Partition):
             await broker.wait(lambda: broker.may_serve(state.topic))
             if self.state is not state:
                 return
-            entry = {
-                "fetch_offset": self.log.end_offset,
-                "last_fetched_epoch": self.log.last_epoch,
-                "current_leader_epoch": state.leader_epoch,
-                "partition_max_bytes": MEGABYTE,
-            }
+            entry = FetchEntry(
+                fetch_offset=self.log.end_offset,
+                last_fetched_epoch=self.log.last_epoch,
+                current_leader_epoch=state.leader_epoch,
+                partition_max_bytes=MEGABYTE,
+            )
             # A follower learns the high watermark only from responses, so it may need an early one.
             has_uncommitted = self.high_watermark < self.log.end_offset
             request = with_partitions(
@@ -374,7 +375,7 @@ async def ask_controller(
         raise KafkaError(ErrorCode.NOT_CONTROLLER)
     address = broker.addresses[metadata.state.leader]
     await broker.ask(address, request, timeout_ms)
-    question = with_partitions(ListOffsetsRequest, {KEY: {"timestamp": LATEST}})
+    question = with_partitions(ListOffsetsRequest, {KEY: ListOffsetsEntry(timestamp=LATEST)})
     response = await broker.ask(address, question, timeout_ms)
     committed = checked(partitions_of(response)[KEY]).offset
     if not await broker.wait(lambda: metadata.high_watermark >= committed, timeout_ms):

@@ -32,6 +32,7 @@ that do not vote, and changing the voters (engine/raft/reconfiguration.py).
 import json
 from contextlib import suppress
 from dataclasses import replace
+from typing import TypedDict
 
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import read_header
@@ -54,6 +55,24 @@ UNKNOWN_CLUSTER = -1
 ELECTION_TIMEOUT_MS = 1_000
 PATIENCE_MS = 20_000
 """So long do empty voters wait for a missing one, which may have the log, before they begin."""
+
+
+class Candidacy(TypedDict):
+    """What a candidate tells the voters about itself."""
+
+    replica_id: int
+    replica_epoch: int
+    pre_vote: bool
+    last_offset_epoch: int  # the epoch of its last record
+    last_offset: int  # despite the protocol's name, the end offset of its log
+
+
+class VoteResult(TypedDict):
+    """What a voter answers."""
+
+    vote_granted: bool
+    leader_epoch: int  # the voter's own epoch
+    leader_id: int  # its own id if it leads, or else NOBODY
 
 
 class StatusRequest(schema.Message, api_key=1001, versions="0"):
@@ -183,13 +202,13 @@ class Raft(Replica):
     def send_vote_requests(self, is_pre_vote: bool) -> dict[int, bool]:
         """Returns whether each voter has granted its vote. The dict fills as the answers come."""
         broker = self.broker
-        candidacy = {
-            "replica_id": broker.node_id,
-            "replica_epoch": self.epoch,
-            "pre_vote": is_pre_vote,
-            "last_offset_epoch": self.log.last_epoch,
-            "last_offset": self.log.end_offset,
-        }
+        candidacy = Candidacy(
+            replica_id=broker.node_id,
+            replica_epoch=self.epoch,
+            pre_vote=is_pre_vote,
+            last_offset_epoch=self.log.last_epoch,
+            last_offset=self.log.end_offset,
+        )
         request = with_partitions(VoteRequest, {KEY: candidacy})
         votes = {broker.node_id: True}
 
@@ -225,11 +244,11 @@ class Raft(Replica):
             )
             if grants:
                 self.enter("Follower", self.epoch, leader=candidate, vote=candidate)
-        result = {
-            "vote_granted": grants,
-            "leader_epoch": self.epoch,
-            "leader_id": self.broker.node_id if self.is_leader else NOBODY,
-        }
+        result = VoteResult(
+            vote_granted=grants,
+            leader_epoch=self.epoch,
+            leader_id=self.broker.node_id if self.is_leader else NOBODY,
+        )
         return with_partitions(VoteResponse, {KEY: result})
 
     # --- what the other voters know ---
