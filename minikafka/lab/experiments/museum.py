@@ -258,7 +258,7 @@ _EXHIBITS = [
         "KIP-890, Kafka 4.0; Jepsen's report on Bufstream",
         "All transactions of a producer had the same epoch. A commit that arrived late could not "
         "be told from that of the next transaction, and committed the part that was written so "
-        "far. The search delays no single message, so the story has a written schedule.",
+        "far. The search delays no single request, so the story has a written schedule.",
         {"raises_epoch": same_epoch, "marker_error": trust_same_epoch},
         delayed_end,
     ),

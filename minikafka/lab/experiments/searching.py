@@ -603,8 +603,10 @@ def _attempt(
     kinds = [act.what for act in acts if act.what != "mend" and not act.step]
     if strike and any(each.struck_at for each in sim.processes.values()):
         kinds.append(strike.kind)
-        if not harm and strike.kind == AFTER_A_COMMIT and (other := without_last_write(sim, acts)):
-            acts, harm = other, replace(trial, seed=seed, acts=tuple(other)).play()[1]
+        if not harm and strike.kind == AFTER_A_COMMIT:
+            for other in filter(None, [without_last_write(sim, acts), strike.second_try]):
+                if harm := replace(trial, seed=seed, acts=tuple(other)).play()[1]:
+                    return Attempt(tuple(other), kinds, harm, error is not None, lateness(sim))
     return Attempt(tuple(acts), kinds, harm, error is not None, lateness(sim))
 
 

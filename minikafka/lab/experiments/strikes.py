@@ -11,7 +11,9 @@ there. So a strike counts the steps after records arrive, or it goes by a commit
 
 A commit that has left is stored even if its sender dies. A timer's commit does harm only if it
 overtakes some work, so the program is paused until that timer is about to fire. It then begins with
-its waiting records, as after a long garbage collection.
+its waiting records, as after a long garbage collection. But a pause also makes the program's own
+timers due, and one of them may store its work just in time. So `with_late_records` tries again
+without the pause: it delays the records instead.
 
 A write that has left is stored too. So a program that commits without waiting for its producer
 seems right, until `without_last_write` drops that request.
@@ -37,6 +39,8 @@ from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
 FIRST_STEPS, LATER_STEPS = 10, 40
+TIMER_MS = 50
+"""If a commit comes this long after its records, a timer may have sent it."""
 AT_A_STEP = "kill at a step"
 BEFORE_A_COMMIT = "kill just before a commit"
 AFTER_A_COMMIT = "kill just after a commit"
@@ -73,6 +77,8 @@ class Strike(NamedTuple):
     step: int
     """It counts from the first event that `kind` waits for. Before a commit, it waits for none."""
     pauses: tuple[Fault, ...] = ()
+    second_try: tuple[Act, ...] = ()
+    """Other acts with the same aim, in case the kill does no harm."""
 
     def arm(self, sim: Simulator, acts: list[Act]) -> Callable[[], None]:
         """Wait for the event, and then add the kill to `acts`. Returns a function that stops it."""
@@ -137,26 +143,31 @@ class Commit(NamedTuple):
     """When the program last got records before it."""
     last_step: tuple[int, int]
     """The millisecond of the program's last step before it leaves, and that step's number."""
+    response: tuple[int, int]
+    """The millisecond in which those records left the broker, and the number of their message."""
 
 
 def watch_commits(sim: Simulator, commits: list[Commit]) -> None:
     """Add the programs' commits to the list. One that follows no new step is left out."""
-    arrivals_ms: dict[str, int] = {}
+    assert sim.trace is not None
+    events = sim.trace.events
+    arrivals: dict[str, Event] = {}
     latest: dict[str, tuple[int, int]] = {}
 
     def on_event(_: int, event: Event) -> None:
         if has_records(event):
-            arrivals_ms[sim.network.place(event.node)] = event.time // MS
+            arrivals[sim.network.place(event.node)] = event
         elif is_commit(event) and (name := sim.network.place(event.node)) in sim.processes:
             process = sim.processes[name]
             step = process.last_step
             if _can_be_withdrawn(sim):
                 step = sim.now // MS, process.steps_in_this_ms + 1
-            if name in arrivals_ms and latest.get(name) != step:
+            if name in arrivals and latest.get(name) != step:
                 latest[name] = step
-                commits.append(Commit(name, event.time, arrivals_ms[name], step))
+                arrival = arrivals[name]
+                response = events[arrival.cause].time // MS, arrival.cause
+                commits.append(Commit(name, event.time, arrival.time // MS, step, response))
 
-    assert sim.trace is not None
     sim.trace.listeners.append(on_event)
 
 
@@ -173,7 +184,21 @@ def strike_at_commit(seed: int, commits: list[Commit], last_ms: int) -> Strike:
     # kafka-python's timer can be due 1 ms before it fires, so every other pause ends that early.
     end_ms = at_ms - seed // 4 % 3
     pause = Fault(commit.arrival_ms, "pause", commit.program, "program", end_ms - commit.arrival_ms)
-    return Strike(AFTER_A_COMMIT, fault, step, (pause,) if pause.for_ms > 0 else ())
+    pauses = (pause,) if pause.for_ms > 0 else ()
+    return Strike(AFTER_A_COMMIT, fault, step, pauses, with_late_records(commit))
+
+
+def with_late_records(commit: Commit) -> tuple[Act, ...]:
+    """Acts that bring the records just before a timer's commit, and kill the program just after."""
+    commit_ms = commit.sent_us // MS
+    if commit_ms - commit.arrival_ms < TIMER_MS:
+        return ()
+    sent_ms, number = commit.response
+    return (
+        Act(sent_ms, "delay", number, commit_ms - 2 - commit.arrival_ms),
+        Act(commit_ms + 2, "kill", program=commit.program),
+        Act(commit_ms + 1_000, "mend", program=commit.program),
+    )
 
 
 def without_last_write(sim: Simulator, acts: list[Act]) -> list[Act]:

@@ -69,6 +69,17 @@ for record in consumer:
         while batch:
             ledger.add_once(batch.pop(0))
 """,
+    "timer_auto": """
+import time
+batch, stored_at = [], time.time()
+while True:
+    for records in consumer.poll(1_000).values():
+        batch += [record.value for record in records]
+    if time.time() - stored_at >= 0.5:
+        while batch:
+            ledger.add_once(batch.pop(0))
+        stored_at = time.time()
+""",
     "plain_auto": """
 for record in consumer:
     ledger.add_once(record.value)

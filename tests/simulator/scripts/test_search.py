@@ -27,6 +27,7 @@ pytestmark = pytest.mark.slow
         ("no_flush_no_linger", "lost work", "was dropped. Check that it flushes"),
         ("no_flush_auto", "lost work", "was dropped. Check that it flushes"),
         ("batch_auto", "lost work", "killed after its commit"),
+        ("timer_auto", "lost work", "delay message"),
     ],
 )
 def test_twenty_seeds_find_the_harm_and_a_new_process_repeats_it(tmp_path, name, kind, words):
