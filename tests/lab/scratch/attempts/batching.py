@@ -1,5 +1,6 @@
 MISTAKES = {
     "Producer.send": [
+        ("if batch.estimated", "if has_open_batch and batch.estimated", "can already fill it"),
         (" and not queue[-1].is_closed", "", "the batches have 3 records, not 3 and 1"),
         ("queue[-1].is_closed", "queue[0].is_closed", "only if the *last* one is closed"),
         (">= self.batch_size", "> self.batch_size", "the batches have"),
@@ -22,6 +23,11 @@ MISTAKES = {
         ('self.close_batch(batch, reason="linger")', "pass", "partition 0 has `"),
     ],
     "Partition.find_duplicate": [
+        (
+            "old.base_sequence == new.base_sequence and old.last_sequence ==",
+            "old.base_sequence <= new.base_sequence and old.last_sequence >=",
+            "the numbers 2 to 2",
+        ),
         ("for old in known:", "for old in [*known][-1:]:", "NUMBER instead of offset 0"),
         ("new.producer_id < 0", "False", "Two equal batches have no producer id"),
         ("new.producer_id < 0", "new.producer_id <= 0", "It gets offset 8 instead of offset 4"),

@@ -1,10 +1,16 @@
 MISTAKES = {
     "Tasks.poll": [
+        (
+            "task.send(None)\n",
+            "task.send(None)\n        if all(task in self.waiting for task in ready): break\n",
+            "even if it has not returned",
+        ),
         ("task.send(None)\n", "task.send(None)\n        break\n", "task b is ready at 10 ms, but"),
         ("wait.is_over(now)", "wait.end < now or wait.done()", "a task whose `end` is now must"),
         ("min(", "max(", "a sleep of 10 ms ends after"),
     ],
     "Partition.write": [
+        ("offset + header.record_count", "self.log.end_offset", "the end of its own batch"),
         ("if is_deposed():", "if is_deposed() and not is_acknowledged():", "its record is gone"),
         ("if offset is None", "if not offset", "the batch at offset 0 is in the"),
         ("offset + header.record_count", "offset + 1", "answered while offset 3 is not"),

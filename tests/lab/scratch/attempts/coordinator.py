@@ -1,5 +1,11 @@
 MISTAKES = {
     "Group.begin_generation": [
+        (
+            "is_complete():\n        return all(each.has_joined for each in self.members.values())",
+            "is_complete(old=(*self.members,)):\n"
+            "        return all(it in self.members and self.members[it].has_joined for it in old)",
+            "still waits for it",
+        ),
         ("max(timeouts", "min(timeouts", "the group waits for b only for 2002"),
         ("member.heard_at = self.broker.now", "pass", "c has joined, but is expelled"),
         (" if each.has_joined}", "}", "b is still a member: it gets ILLEGAL_GENERATION."),
@@ -11,6 +17,11 @@ MISTAKES = {
         ("self.hear(name, request.generation_id)  #", "#", "instead of REBALANCE_IN_PROGRESS"),
     ],
     "Group.watch": [
+        (
+            "member.request.session_timeout_ms",
+            "min(member.request.session_timeout_ms, 1_000)",
+            "read it each time",
+        ),
         ("while name", "if name", "b has been silent for 1.2 s, but"),
         ("member.has_joined", "False", "b has joined, but is expelled"),
         (

@@ -1,5 +1,6 @@
 MISTAKES = {
     "Failover.decide": [
+        ("alive != self.alive", "set(alive) != set(self.alive)", "its value in `alive` is new"),
         (" or returned in old.replicas", "", "broker-3 returns, but takes no role."),
         ("store(*entries)", "store(entries)", "an argument of its own: `store(*entries)`"),
         (
@@ -15,6 +16,16 @@ MISTAKES = {
         ),
     ],
     "Failover.watch": [
+        (
+            "self.heard_at = dict",
+            "if broker.metadata.epoch < 2: self.heard_at = dict",
+            "each time that it becomes the controller",
+        ),
+        (
+            "await wait_until_settled(broker)",
+            "heard = dict(self.heard_at); await wait_until_settled(broker); self.heard_at = heard",
+            "just after its heartbeat",
+        ),
         (
             "not broker.metadata.is_leader",
             "False",
@@ -40,6 +51,7 @@ MISTAKES = {
         ("await broker.sleep(100)", "pass", "times in 1.5 s, not about every 100 ms"),
     ],
     "Failover.without_dead": [
+        ("in old.isr if", "in old.replicas if replica in old.isr and", "The next ISR is [3, 2, 1]"),
         (
             "isr[0] if isr else NOBODY",
             "next(it for it in old.replicas if it in alive)",

@@ -1,7 +1,7 @@
 MISTAKES = {
     "Broker.handle_fetch": [
         ("(deadline - self.now) / MS", "request.max_wait_ms", "is answered after 702 ms instead"),
-        (", each.high_watermark)", ")", "the fetch is answered after 502 ms instead"),
+        (", each.high_watermark)", ")", "misses a change of the high watermark"),
         ("max_bytes - size_bytes", "max_bytes", "has 182 bytes for partition 1, not 91"),
     ],
     "Consumer.talk_to": [

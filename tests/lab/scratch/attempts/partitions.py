@@ -12,11 +12,17 @@ MISTAKES = {
         ("min(own.end_offset, theirs.end_offset)", "theirs.end_offset", "the smaller of the two"),
     ],
     "Replica.follow": [
+        ("if self.state is state:", "if self.state.leader == state.leader:", "can lead again"),
         ("if self.state is state:", "if True:", "broker 3 leads, but has copied a response"),
         ("await broker.sleep(100)", "pass", "fetches in that time. Sleep after each error"),
         ("50 if has_uncommitted else 500", "0", "fetches in 500 idle ms"),
     ],
     "Replica.on_fetch": [
+        (
+            "end_offset = offset",
+            "end_offset = max(offset, follower.end_offset)",
+            "even if it goes back",
+        ),
         ("self.advance()", "pass", "after 30 ms, a write with acks=all has"),
         ("end_offset = offset", "end_offset = self.log.end_offset", "broker 2 does not have yet"),
         ("end_offset = offset", "end_offset = self.log.end_offset", "only when the whole ISR has"),

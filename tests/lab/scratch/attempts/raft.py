@@ -12,6 +12,7 @@ MISTAKES = {
         (HEARD, "pass", "it has just begun to follow 2, but"),
     ],
     "Raft.handle_vote": [
+        ("self.state.leader == NOBODY", "not self.hears_leader()", "which the silent 2 has won"),
         ("with_partitions(VoteResponse, {KEY: result})", "result", "returns a dict, which is no"),
         (  # the same as `epoch >= own epoch and offset >= own offset`
             CANDIDATE_LOG,
@@ -22,6 +23,12 @@ MISTAKES = {
         (", vote=candidate", "", TWICE),
     ],
     "Raft.campaign": [
+        ("await self.store(", "if not self.log.end_offset: await self.store(", "Each one must"),
+        (
+            "(is_pre_vote=False):\n",
+            "(is_pre_vote=False):\n        self.enter('Candidate', self.epoch + 1, vote=own_id)\n",
+            "without a new pre-vote",
+        ),
         ("await self.ask_for_votes(is_pre_vote=True)", "True", "it counts its epoch up from 1 to"),
         (", vote=own_id)", "); self.voted_for = own_id", "Its own vote was not on its disk"),
         (

@@ -94,6 +94,14 @@ def fills(run: Run) -> None:
     )
 
 
+@story("Producer.send", promise="A full batch leaves at once.")
+def is_large(run: Run) -> None:
+    """linger.ms is 50. One record is larger than batch.size."""
+    start_shop(run, linger_ms=50, batch_size=100).send(b"tea" * 50)
+    run.sim.run(10)
+    assert len(run.records()) == 2, "the batch still waits. Its first record can already fill it"
+
+
 @story(
     "Producer.send",
     promise="A partition gets its records in the order of the calls, in full batches.",
@@ -225,12 +233,13 @@ def shares(run: Run) -> None:
 
 @story("Partition.find_duplicate", promise="A producer's records have no gap and no overlap.")
 def has_gaps(run: Run) -> None:
-    """One batch overtakes another, twice. Then a batch has one old and one new number."""
+    """One batch overtakes another, twice. Then batches repeat only some numbers of an old one."""
     run.start()
     run.create()
     for at, wanted in ((2, REFUSED), (0, 0), (4, REFUSED), (2, 2), (3, REFUSED)):
         offer(run, at, wanted)
-    offer(run, 2, REFUSED, count=3)
+    for at, count in ((2, 3), (2, 1), (3, 1)):
+        offer(run, at, REFUSED, count=count)
 
 
 @story("Partition.find_duplicate", promise="A new epoch begins at 0, and ends the older ones.")

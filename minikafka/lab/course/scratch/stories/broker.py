@@ -57,6 +57,22 @@ def chain(run: Run) -> None:
         assert job.took_ms == 10, f"task {name} is ready at 10 ms, but {ends(job)}. Look again"
 
 
+@story("Tasks.poll", promise="When `poll` returns, no task is ready.")
+def spawns(run: Run) -> None:
+    """A task starts another one, and then sleeps. No task returns before that."""
+    run.picture = None
+    run.nodes.append(node := run.kafka.tasks.Tasks("broker-1"))
+
+    async def parent() -> None:
+        node.spawn(node.sleep(10))
+        await node.sleep(30)
+
+    node.spawn(parent())
+    assert node.poll(0) == 10_000, (
+        "the new task has not run. Look again after any task has run, even if it has not returned"
+    )
+
+
 @story("Tasks.poll", promise="A new task runs in the turn that has started it.")
 def serves(run: Run) -> None:
     """A client writes a record. The broker's task for that request starts another task."""
@@ -141,6 +157,21 @@ def overlaps(run: Run) -> None:
     assert first.outcome == "success", (
         "the offsets 0 and 1 are committed, but their write still waits. Does it wait for the "
         "log's end, which later writes move?"
+    )
+
+
+@story("Partition.write", promise="A write waits only for its own batch.")
+def retries_late(run: Run) -> None:
+    """A batch is committed, and the next is not. Then the first is sent again."""
+    start_slow(run)
+    first = batch(2, producer_id=9, producer_epoch=0, base_sequence=0)
+    run.produce(first)
+    commit(run, 2)
+    run.produce(batch(2))
+    outcome = run.produce(first).outcome
+    assert outcome == "success", (
+        f"the retry of a committed batch gets {outcome}. Does it wait for the log's end, instead "
+        "of the end of its own batch?"
     )
 
 

@@ -18,13 +18,14 @@ ONE_PLAN = "Each member gets its share of the leader's one plan for this generat
 
 @dataclass
 class Member:
-    """Its session timeout is 1 s."""
+    """A consumer that the story plays."""
 
     run: Run
     name: str
     rebalance_timeout_ms: int = 2_000
     id: str = ""
     generation: int = 0
+    session_timeout_ms: int = 1_000
 
     def __post_init__(self) -> None:
         self.client = self.run.sim.host(Tasks(self.name))
@@ -35,7 +36,7 @@ class Member:
 
     def join(self) -> Job:
         offers = [join_group.JoinGroupRequestProtocol("range", b"")]
-        fields = "g", 1_000, self.rebalance_timeout_ms, self.id
+        fields = "g", self.session_timeout_ms, self.rebalance_timeout_ms, self.id
         self.joining = self.send(join_group.JoinGroupRequest(*fields, protocols=offers))
         return self.joining
 
@@ -133,6 +134,18 @@ def is_overdue(run: Run) -> None:
     assert (got := b.beat()) == "UNKNOWN_MEMBER_ID", f"b is still a member: it gets {got}"
 
 
+@story("Group.begin_generation", promise="The group waits only for those who are still members.")
+def loses_a_member(run: Run) -> None:
+    """a joins again. While the group waits for b, b leaves."""
+    a, b = start_pair(run)
+    a.join()
+    b.send(leave_group.LeaveGroupRequest("g", b.id))
+    assert run.wait(a.joining, 10).took_ms is not None, (
+        "b has left, but the group still waits for it. Read `self.members` inside the condition"
+    )
+    a.expect_generation(3)
+
+
 @story("Group.begin_generation", promise="Each session begins anew with the generation.")
 def starts_sessions(run: Run) -> None:
     """b waits for 1.9 s until a has joined too. Its session of 1 s must begin only then."""
@@ -197,6 +210,19 @@ def dies(run: Run) -> None:
     a.expect_generation(3)
     run.sim.run(1_200)
     assert a.beat() == "UNKNOWN_MEMBER_ID", "then a is silent for 1.2 s, and stays a member"
+
+
+@story("Group.watch", promise="A member is expelled when its session ends, and not before.")
+def asks_for_more_time(run: Run) -> None:
+    """b joins again, with a session timeout of 3 s instead of 1 s. Then it is silent for 2 s."""
+    a, b = start_pair(run)
+    b.session_timeout_ms = 3_000
+    b.join()
+    a.join()
+    a.expect_generation(3)
+    assert a.beat(2_000) == "success", (
+        "b is expelled too early. Each join brings a new `session_timeout_ms`, so read it each time"
+    )
 
 
 @story("Group.watch", promise="A member that waits in JoinGroup is not expelled.")

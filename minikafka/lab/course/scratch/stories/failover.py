@@ -37,6 +37,10 @@ def leader_of(host: Any, first: Any) -> int:
     return int(host.node.topics["orders"][first.node_id - 1].leader)
 
 
+def failover_of(host: Any) -> Any:
+    return host.node.handlers[BrokerHeartbeatRequest].__self__  # in older exports too
+
+
 def isolate(run: Run, host: Any) -> None:
     for other in run.hosts.values():
         if other is not host:
@@ -72,9 +76,10 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
 
 @story("Failover.without_dead", promise="A leader that is alive stays, and so does its epoch.")
 def keeps_the_leader(run: Run) -> None:
-    """Nobody dies. Then a follower does."""
+    """Nobody dies. Then a follower does. Then the ISR has another order than the replicas."""
     expect_state(run, isr=[3, 2, 1], alive=[1, 2, 3, 4], leaders=[1])
     expect_state(run, isr=[3, 2, 1], alive=[1, 3, 4], leaders=[1])
+    expect_state(run, isr=[1, 3, 2], alive=[1, 2, 3, 4], leaders=[1])
 
 
 @story("Failover.without_dead", promise=SURVIVES)
@@ -171,6 +176,10 @@ def restarts(run: Run) -> None:
     other.kill()
     other.restart()
     run.sim.run(1_500)
+    assert other.node.is_ready, (
+        f"no decision says that {other.name} has restarted. It keeps its id, but its value in "
+        "`alive` is new"
+    )
     outcome = run.wait(run.produce(batch(), other.node_id - 1, other.node_id), 200).outcome
     assert outcome == "success", f"{other.name} has not taken its roles: a write gets {outcome}"
     expect_steps(run, controller)
@@ -206,6 +215,27 @@ def loses_the_controller(run: Run) -> None:
     assert leader_of(others[0], controller) != controller.node_id, "nobody fences the old one"
 
 
+@story("Failover.watch", promise=REPLACED)
+def is_elected_again(run: Run) -> None:
+    """The controller is cut off, and returns as a follower. 3 s later, its successor is killed, and
+    it becomes the controller again."""
+    first, second = start(run)
+    third = run.hosts[second.node_id % 3 + 1].node
+    third.metadata.campaign = lambda: third.sleep(1)  # it never stands for election
+    isolate(run, first)
+    run.sim.run_until(lambda: second.node.metadata.is_leader, 6_000)
+    run.sim.heal()
+    run.sim.run_until(lambda: first.node.metadata.state.leader == second.node_id, 6_000)
+    run.sim.run(3_000)
+    second.kill()
+    run.sim.run_until(lambda: first.node.metadata.is_leader, 6_000)
+    run.sim.run(1_500)
+    assert second.node_id in failover_of(first).alive, (
+        f"{first.name} fences {second.name} before it has waited 2 s for it. Its `heard_at` must "
+        "begin anew each time that it becomes the controller"
+    )
+
+
 @story("Failover.watch", promise=IN_ORDER)
 def is_busy(run: Run) -> None:
     """A broker is killed. The controller's messages take 150 ms, and it stores other states."""
@@ -233,7 +263,7 @@ def is_overtaken(run: Run) -> None:
     run.sim.run(100)
     for host in run.hosts.values():
         run.sim.network.set_link(controller.name, host.name, Link(latency_us=300_000))
-    failover = controller.node.handlers[BrokerHeartbeatRequest].__self__  # in older exports too
+    failover = failover_of(controller)
     alive = {it: start for it, start in failover.alive.items() if it != victim.node_id}
     run.begin(failover.decide(alive), controller.node_id)
     run.sim.run(1_000)
@@ -243,6 +273,27 @@ def is_overtaken(run: Run) -> None:
     assert victim.node_id not in dict(decisions[-1]), (
         f"{victim.name} was fenced, but your next decision calls it alive. Read `self.alive` only "
         "after `wait_until_settled`"
+    )
+
+
+@story("Failover.watch", promise=REPLACED)
+def is_heard_in_time(run: Run) -> None:
+    """A broker has been silent for too long, but the controller must first finish an earlier
+    decision. Meanwhile, a heartbeat of that broker arrives."""
+    controller, other = start(run)
+    run.picture = None
+    failover, metadata = failover_of(controller), controller.node.metadata
+    run.sim.run_until(lambda: failover.heard_at.get(other.node_id) == run.sim.now, 1_000)
+    metadata.advance = lambda: None  # nothing is committed
+    run.begin(metadata.store(("note", "tea")), controller.node_id)
+    run.sim.run(1)
+    failover.heard_at[other.node_id] = run.sim.now - 3_000 * MS
+    run.sim.run(800)
+    del metadata.advance
+    run.sim.run(600)
+    assert controller.node.topics["orders"][other.node_id - 1].leader_epoch == 0, (
+        f"{other.name} is fenced just after its heartbeat. Read `heard_at` only after "
+        "`wait_until_settled`"
     )
 
 

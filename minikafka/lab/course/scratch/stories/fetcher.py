@@ -93,12 +93,15 @@ def wakes(run: Run) -> None:
     start_slow(run)
     follower = run.fetch(0, min_bytes=1, max_wait_ms=500, replica_id=2)
     run.produce(batch(3), acks=1)
+    assert run.wait(follower, 10).value, "the follower's fetch misses a change of the log's end"
     expect(run, follower, 5, SIZE)
     consumer = run.fetch(0, min_bytes=1, max_wait_ms=500)
     commit(run, 3)
+    assert run.wait(consumer, 10).value, "the fetch misses a change of the high watermark"
     expect(run, consumer, 5, SIZE)
     last = run.fetch(3, min_bytes=1, max_wait_ms=500)
     run.appoint(2)
+    assert run.wait(last, 10).value, "the fetch misses a change of the state"
     expect(run, last, 5, 0)
 
 

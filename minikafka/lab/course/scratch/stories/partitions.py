@@ -248,6 +248,24 @@ def changes_leader(run: Run) -> None:
     assert count <= 4, f"broker 3 leads, but still sends {count} fetches in a second"
 
 
+@story("Replica.follow", promise="Nothing from an old leader reaches the log.")
+def leads_again(run: Run) -> None:
+    """Broker 2 leads, and its messages to broker 3 take 300 ms. It appends a record, and drops it
+    as a follower. It leads again before that record arrives."""
+    start(run)
+    run.appoint(2)
+    run.sim.run(200)
+    run.sim.network.set_link("broker-2", "broker-3", Link(latency_us=300_000))
+    run.produce(batch(), broker=2, acks=1)
+    run.appoint(1)
+    run.sim.run(100)
+    run.appoint(2)
+    assert not run.sim.run_until(lambda: bool(run.records(3)), 500), (
+        "broker 3 copies a response from an earlier epoch. The same broker can lead again, so "
+        "compare the whole state"
+    )
+
+
 @story("Replica.follow", promise="A broker that may not serve does not fetch.")
 def may_not_serve(run: Run) -> None:
     """Broker 3 may not serve for a while. A record is written."""
@@ -259,6 +277,18 @@ def may_not_serve(run: Run) -> None:
     run.hosts[3].node.serves_until = NEVER
     run.sim.run(700)
     expect_copies(run, 1, 3)
+
+
+@story("Replica.on_fetch", promise=WHOLE_ISR)
+def has_less(run: Run) -> None:
+    """Broker 2 fetches from offset 8, and after a power failure from 4. Broker 3 has all 10."""
+    replica = lone_replica(run, leader=1, count=10)
+    for follower, offset in ((2, 8), (2, 4), (3, 10)):
+        replica.on_fetch(replica.followers[follower], offset)
+    assert replica.high_watermark <= 4, (
+        f"the high watermark is {replica.high_watermark}, but broker 2 has only 4 records. A "
+        "follower's `end_offset` is that of its last fetch, even if it goes back"
+    )
 
 
 def lag(run: Run, offsets: list[int], writes: int = 1) -> list[int]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import dataclass
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 from minikafka.lab.course.scratch import TASKS
@@ -214,11 +215,14 @@ def knows_a_leader(run: Run) -> None:
 @story("Raft.handle_vote", promise=ENDS)
 def keeps_its_timer(run: Run) -> None:
     """Broker 1's leader is dead. Broker 3 asks again and again, and is refused."""
-    start(run, 1)
+    raft = start(run, 1)
     tell(run, 5, leader=2)
     for _ in range(10):
         vote(run, 3, 4)
-        vote(run, 3, 5)
+        knows_leader = raft.state.leader == 2
+        if vote(run, 3, 5).vote_granted and knows_leader:
+            run.broken_promise = "A voter that knows the leader of an epoch gives no vote in it."
+            raise AssertionError("broker 1 votes for 3 in epoch 5, which the silent 2 has won")
         vote(run, 3, 5, pre_vote=True, last_offset_epoch=-2)
         run.sim.run(300)
     assert becomes(run, "Prospective", 0), (
@@ -315,6 +319,17 @@ def has_half(run: Run) -> None:
     """Of four voters, all grant their pre-votes, but two refuse their votes."""
     stand(run, Voter(), Voter(epochs=()), Voter(epochs=()))
     assert not leads(run, 1_500), "broker 1 leads with 2 of 4 votes. A rival can have the other 2"
+
+
+@story("Raft.campaign", promise=STAYS)
+def loses(run: Run) -> None:
+    """Both other voters grant their pre-votes, but refuse their votes."""
+    stand(run, Voter(epochs=()), Voter(epochs=()))
+    run.sim.run(3_000)
+    roles = [each.what["role"] for each in run.trace.of("quorum_role")]
+    assert ("Candidate", "Candidate") not in pairwise(roles), (
+        "broker 1 loses, and begins the next epoch without a new pre-vote. Try only once"
+    )
 
 
 @story("Raft.enter", "Raft.campaign", promise=ONE_VOTE)
@@ -474,8 +489,12 @@ def elects(run: Run) -> None:
     run.sim.run(5_000)
     assert own.is_leader and own.epoch == epoch, "a healthy leader is replaced"
     leader.kill()
-    later = elect(run)[0].node.metadata.state.leader_epoch
+    successor = elect(run)[0].node.metadata
+    later = successor.state.leader_epoch
     assert later > epoch, f"the first leader had the epoch {epoch}, and the next has {later}"
+    if successor.log.last_epoch != later:
+        run.broken_promise = FINAL
+        raise AssertionError("the second leader writes no record of its own epoch. Each one must")
     roles = {(it.what.get("role"), it.what.get("epoch")) for it in run.trace.of("quorum_role")}
     wanted = {"Prospective": epoch, "Candidate": later, "Leader": later, "Follower": later}
     for role, at in wanted.items():
