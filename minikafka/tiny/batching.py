@@ -174,9 +174,9 @@ class Producer(Client):
         with self.host.entered() as now:
             index = self.partition_for(key)
             queue = self.queues[index]
-            has_open_batch = queue and not queue[-1].is_closed
+            has_open_batch = len(queue) > 0 and not queue[-1].is_closed
             batch = queue[-1] if has_open_batch else Batch()
-            batch.append(now // MS, key, value)  # this may raise, so a new batch is queued below
+            batch.append(now // MS, key, value)  # first, so that an error queues no empty batch
             if not has_open_batch:
                 batch.index = index
                 batch.opened_at = now

@@ -104,7 +104,8 @@ class Partition:
     @property
     def knows_all_commits(self) -> bool:
         """False while a new leader's high watermark may be behind the old leader's (KIP-207)."""
-        return self.high_watermark >= self.epoch_start  # the old one has committed nothing later
+        # The old leader cannot have committed beyond `epoch_start`, which partitions.py sets.
+        return self.high_watermark >= self.epoch_start
 
     def become(self, state: State) -> None:
         """Take the role that the metadata gives this broker."""
@@ -272,7 +273,8 @@ class Broker(Server):
             part_class(self)
         state = State(METADATA, index=0, leader=1, replicas=list(self.addresses), isr=[1])
         self.metadata = self.open_partition(state)
-        self.metadata.become(self.metadata.state)  # not `state`: raft.py starts without a leader
+        # Take the first role. A part may have changed the state while it opened the log.
+        self.metadata.become(self.metadata.state)
 
     def open_partition(self, state: State) -> Partition:
         """Open this broker's copy of a partition. The last part that returns one wins."""
@@ -351,7 +353,7 @@ class Broker(Server):
         while True:
             results = {}
             size_bytes = 0
-            can_grow = self.now < deadline
+            may_wait = self.now < deadline
             for (topic, index), entry in asked.items():
                 room = min(max_bytes - size_bytes, max(entry.partition_max_bytes, 1))
                 try:
@@ -359,10 +361,10 @@ class Broker(Server):
                 except KafkaError as error:
                     result = FetchResult(records=b"", error_code=error.code)
                 if "error_code" in result or "diverging_epoch" in result:
-                    can_grow = False  # the reader must hear of that at once
+                    may_wait = False  # the reader must hear of that at once
                 size_bytes += len(result["records"])
                 results[topic, index] = result
-            if self.rules.answers_fetch(size_bytes, request.min_bytes, max_bytes, can_grow):
+            if self.rules.answers_fetch(size_bytes, request.min_bytes, max_bytes, may_wait):
                 return with_partitions(fetch.FetchResponse, results)
             await self.wait_for_change(snapshot, timeout_ms=(deadline - self.now) / MS)
 

@@ -7,8 +7,9 @@
                         └─────────────────────────────────────────────────┘
 
 A rebalance is a barrier. JoinGroup returns only when every member has given up its partitions and
-joined, so no partition has two readers. The coordinator does not assign: it sends all subscriptions
-to one member, the group's leader, and passes that member's assignments on in SyncGroup.
+joined, or has been expelled. So no partition has two owners. An expelled member may still be at
+work, but its commit is refused. The coordinator does not assign: it sends all subscriptions to one
+member, the group's leader, and passes that member's assignments on in SyncGroup.
 
 A commit is a record in the topic `__consumer_offsets`, and **the leader of that topic's partition
 is the coordinator**. Offsets are therefore replicated like any records, and a new leader has them.
@@ -55,10 +56,10 @@ class Member:
     """What the coordinator knows of a consumer in a group."""
 
     request: join_group.JoinGroupRequest  # its latest, which has its timeouts
-    # Its topics, once for each *assignor* that it supports. That is a way to divide partitions.
+    # An *assignor* is a way to divide partitions. This has the member's encoded topics for each.
     subscriptions: dict[str, bytes]
     heard_at: int  # the time of its last sign of life
-    has_joined: bool = True  # and waits for the next generation
+    has_joined: bool = True  # true only while it waits in JoinGroup for the next generation
 
 
 class Commit(TypedDict, total=False):
@@ -100,7 +101,8 @@ class Group:
         old_generation = self.generation
         self.rebalance()
         await self.broker.wait(lambda: self.generation != old_generation)
-        self.hear(name, self.generation)  # raises if it is expelled, or a new rebalance has begun
+        # The generation cannot be wrong. But the member may be expelled, or a rebalance has begun.
+        self.hear(name, self.generation)
 
         assignor = shared_assignor(self.members)
         response = join_group.JoinGroupResponse(
@@ -212,7 +214,7 @@ class Coordinator(Part):
         broker.route(OffsetFetchRequest, self.handle_offset_fetch)
         broker.route(ConsumerGroupHeartbeatRequest, self.refuse_consumer_protocol)
         broker.route(DeleteGroupsRequest, self.refuse_delete_groups)
-        # Only version 5 has `group.instance.id`. Accept it, to report that we ignore that field.
+        # Version 5 adds `group.instance.id`. Accept it, to report that we ignore that field.
         broker.serve(join_group.JoinGroupRequest, first=2, last=5)
 
     def group(self, name: str) -> Group:

@@ -17,8 +17,8 @@ So it takes no role until it reads that the controller has heard of this very st
 **Its disk may have less than it had.** If it led with that, the others would truncate their intact
 copies. So when an in-sync replica returns, or all are dead, the partition has no leader until the
 controller has compared the logs of the ISR and the eligible replicas. Each of them had every
-committed record. The controller waits for at least two of them. If at most one disk is damaged,
-the longest log then has every committed record.
+committed record. The controller waits for two of them, if there are two: `min.insync.replicas=2`
+ensures that. If at most one disk is damaged, the longer log then has every committed record.
 
 Differs: a broker whose heartbeats have had no answer for 7 s may soon be replaced, so it stops
 serving. Those 7 s are its *lease*. Kafka's broker keeps serving, and Kafka's clients compare leader
@@ -147,15 +147,16 @@ class Failover(Part):
     async def decide(self, alive: dict[int, int], returned: int = NOBODY) -> None:
         """Store who is alive, together with what follows from it for the partitions.
 
-        A broker that has `returned` becomes ready when it applies the entry "brokers". The entries
-        after that one repeat the states of all its partitions, so that it takes its roles.
+        `returned` is the id of a broker that is back. It becomes ready when it applies the entry
+        "brokers". The next entries repeat the states of its partitions, so that it takes its roles.
         """
         entries: list[Entry] = []
         if alive != self.alive:
             entries.append(("brokers", list(alive.items())))
         for old in self.states():
             new = self.elect(old, alive)
-            if new != old or returned in old.replicas:
+            must_repeat = returned in old.replicas
+            if new != old or must_repeat:
                 new = replace(new, partition_epoch=old.partition_epoch + 1)
                 entries.append(("partition", asdict(new)))
         if entries:
@@ -184,7 +185,8 @@ class Failover(Part):
         isr = [replica for replica in old.isr if replica in alive]
         preferences = [old.leader, *old.replicas]  # a leader that is alive stays
         leader = self.choose_leader(preferences, alive, isr)
-        new = with_isr(self.broker, old, isr) if isr else old  # the ISR is never empty
+        # If all are dead, keep the old ISR. It says whose logs to compare.
+        new = with_isr(self.broker, old, isr) if isr else old
         if leader == old.leader:
             return new
         return replace(new, leader=leader, leader_epoch=old.leader_epoch + 1)

@@ -94,7 +94,7 @@ class Consumer(Client):
         if self.auto_offset_reset not in RESETS:
             raise ValueError(f"auto_offset_reset must be one of {list(RESETS)}")
         self.positions: dict[int, Position] = {}  # of each partition that it reads
-        self.fetched: dict[int, list[Record]] = {}  # they wait for `poll`, from the position on
+        self.fetched: dict[int, list[Record]] = {}  # the records that `poll` has yet to return
         self.is_polling = False  # the program is in `poll`, so it has processed all it was given
         self.is_committed = False  # whether the last commit has succeeded
         self.coordinator = ""  # the address of its group's coordinator
@@ -126,7 +126,10 @@ class Consumer(Client):
             return polled
 
     def commit(self) -> bool:
-        """Store the positions. Returns False if that has failed, as it does after a rebalance."""
+        """Store the positions. Returns whether any were stored.
+
+        It fails if the group has rebalanced without this member.
+        """
         task = self.send_commit()
         with self.host.entered():
             self.node.spawn(task)
@@ -178,7 +181,7 @@ class Consumer(Client):
             records = records_in(data)  # the first batch may begin before the position
             self.fetched[index] = [record for record in records if record.offset >= position]
             if not self.fetched[index]:
-                # Step over batches without records. Apache Kafka ends a transaction with one.
+                # Step over batches with nothing for the program, such as a transaction's marker.
                 for _, header in batches(data):
                     self.move(index, header.next_offset)
 

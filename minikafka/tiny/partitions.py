@@ -118,14 +118,14 @@ class Replica(Partition):
             offset=self.epoch_start,
         )
         if not self.is_leader and self.state.topic != METADATA:
-            # This cuts nothing, and is here for an experiment. Before KIP-101, Kafka cut at the
-            # high watermark, and could lose records. Replace the rule to see that happen.
+            # The rule returns the log's end, so nothing is cut. Make it return the high watermark
+            # to see how Kafka could lose records before KIP-101.
             keep = self.rules.offset_to_follow_from(self.high_watermark, self.log.end_offset)
             self.truncate(keep)
 
     # --- as the leader ---
     async def write(self, batch: bytearray, acks: int, timeout_ms: int) -> int:
-        """Refuse what cannot be committed. Otherwise each retry would leave a copy in the log."""
+        """Refuse what cannot be committed. A producer without an id would add it at each retry."""
         needed = min(self.min_isr, len(self.state.replicas))
         if acks == ALL and len(self.state.isr) < needed:
             raise KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS)
@@ -201,9 +201,9 @@ class Replica(Partition):
     async def lead(self, state: State) -> None:
         """Propose changes of the ISR.
 
-        A proposal without an answer may still be accepted. The controller could then elect a
-        `joining` follower, so commits already wait for such followers. Only a new state ends that
-        doubt, so the leader keeps proposing until one comes, even with an unchanged ISR.
+        If a proposal gets no answer, the controller may have added the follower anyway, and may
+        elect it. So commits wait for `joining` followers too. Only a new state empties `joining`,
+        so the leader keeps proposing until one comes, even with an unchanged ISR.
         """
         if self.state is not state:  # another state has come before this task began
             return
@@ -235,7 +235,7 @@ class Replica(Partition):
                 current_leader_epoch=state.leader_epoch,
                 partition_max_bytes=MEGABYTE,
             )
-            # A follower learns the high watermark only from responses, so it may need an early one.
+            # Only a response brings the high watermark. While this log is ahead of it, wait less.
             has_uncommitted = self.high_watermark < self.log.end_offset
             request = with_partitions(
                 FetchRequest,
@@ -255,7 +255,7 @@ class Replica(Partition):
     def copy(self, data: PartitionData) -> None:
         """Append the leader's batches as they are, or remove what the leader does not have."""
         theirs = data.diverging_epoch
-        has_diverged = theirs.end_offset >= 0
+        has_diverged = theirs.end_offset >= 0  # it is -1 unless the leader has set it
         if has_diverged:
             own = self.log.end_of_epoch(theirs.epoch)
             offset = self.rules.truncation_offset(

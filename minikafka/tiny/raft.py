@@ -19,9 +19,9 @@ majorities share a voter, who refuses a candidate whose log is behind its own. S
 all committed records**. A voter stores its vote before it answers, so an epoch has one leader.
 
 Both promises need a voter's memory. One whose disk is empty, or has lost something, is therefore
-*recovering*: it neither votes nor stands until it has copied the log from a current leader. If all
-voters are empty, the cluster is new. A voter with the records of another cluster stops. The last
-methods of `Raft` do this.
+*recovering*: it neither votes nor stands until it has copied the log from a current leader. (One of
+only two voters need not wait.) If all voters are empty, the cluster is new. A voter with the
+records of another cluster stops. The last methods of `Raft` do this.
 
 Differs: a voter follows the candidate that it has voted for. In Kafka, it waits for the winner.
 Kafka's voters do not recover by themselves: one with a new disk must be removed and added again.
@@ -54,7 +54,7 @@ UNKNOWN_END = 2**62
 UNKNOWN_CLUSTER = -1
 ELECTION_TIMEOUT_MS = 1_000
 PATIENCE_MS = 20_000
-"""So long do empty voters wait for a missing one, which may have the log, before they begin."""
+"""How long empty voters wait before they begin a new cluster. A missing voter may have the log."""
 
 
 class Candidacy(TypedDict):
@@ -98,13 +98,14 @@ class Raft(Replica):
         self.their_cluster_ids: dict[int, int] = {}  # what each other voter has said last
         self.read_files()
         self.state = replace(state, leader=NOBODY, leader_epoch=self.epoch)
-        self.heard_at = -NEVER  # when it last heard from the leader
+        self.heard_at = -NEVER  # when it last heard from the leader: at first, very long ago
         self.timeout_ms = broker.config.controller_quorum_fetch_timeout_ms
         broker.route(VoteRequest, self.vote_if_allowed)
         broker.route(StatusRequest, self.handle_status)
         broker.spawn(self.run())
         broker.spawn(self.recover())
-        if self.log.end_offset > 0 and self.has_topics():  # only a committed record makes a topic
+        # The first batch identifies the cluster. A topic's folder proves that it is committed.
+        if self.log.end_offset > 0 and self.has_topics():
             self.note_cluster_id()
             for voter in broker.addresses:
                 if voter != broker.node_id:
@@ -138,8 +139,9 @@ class Raft(Replica):
         self.heard_at = self.broker.now
         super().copy(data)
         # With a record of the current epoch, this log has all that earlier leaders have committed.
-        has_all = self.log.last_epoch == self.epoch and self.log.end_offset >= data.high_watermark
-        if self.is_recovering and has_all:
+        has_earlier_commits = self.log.last_epoch == self.epoch
+        has_current_commits = self.log.end_offset >= data.high_watermark
+        if self.is_recovering and has_earlier_commits and has_current_commits:
             self.note_end(self.log.end_offset)
 
     def hears_leader(self) -> bool:
@@ -298,7 +300,8 @@ class Raft(Replica):
             self.note_end(UNKNOWN_END)
             return
         if self.log.has_copies and self.log.last_epoch > self.epoch:
-            self.log.truncate(self.log.end_offset - 1)  # this batch's epoch must be damaged
+            # An epoch is stored before any batch has it, so the last batch is damaged.
+            self.log.truncate(self.log.end_offset - 1)  # this drops the whole batch
         if self.log.end_offset < self.noted_end:
             self.note_end(UNKNOWN_END)
 
@@ -309,7 +312,8 @@ class Raft(Replica):
 
     def commit(self, offset: int) -> None:
         """`advance` and `copy` call this after each append, so it also notes the log's new end."""
-        # A restart cuts off a batch whose epoch is not stored yet, so store that before the end.
+        # `super().commit` writes the epochs file, and must come before END_FILE. Otherwise a
+        # restart could cut off a batch whose epoch is missing there, and take that for a loss.
         super().commit(offset)
         if not self.is_recovering:
             self.note_end(self.log.end_offset)
@@ -354,8 +358,8 @@ class Raft(Replica):
         all_are_empty = is_empty and all(status.end_offset == 0 for status in statuses)
         present = 1 + len(statuses)  # with this voter
         may_begin = present == voter_count or (is_impatient and present > voter_count / 2)
-        # This voter may have forgotten the latest epoch, so here it does not count. If half of all
-        # voters have answered, one of them was in the majority of the last election.
+        # Count only the others, because this voter may have forgotten the latest epoch. Half is
+        # enough: any half of the voters includes one from the majority of the last election.
         knows_latest_epoch = len(statuses) >= voter_count / 2
         if all_are_empty and may_begin:
             self.note_end(0)  # the cluster is new

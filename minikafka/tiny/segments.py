@@ -14,8 +14,9 @@ need those two. The log is cut into files, which are named after their first off
 takes of each batch, and `recover` takes them again after a restart or a truncation. The log ends
 before the first batch that is not intact. Bytes that are cut off move to the folder `cut_off`.
 
-Differs: each batch is flushed, so a crash loses at most the batch that was being written. Kafka
-flushes only its metadata log. It is faster that way, and relies on the copies on other machines.
+Differs: each batch is flushed, so a crash loses at most the batch that was being written. By
+default, a write to Kafka waits for a flush only in the metadata log. That is faster, and relies on
+the copies on other machines.
 Not done: rolling by time (engine/log/segment.py), retention (engine/log/retention.py) and
 compaction (engine/log/cleaner.py), so a log only grows.
 Not done: index files and checkpoints, so a recovery reads the whole log (engine/log/recovery.py).
@@ -200,11 +201,12 @@ class Log:
         """Like `read`, but it raises OSError if a batch has changed since it was written."""
         if offset >= end_offset or max_bytes <= 0:
             return b""
-        # With a damaged header, `read` finds a wrong batch, or none. That is StopIteration.
+        # With a damaged header, `read` finds a wrong batch, or its `next` raises StopIteration.
         with suppress(CorruptBatch, StopIteration):
             data = self.read(offset, end_offset, max_bytes)
             first = read_header(data).base_offset
-            # The offset may lie inside a batch. That batch is then also found by its first offset.
+            # If the offset lies inside a batch, a damaged header may have led to the wrong one.
+            # A read from that batch's own first offset must give the same bytes.
             is_right_batch = first == offset or data == self.read(first, end_offset, max_bytes)
             if first <= offset and is_right_batch and self.is_intact(data, first):
                 return data

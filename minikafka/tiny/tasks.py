@@ -60,7 +60,8 @@ VERSIONS = {
     "Vote": (2, 2),
 }
 """The first and the last version of each request that a broker accepts. Nodes send the last. Later
-versions add what this Kafka lacks, such as topic ids. Other requests have only version 0."""
+versions add what this Kafka lacks, such as topic ids. Other requests have only version 0.
+A part can accept more with `serve`."""
 
 Task = Coroutine[Any, None, None]
 Condition = Callable[[], object]  # it holds if it returns a true value
