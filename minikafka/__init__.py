@@ -127,7 +127,8 @@ def __getattr__(name: str) -> Any:
     if home is None:
         if loaded := sys.modules.get(moved.new_name(f"{__name__}.{name}")):
             return loaded  # a subpackage under its old name
-        ours = [known for known in _MODULES if known in name]  # KafkaProducer, AdminClient, …
+        stem = name.removesuffix("Client")  # KafkaProducer, AdminClient, …
+        ours = [known for known in _MODULES if stem.endswith(known)]
         hint = f"; it is called {ours[0]} here" if ours else ""
         if name in ("bootstrap_servers", "topic", "group", "stop", "kill", "restart"):
             hint = "; to use the pytest fixture, give the test an argument named minikafka"

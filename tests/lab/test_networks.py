@@ -56,5 +56,19 @@ def test_a_sweep_draws_a_curve():
     assert rows[2]["batch_records"] > 3 and rows[2]["batch_bytes"] > 300
 
 
+def test_a_batch_is_measured_after_compression():
+    def story(sim, compression):
+        sim.broker()
+        producer = sim.producer(compression_type=compression)
+        for _ in range(20):
+            producer.send("orders", b"a" * 250)
+        producer.flush()
+        return {"stored": sim.trace.of("append")[-1].what["size_bytes"]}
+
+    plain, packed = sweep(story, {"compression": ["none", "gzip"]}, seeds=1, workers=1)
+    assert plain["batch_bytes"] == plain["stored"] > 5_000
+    assert packed["batch_bytes"] == packed["stored"] < 300
+
+
 def test_a_setting_keeps_the_name_of_a_newer_column():
     assert sweep(shop, {"requests": ["mine"]}, seeds=1)[0]["requests"] == "mine"

@@ -36,6 +36,7 @@ from minikafka.simulator.stories import check_acts, notes_on, play
 from minikafka.viz.replay import scene_of
 from minikafka.viz.theme import LIGHT
 from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.topics import partitions_of
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -58,7 +59,7 @@ MORE = {
     "unacknowledged": "records that have failed, or still wait at the end",
     "requests": "produce requests",
     "batch_records": "records in a batch, on average",
-    "batch_bytes": "bytes in a batch, on average",
+    "batch_bytes": "bytes in a batch as it is sent, on average",
     "work_lost": "work that was not done",
     "work_repeated": "work that was done again",
     "work_reordered": "work that was done out of order",
@@ -296,10 +297,12 @@ def _measures(sim: Simulator, tally: Tally, timing: Timing) -> Row:
 def _more(sim: Simulator) -> Row:
     assert sim.trace is not None
     bodies = (getattr(each.what, "body", None) for each in sim.trace.of("sent"))
-    row: Row = {"requests": sum(isinstance(body, ProduceRequest) for body in bodies)}
-    batches = [each.what for each in sim.trace.of("batch_closed")]
-    for column, field in (("batch_records", "records"), ("batch_bytes", "size_bytes")):
-        row[column] = round(mean(each[field] for each in batches), 1) if batches else None
+    requests = [body for body in bodies if isinstance(body, ProduceRequest)]
+    row: Row = {"requests": len(requests)}
+    counts_in_batches = [each.what["records"] for each in sim.trace.of("batch_closed")]
+    sizes = [len(each.records or b"") for body in requests for each in partitions_of(body).values()]
+    for column, values in (("batch_records", counts_in_batches), ("batch_bytes", sizes)):
+        row[column] = round(mean(values), 1) if values else None
     counts = sim.trace.of("work_counted")
     for name in ("lost", "repeated", "reordered") if counts else ():
         is_counted = name != "reordered" or all(name in each.what["checked"] for each in counts)

@@ -289,3 +289,5 @@ def test_other_clients_classes_are_pointed_to_ours() -> None:
     for theirs, ours in (("KafkaProducer", "Producer"), ("AdminClient", "Admin")):
         with pytest.raises(AttributeError, match=f"it is called {ours} here"):
             getattr(minikafka, theirs)
+    with pytest.raises(AttributeError, match=r"'ConsumerRecord'$"):  # which is no Consumer
+        _ = minikafka.ConsumerRecord

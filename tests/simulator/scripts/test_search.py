@@ -149,7 +149,7 @@ def test_a_producer_with_acks_1_loses_acknowledged_records(tmp_path):
         sim.run(12_000)
 
     with pytest.raises(AssertionError, match="acknowledged records are lost"):
-        verify(story, acts=["5 s: isolate broker-3"])
+        verify(story, acts=["5 s: isolate the leader of orders-0"])
 
 
 NO_FLUSH = """
