@@ -279,18 +279,6 @@ def may_not_serve(run: Run) -> None:
     expect_copies(run, 1, 3)
 
 
-@story("Replica.on_fetch", promise=WHOLE_ISR)
-def has_less(run: Run) -> None:
-    """Broker 2 fetches from offset 8, and after a power failure from 4. Broker 3 has all 10."""
-    replica = lone_replica(run, leader=1, count=10)
-    for follower, offset in ((2, 8), (2, 4), (3, 10)):
-        replica.on_fetch(replica.followers[follower], offset)
-    assert replica.high_watermark <= 4, (
-        f"the high watermark is {replica.high_watermark}, but broker 2 has only 4 records. A "
-        "follower's `end_offset` is that of its last fetch, even if it goes back"
-    )
-
-
 def lag(run: Run, offsets: list[int], writes: int = 1) -> list[int]:
     """Every 100 ms, write, and fetch from the next offset as broker 3. Returns the ISR."""
     for offset in offsets:
@@ -346,3 +334,19 @@ def is_rare(run: Run) -> None:
         changes = run.trace.of("isr_changed")
         assert not (changes and is_complete), "broker 3 always has everything, but leaves the ISR"
     assert changes, "broker 3 stays in sync, although it is up to 880 ms behind"
+
+
+@story("Replica.on_fetch", promise=WHOLE_ISR)
+def has_less(run: Run) -> None:
+    """Broker 3 fetches from offset 2, and after a power failure from 1. Broker 2 is slower."""
+    start_without_fetches(run)
+    run.hosts[2].pause()
+    lag(run, [2], writes=2)
+    lag(run, [1], writes=0)
+    run.hosts[2].resume()
+    run.sim.run(50)
+    mark = run.partition().high_watermark
+    assert mark == 1, (
+        f"the high watermark is {mark}, but broker 3 has 1 record. A follower's `end_offset` is "
+        "that of its last fetch, even if it goes back"
+    )
