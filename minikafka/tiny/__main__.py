@@ -52,7 +52,8 @@ HOST = "127.0.0.1"
 def main(brokers: int, port: int, data: Path | None, node: int | None, attached: bool) -> None:
     """Run a cluster of tiny brokers until Ctrl-C.
 
-    By default, a topic has up to three replicas, and acks=all needs a majority of them.
+    By default, a topic has up to three replicas. acks=all waits for all that are in sync, and is
+    refused unless a majority is.
     """
     if isinstance(sys.stdout, TextIOWrapper):
         # Show each line at once, and escape the characters that the output's encoding lacks.

@@ -46,10 +46,10 @@ class ProduceEntry(TypedDict):
 class Client:
     """What a producer and a consumer share: they find the leaders of a topic, and try again.
 
-    `world` is a `Simulator` or `Sockets()`. It runs the tasks of `self.node`, and gives the client
-    `self.host` to reach them. The user's program calls methods such as `send`, which are no tasks.
-    They change the state only inside `with self.host.entered()`: no task runs during that block,
-    and the tasks get a turn after it.
+    `world` is a `Simulator` or `Sockets()`. It runs the tasks of `self.node`. The user's program
+    calls ordinary methods such as `send`, and these reach the tasks through `self.host`. They make
+    each change that a task must notice inside `with self.host.entered()`: no task runs during that
+    block, and the tasks get a turn after it.
     """
 
     world: World

@@ -104,7 +104,8 @@ class Partition:
     @property
     def knows_all_commits(self) -> bool:
         """False while a new leader's high watermark may be behind the old leader's (KIP-207)."""
-        # The old leader cannot have committed beyond `epoch_start`, which partitions.py sets.
+        # This is always true until partitions.py. A follower hears of commits late, so when it
+        # takes over, it may not know of all that lie below `epoch_start`.
         return self.high_watermark >= self.epoch_start
 
     def become(self, state: State) -> None:
@@ -270,10 +271,10 @@ class Broker(Server):
         """Make the parts, and open the metadata log. Its entries then open the other logs."""
         self.now = now
         for part_class in self.part_classes:
-            part_class(self)
+            part_class(self)  # it adds itself to `self.parts`
         state = State(METADATA, index=0, leader=1, replicas=list(self.addresses), isr=[1])
         self.metadata = self.open_partition(state)
-        # Take the first role. A part may have changed the state while it opened the log.
+        # Begin to lead or to follow. Use the log's own state, because Raft replaces the one above.
         self.metadata.become(self.metadata.state)
 
     def open_partition(self, state: State) -> Partition:
@@ -355,7 +356,8 @@ class Broker(Server):
             size_bytes = 0
             may_wait = self.now < deadline
             for (topic, index), entry in asked.items():
-                room = min(max_bytes - size_bytes, max(entry.partition_max_bytes, 1))
+                partition_limit = max(entry.partition_max_bytes, 1)
+                room = min(max_bytes - size_bytes, partition_limit)
                 try:
                     result = self.led(topic, index).read(entry, request.replica_id, room)
                 except KafkaError as error:
@@ -393,7 +395,7 @@ class Broker(Server):
     # --- the metadata ---
     async def handle_metadata(self, request: metadata.MetadataRequest) -> metadata.MetadataResponse:
         """Any broker tells a client who leads each partition."""
-        # Its metadata may be old. A client that does not want to wait asks another broker.
+        # Until this broker may serve, its metadata may be old. An impatient client asks another.
         await self.wait(self.may_serve, timeout_ms=60_000)
         # Clients send CreateTopics to `controller_id`. Any broker accepts it, so each names itself.
         response = metadata.MetadataResponse(cluster_id="tiny", controller_id=self.node_id)

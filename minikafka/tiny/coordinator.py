@@ -6,10 +6,11 @@
                         ▲                   generation + 1                │
                         └─────────────────────────────────────────────────┘
 
-A rebalance is a barrier. JoinGroup returns only when every member has given up its partitions and
-joined, or has been expelled. So no partition has two owners. An expelled member may still be at
-work, but its commit is refused. The coordinator does not assign: it sends all subscriptions to one
-member, the group's leader, and passes that member's assignments on in SyncGroup.
+A rebalance is a barrier. JoinGroup returns only when every member has joined, or has been expelled.
+With the default assignors, a member gives up its partitions before it joins, so no partition has
+two owners. An expelled member may still be at work, but its commit is refused. The coordinator does
+not assign: it sends all subscriptions to one member, the group's leader, and passes that member's
+assignments on in SyncGroup.
 
 A commit is a record in the topic `__consumer_offsets`, and **the leader of that topic's partition
 is the coordinator**. Offsets are therefore replicated like any records, and a new leader has them.
@@ -48,7 +49,7 @@ STABLE = "Stable"
 AskedOffset = offset_commit.OffsetCommitRequestPartition
 
 GROUP_KEY = 0
-"""The `key_type` of a request for a group's coordinator. The other type is for transactions."""
+"""The `key_type` of a request for a group's coordinator. Transactions have another type."""
 
 
 @dataclass
@@ -56,7 +57,8 @@ class Member:
     """What the coordinator knows of a consumer in a group."""
 
     request: join_group.JoinGroupRequest  # its latest, which has its timeouts
-    # An *assignor* is a way to divide partitions. This has the member's encoded topics for each.
+    # A key names an *assignor*, such as "range", which is a way to divide the partitions.
+    # Its value is the member's list of topics, encoded.
     subscriptions: dict[str, bytes]
     heard_at: int  # the time of its last sign of life
     has_joined: bool = True  # true only while it waits in JoinGroup for the next generation
@@ -101,7 +103,7 @@ class Group:
         old_generation = self.generation
         self.rebalance()
         await self.broker.wait(lambda: self.generation != old_generation)
-        # The generation cannot be wrong. But the member may be expelled, or a rebalance has begun.
+        # This raises if the member was expelled while it waited, or if another rebalance has begun.
         self.hear(name, self.generation)
 
         assignor = shared_assignor(self.members)

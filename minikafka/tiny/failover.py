@@ -17,8 +17,9 @@ So it takes no role until it reads that the controller has heard of this very st
 **Its disk may have less than it had.** If it led with that, the others would truncate their intact
 copies. So when an in-sync replica returns, or all are dead, the partition has no leader until the
 controller has compared the logs of the ISR and the eligible replicas. Each of them had every
-committed record. The controller waits for two of them, if there are two: `min.insync.replicas=2`
-ensures that. If at most one disk is damaged, the longer log then has every committed record.
+committed record. With `min.insync.replicas=2`, there are at least two such replicas, and the
+controller waits until two are alive. If at most one disk is damaged, the longest log then has every
+committed record.
 
 Differs: a broker whose heartbeats have had no answer for 7 s may soon be replaced, so it stops
 serving. Those 7 s are its *lease*. Kafka's broker keeps serving, and Kafka's clients compare leader
@@ -90,7 +91,7 @@ class Failover(Part):
         interval_ms = min(2_000, timeout_ms / 4)
         lease_us = round((timeout_ms - interval_ms) * MS)
         while True:
-            sent_at = broker.now  # the controller's count begins later than this
+            sent_at = broker.now  # a lease from now ends before the controller's 9 s do
             with suppress(KafkaError):
                 await ask_controller(broker, request, interval_ms)
                 broker.serves_until = sent_at + lease_us
@@ -149,6 +150,7 @@ class Failover(Part):
 
         `returned` is the id of a broker that is back. It becomes ready when it applies the entry
         "brokers". The next entries repeat the states of its partitions, so that it takes its roles.
+        It has ignored those states while it was not ready.
         """
         entries: list[Entry] = []
         if alive != self.alive:
@@ -174,7 +176,7 @@ class Failover(Part):
         if old.leader == NOBODY:
             return old  # it waits for `compare_logs`
         for replica in old.isr:
-            # It has restarted, or is no longer fenced.
+            # Its incarnation differs from the stored one: it has restarted, or was fenced.
             has_returned = replica in alive and alive[replica] != self.alive.get(replica)
             if has_returned:
                 return replace(old, leader=NOBODY, leader_epoch=old.leader_epoch + 1)

@@ -169,7 +169,7 @@ class Consumer(Client):
         for (_, index), result in partitions_of(response).items():
             position = wanted[index]
             if self.positions.get(index) != position:
-                continue  # a rebalance, or another broker's response, has come between
+                continue  # the position has changed meanwhile, so this result is out of date
             if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
                 self.start_at(index, committed=None)
                 continue

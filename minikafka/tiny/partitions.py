@@ -10,14 +10,16 @@ it, and only then answers `acks=all`. So any of them can take over without losin
 A follower that lags would stop all commits, so the leader has it removed from the ISR. The leader
 cannot do that alone. The controller elects the next leader from the ISR in the metadata, so the
 leader goes on waiting for the follower until the change is committed there. This also stops a
-leader that was replaced without knowing it. The old leader cannot commit unless the new one fetches
-from it. Nor can the old leader drop the new one from the ISR, because its `partition_epoch` is old.
+leader that was replaced without knowing it. The new leader is in the old one's ISR, and no longer
+fetches from it, so the old one can commit nothing more. Nor can it drop the new one from the ISR,
+because its `partition_epoch` is old.
 
 An old leader may have records that the new one lacks. When it becomes a follower, the epoch in its
-fetch shows where the two logs part, and it truncates its own log there (KIP-101).
+fetch shows where the two logs part, and it truncates its own log there (KIP-101, KIP-595).
 
-Nothing is committed while the ISR is smaller than `min.insync.replicas`. So a replica that drops
-out at such a time still has every committed record. The metadata lists it as *eligible* (KIP-966).
+Nothing is committed while the ISR is smaller than `min.insync.replicas` (or than the number of
+replicas, if that is less). So a replica that drops out at such a time still has every committed
+record. The metadata lists it as *eligible* (KIP-966).
 
 Logs are compared by their leader epochs, which no checksum covers. So each replica stores them a
 second time, in the folder `epochs`. After a restart, its log ends where the two differ.
@@ -25,8 +27,8 @@ second time, in the folder `epochs`. After a restart, its log ends where the two
 The metadata log is replicated in the same way. Without raft.py, broker 1 always leads it.
 
 Not done: one fetch for many partitions (engine/replica/fetcher.py), so each has its own connection.
-Not done: naming the follower's start in its fetch (KIP-903). A fetch that arrives only after its
-sender has restarted counts for the new start (engine/broker/registration.py).
+Not done: saying in a fetch which run of the follower has sent it (KIP-903). A fetch that is delayed
+past a restart counts for the restarted broker (engine/broker/registration.py).
 Not done: moving replicas, and giving a partition back to its first leader (engine/controller/).
 """
 
@@ -118,14 +120,18 @@ class Replica(Partition):
             offset=self.epoch_start,
         )
         if not self.is_leader and self.state.topic != METADATA:
-            # The rule returns the log's end, so nothing is cut. Make it return the high watermark
-            # to see how Kafka could lose records before KIP-101.
+            # This does nothing, because the rule returns the log's end. It is for an experiment:
+            # let the rule return the high watermark, to see how Kafka lost records before KIP-101.
             keep = self.rules.offset_to_follow_from(self.high_watermark, self.log.end_offset)
             self.truncate(keep)
 
     # --- as the leader ---
     async def write(self, batch: bytearray, acks: int, timeout_ms: int) -> int:
-        """Refuse what cannot be committed. A producer without an id would add it at each retry."""
+        """Refuse a write with acks=all while the ISR is too small.
+
+        Otherwise it would be appended, and time out. A producer without an id would then append it
+        again with each retry.
+        """
         needed = min(self.min_isr, len(self.state.replicas))
         if acks == ALL and len(self.state.isr) < needed:
             raise KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS)
@@ -145,8 +151,8 @@ class Replica(Partition):
             end_offset=own.end_offset,
         )
         if has_diverged and asked.last_fetched_epoch == self.state.leader_epoch:
-            # The follower has records that this very leader wrote, and has since lost. With
-            # failover.py, such a broker does not lead.
+            # This leader has lost records that it wrote itself. failover.py prevents that: it
+            # compares the logs before a restarted broker may lead.
             raise OSError(f"{self.broker.name} has lost records of {self.log.path}, so it stops")
         if has_diverged:
             diverging_epoch = EpochEndOffset(own.epoch, own.end_offset)
@@ -201,9 +207,9 @@ class Replica(Partition):
     async def lead(self, state: State) -> None:
         """Propose changes of the ISR.
 
-        If a proposal gets no answer, the controller may have added the follower anyway, and may
-        elect it. So commits wait for `joining` followers too. Only a new state empties `joining`,
-        so the leader keeps proposing until one comes, even with an unchanged ISR.
+        Commits also wait for `joining` followers, because the controller may have added them
+        already. Only a new `State` empties `joining`. So the leader proposes again, even the same
+        ISR, to get a new `State`.
         """
         if self.state is not state:  # another state has come before this task began
             return
@@ -357,7 +363,7 @@ def with_isr(broker: Broker, state: State, isr: list[int]) -> State:
         old_isr=state.isr,
         isr=isr,
         min_isr=min(broker.config.min_insync_replicas, len(state.replicas)),
-        lost_data=None,  # the engine names a replica here; failover.py compares the logs
+        lost_data=None,  # no replica is ruled out for having lost data
     )
     return replace(state, isr=isr, eligible=list(eligible))
 

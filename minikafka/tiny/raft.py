@@ -21,7 +21,7 @@ all committed records**. A voter stores its vote before it answers, so an epoch 
 Both promises need a voter's memory. One whose disk is empty, or has lost something, is therefore
 *recovering*: it neither votes nor stands until it has copied the log from a current leader. (One of
 only two voters need not wait.) If all voters are empty, the cluster is new. A voter with the
-records of another cluster stops. The last methods of `Raft` do this.
+records of another cluster stops. The last two sections handle these cases. Skip them at first.
 
 Differs: a voter follows the candidate that it has voted for. In Kafka, it waits for the winner.
 Kafka's voters do not recover by themselves: one with a new disk must be removed and added again.
@@ -48,7 +48,7 @@ from minikafka.wire.topics import partitions_of, with_partitions
 
 VOTE_FILE = f"{METADATA}-0/vote.json"
 END_FILE = f"{METADATA}-0/end.json"
-"""It says where the log has ended. If the log is shorter after a restart, it has lost records."""
+"""END_FILE has the log's end offset. A log that is shorter after a restart has lost records."""
 UNKNOWN_END = 2**62
 """END_FILE has this during a recovery. It is beyond any log, so a restart recovers again."""
 UNKNOWN_CLUSTER = -1
@@ -104,7 +104,8 @@ class Raft(Replica):
         broker.route(StatusRequest, self.handle_status)
         broker.spawn(self.run())
         broker.spawn(self.recover())
-        # The first batch identifies the cluster. A topic's folder proves that it is committed.
+        # Only a committed entry creates a topic. So if a topic's folder exists, the first batch is
+        # committed, and can identify the cluster: see the last section.
         if self.log.end_offset > 0 and self.has_topics():
             self.note_cluster_id()
             for voter in broker.addresses:
@@ -226,7 +227,10 @@ class Raft(Replica):
         return votes
 
     async def handle_vote(self, request: VoteRequest) -> VoteResponse:
-        """A voter follows the candidate at once. If the candidate loses, the voter times out."""
+        """Grant or refuse a vote.
+
+        A voter that grants it follows the candidate at once. If that one loses, it times out.
+        """
         asked = partitions_of(request)[KEY]
         candidate = asked.replica_id
         self.learn(asked.replica_epoch, leader=NOBODY)
@@ -312,8 +316,8 @@ class Raft(Replica):
 
     def commit(self, offset: int) -> None:
         """`advance` and `copy` call this after each append, so it also notes the log's new end."""
-        # `super().commit` writes the epochs file, and must come before END_FILE. Otherwise a
-        # restart could cut off a batch whose epoch is missing there, and take that for a loss.
+        # Write the epochs file first, and then END_FILE. After a crash in the other order,
+        # `check_epochs` would cut off the batch, and `read_files` would take that for a loss.
         super().commit(offset)
         if not self.is_recovering:
             self.note_end(self.log.end_offset)
@@ -331,7 +335,8 @@ class Raft(Replica):
         return await self.handle_vote(request)
 
     def has_topics(self) -> bool:
-        folders = [name for name in self.broker.files.list() if "-" in name]  # such as "orders-2"
+        # Only the folders of partitions have a "-", such as "orders-2".
+        folders = [name for name in self.broker.files.list() if "-" in name]
         return any(name != self.log.path for name in folders)
 
     async def recover(self) -> None:
@@ -360,6 +365,7 @@ class Raft(Replica):
         may_begin = present == voter_count or (is_impatient and present > voter_count / 2)
         # Count only the others, because this voter may have forgotten the latest epoch. Half is
         # enough: any half of the voters includes one from the majority of the last election.
+        # So with 3 voters, both others must answer. With 5, three of the four must.
         knows_latest_epoch = len(statuses) >= voter_count / 2
         if all_are_empty and may_begin:
             self.note_end(0)  # the cluster is new
@@ -388,9 +394,10 @@ class Raft(Replica):
         return not self.is_recovering and not is_disputed
 
     async def compare_cluster_ids(self, voter: int) -> None:
-        """Stop if a majority has lost its disks, and has begun a new cluster meanwhile.
+        """Stop this broker if most voters belong to another cluster.
 
-        Its epochs and offsets would look like the old ones, so the two logs would be mixed.
+        That happens if they have lost their disks, and have begun anew. Their epochs and offsets
+        would look like the old ones, so the two logs would be mixed.
         """
         broker = self.broker
         while not self.has_majority(self.cluster_id):

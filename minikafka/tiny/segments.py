@@ -1,9 +1,10 @@
 """Segments: a partition's log, in Kafka's files.
 
-A log is a sequence of *batches*. Each is stored as the producer built it, and sent to readers as it
-is stored. Its header has its first offset, its size and a checksum. It also says which producer
-has sent it, and under which of the partition's leaders (the *leader epoch*); only the later files
-need those two. The log is cut into files, which are named after their first offsets:
+A log is a sequence of *batches*. A batch's header has its first offset, its size and a checksum. It
+also says which producer has sent it, and under which of the partition's leaders (the *leader
+epoch*); only the later files need those two. The leader fills in the offset and the epoch. The rest
+is stored as the producer built it, and readers get it as it is stored. The log is cut into files,
+which are named after their first offsets:
 
       orders-0/00000000000000000000.log   ▐0-4▌▐5-6▌▐7-11▌▐12▌▐13-19▌     closed
       orders-0/00000000000000000020.log   ▐20-22▌▐23-2…                   active: may be torn
@@ -213,7 +214,7 @@ class Log:
         raise self.damage_error(offset)
 
     def is_intact(self, data: bytes, offset: int) -> bool:
-        """Whether these are the batches that were written from this offset on."""
+        """Whether these are the batches from this offset on. A bad checksum raises CorruptBatch."""
         next_offset = offset
         for position, header in batches(data):
             check_crc(data, position, header)
@@ -261,7 +262,7 @@ class Log:
         kept_bytes = sum(segment.file.size_bytes for segment in self.segments)
         self.recover()
         intact_bytes = sum(segment.size_bytes for segment in self.segments)
-        if intact_bytes < kept_bytes:  # `recover` has cut off records that the leader counts on
+        if intact_bytes < kept_bytes:  # `recover` has found damage before the cut
             raise self.damage_error(self.end_offset)
         self.emit("truncate", offset=self.end_offset)
 
@@ -303,7 +304,7 @@ class Log:
                 self.remember(header)
 
     def cut_off(self, file: File, position: int) -> None:
-        """Move a file's bytes from this position on to `cut_off`, so that nothing is destroyed."""
+        """Move the bytes after `position` into the folder `cut_off/`, so that none is destroyed."""
         rest = file.read(position, file.size_bytes - position)
         if not rest:
             return

@@ -8,9 +8,9 @@ and stops at an `await` until a condition holds or its time is over.
       fetch        await wait(there are records) ── respond
                    ─────────────────────────────────────────────────────────────► time
 
-There is no asyncio here. A coroutine is a generator: `send(None)` runs it up to its next `yield`,
-and the only `yield` is in `wait`. **A task is never interrupted between two awaits**, so nothing
-needs a lock. After an `await`, anything may have changed.
+There is no asyncio here. A coroutine works like a generator: `send(None)` runs it up to its next
+`yield`, and the only `yield` is in `wait`. **A task is never interrupted between two awaits**, so
+nothing needs a lock. After an `await`, anything may have changed.
 
 A `Node` has no clock and no socket. Its world, the simulator or real sockets, calls `receive` and
 `poll`, and sends what is in `outbox`. The same code therefore runs in both (docs/nodes.md).
@@ -104,7 +104,7 @@ class Tasks(Node):
             for task in ready:
                 del self.waiting[task]
                 with suppress(StopIteration):  # the task has returned
-                    self.waiting[task] = task.send(None)
+                    self.waiting[task] = task.send(None)  # run it until it yields its next `Wait`
         ends = [wait.end for wait in self.waiting.values()]
         return min(ends, default=NEVER)
 

@@ -1,11 +1,11 @@
 MISTAKES = {
     "Tasks.poll": [
         (
-            "task.send(None)\n",
-            "task.send(None)\n        if all(task in self.waiting for task in ready): break\n",
+            "its next `Wait`\n",
+            "its next `Wait`\n        if all(task in self.waiting for task in ready): break\n",
             "even if it has not returned",
         ),
-        ("task.send(None)\n", "task.send(None)\n        break\n", "task b is ready at 10 ms, but"),
+        ("its next `Wait`\n", "its next `Wait`\n        break\n", "task b is ready at 10 ms, but"),
         ("wait.is_over(now)", "wait.end < now or wait.done()", "a task whose `end` is now must"),
         ("min(", "max(", "a sleep of 10 ms ends after"),
     ],

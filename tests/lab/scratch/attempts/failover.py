@@ -1,7 +1,7 @@
 MISTAKES = {
     "Failover.decide": [
         ("alive != self.alive", "set(alive) != set(self.alive)", "its value in `alive` is new"),
-        (" or returned in old.replicas", "", "broker-3 returns, but takes no role."),
+        (" or must_repeat", "", "broker-3 returns, but takes no role."),
         ("store(*entries)", "store(entries)", "an argument of its own: `store(*entries)`"),
         (
             "old.partition_epoch + 1",
