@@ -70,16 +70,20 @@ function drawBatch(p, { leaves, times }, now, room) {
     p.rect(x(times[0]) - 6, TOP, x(end) - x(times[0]) + 12, count * ROW + 8, { rx: 6, ...look });
   if (!arrived.length) return box(leaves, times.length, { fill: "none", stroke: "edge", stroke_dasharray: "3 3" });
   box(until, arrived.length, { fill: "write-soft", stroke: "write" });
-  const isBeside = fitting([`${whole(leaves - times[0])} ms`], room, 11); // or else the waits stand above their lines
+  const isBeside = fitting([`${whole(leaves - times[0])} ms`], room, 11); // or else before or above their lines
   arrived.forEach((ms, row) => {
     const y = TOP + 14 + row * ROW;
     p.line(x(ms), DOTS_Y, x(ms), y, { stroke: "edge", stroke_width: 0.6 });
     p.line(x(ms), y, x(until), y, { stroke: "write", stroke_width: 2.5 });
     p.circle(x(ms), y, 3.5, { fill: "write" });
+  });
+  arrived.forEach((ms, row) => {
+    const y = TOP + 14 + row * ROW;
     const wait = [`${whole(until - ms)} ms`];
+    const inside = { text_anchor: "end", halo: "write-soft" };
     if (isBeside) p.text(x(until) + 10, y + 4, fitting(wait, room, 11), "ink-2", 11);
-    else
-      p.text(x(until) + 3, y - 4, fitting(wait, x(until) - x(times[0]) + 8, 11), "ink-2", 11, { text_anchor: "end" });
+    else if (fitting(wait, x(ms) - x(times[0]) - 4, 11)) p.text(x(ms) - 7, y + 4, wait[0], "ink-2", 11, inside);
+    else p.text(x(until) + 3, y - 4, fitting(wait, x(until) - x(times[0]) + 8, 11), "ink-2", 11, inside);
   });
 }
 

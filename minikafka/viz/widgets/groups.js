@@ -202,7 +202,7 @@ function drawChart(p, { name, end, acted, isSilent, expelled, assigned, deed, cu
     p.text(x(acted) + 5, CHART_TOP + 8, words, "ink", 13, { bold: 1, halo: "surface" });
   }
   const [peakAt, peak] = past.reduce((most, step) => (step[1] > most[1] ? step : most));
-  if (peak > 2) p.text(x(peakAt) + 14, y(peak) + 10, `${peak}`, "write-text", 14, { bold: 1, halo: "surface" });
+  if (peak > 2) p.text(x(peakAt) + 14, y(peak) + 10, `peak ${peak}`, "write-text", 14, { bold: 1, halo: "surface" });
   p.line(x(0), CHART_BOTTOM, x(end), CHART_BOTTOM, { stroke: "edge" });
   for (let ms = 0; ms <= end; ms += 2000) p.text(x(ms), CHART_BOTTOM + 16, `${ms / 1000} s`, "ink-2", 12, CENTRED);
 }
