@@ -50,7 +50,14 @@ from minikafka.lab.experiments.strikes import (
     watch_commits,
     without_last_write,
 )
-from minikafka.lab.experiments.verdicts import WORK, blind_spots, harms_of_work, kills, lateness
+from minikafka.lab.experiments.verdicts import (
+    WORK,
+    blind_spots,
+    crashes,
+    harms_of_work,
+    kills,
+    lateness,
+)
 from minikafka.lab.experiments.verdicts import Harm as Harm
 from minikafka.lab.experiments.work import LONG_PATIENCE_MS
 from minikafka.node import MS
@@ -193,7 +200,8 @@ class Trial:
             harms.append(Harm(sim.now / MS, *_describe(error)))
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
         if first is not None:
-            first = first._replace(details="\n".join([first.details, *kills(sim, first)]).strip())
+            details = [first.details, *kills(sim, first), *crashes(sim, first)]
+            first = first._replace(details="\n".join(details).strip())
         return sim, first, error
 
     def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:

@@ -112,3 +112,14 @@ def kills(sim: Simulator, harm: Harm) -> Iterator[str]:
             if line := next(lines):
                 yield f"The program {name} was killed{when} at line {line.number}: `{line.text}`."
             has_committed = False
+
+
+def crashes(sim: Simulator, harm: Harm) -> Iterator[str]:
+    """A sentence for the first failure of each program. No act shows it, but it can harm work."""
+    assert sim.trace is not None
+    events = sim.trace.of("process_failed") if harm.kind.endswith(" work") else []
+    for name in sim.processes:
+        own = [each for each in events if each.node == name and each.time <= harm.at_ms * MS]
+        if own:
+            at_s = own[0].time / MS / 1_000
+            yield f"The program {name} failed at {at_s:.1f} s with {own[0].what['error']}."

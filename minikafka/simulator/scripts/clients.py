@@ -174,11 +174,13 @@ class Clients:
     def mark_closed(self) -> None:
         """Otherwise `__del__` would close them when their thread ends, or during another run."""
         for client in [*self._made]:
-            client._closed = True
+            if hasattr(client, "__del__"):
+                client._closed = True
 
     def close_tasks(self) -> None:
         """The garbage collector would run their `finally` blocks during another run."""
         for client in [*self._made]:
+            client._closed = True
             for task in [*getattr(client, "_pending_tasks", ())]:
                 with suppress(BaseException):
                     task.close()

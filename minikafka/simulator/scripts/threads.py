@@ -7,13 +7,16 @@ those two are replaced, and everything that blocks ends up in `Threads.wait`. Ea
 
 from __future__ import annotations
 
+import ast
 import asyncio
+import linecache
 import sys
 import threading
 from _thread import allocate_lock
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import copy_context
+from functools import lru_cache
 from math import ceil
 from types import FrameType
 from typing import Any, NamedTuple
@@ -175,12 +178,41 @@ class Threads:
         self._is_ended = True
         with self._surroundings(), _without_loop():
             for strand in [*self.strands.values()]:
+                if self._would_go_on(strand):
+                    _abandoned.append(strand)
+                    continue
                 with suppress(BaseException):
                     strand.parent = getcurrent()
                     strand.throw()
         self._waiting.clear()
         self.strands.clear()
         self.gi_frame = None
+
+    def _would_go_on(self, strand: Strand) -> bool:
+        """Whether the script would catch the exception that ends this thread."""
+        frame = strand.gr_frame
+        while frame is not None:
+            if self._is_own(frame):
+                source = "".join(linecache.getlines(frame.f_code.co_filename))
+                if frame.f_lineno in _lines_that_catch_all(source):
+                    return True
+            frame = frame.f_back
+        return False
+
+
+@lru_cache
+def _lines_that_catch_all(source: str) -> set[int]:
+    """The lines inside each `try` that has a bare `except`, or one for BaseException."""
+    lines: set[int] = set()
+    with suppress(SyntaxError):  # the file has changed since it was imported
+        for node in ast.walk(ast.parse(source)):
+            if isinstance(node, ast.Try) and any(map(_catches_all, node.handlers)):
+                lines.update(range(node.lineno, node.handlers[0].lineno))
+    return lines
+
+
+def _catches_all(handler: ast.ExceptHandler) -> bool:
+    return handler.type is None or "BaseException" in ast.unparse(handler.type)
 
 
 @contextmanager

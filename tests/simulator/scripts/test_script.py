@@ -375,6 +375,30 @@ def test_a_busy_loop_and_a_bare_except_do_not_hang(run):
     assert run(text, 2_000).state == "running"
 
 
+@pytest.mark.parametrize("handler", ["except:", "except BaseException:", "except Exception:"])
+def test_a_thread_that_retries_does_nothing_after_the_exit(run, capsys, handler):
+    text = f"""
+    from kafka import KafkaConsumer
+
+    def read():
+        consumer = KafkaConsumer("orders", group_id="billing")
+        while True:
+            try:
+                try:
+                    while True:
+                        consumer.poll(1_000)
+                finally:
+                    consumer.close()
+            {handler}
+                notes.add("error")
+                assert len(notes.add.__self__) < 1_000
+
+    threading.Thread(target=read, daemon=True).start()
+    time.sleep(2)
+    """
+    assert notes_of(run(text)) == [] and "Traceback" not in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("line", "words"),
     [

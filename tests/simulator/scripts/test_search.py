@@ -65,6 +65,18 @@ def test_a_commit_interval_that_outlasts_the_records_is_named(tmp_path):
     assert "batch_auto-1 does not commit before its last records arrive" in found.tried, found
 
 
+def test_a_finding_names_the_failure_that_has_restarted_the_script(tmp_path):
+    path = Path(written(tmp_path, "work_first"))
+    failure = """
+    if len(ledger.add.__self__) == 3:
+        from kafka.errors import CommitFailedError
+        raise CommitFailedError("too late")
+    consumer.commit()"""
+    path.write_text(path.read_text().replace("    consumer.commit()", failure))
+    found = search(billing, {"path": str(path)}, seeds=1, workers=1)
+    assert found.harm.kind == "repeated work" and "s with CommitFailedError(" in repr(found), found
+
+
 def test_a_kill_strikes_between_two_transactions(tmp_path):
     path = written(tmp_path, "two_transactions")
 
