@@ -16,6 +16,7 @@ from minikafka.viz.widgets.first import FirstView
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"
+REPLAY = ".mk-motion button:first-child"
 LABEL = 'node => (node.labels?.[0] ?? node).innerText ?? "a key in the picture"'
 
 # Returns the milliseconds, or null if nothing changes.
@@ -58,6 +59,10 @@ def main(names: list[str]) -> None:
         for name in names or filter(is_first_view, viz.__all__):
             with in_jupyterlab(browser, f"from minikafka.viz import {name}\n{name}()") as tab:
                 tab.wait_for_timeout(3_000)  # JupyterLab is still starting
+                if tab.locator(REPLAY).get_attribute("aria-disabled") == "true":
+                    tab.locator(".mk-controls button").last.click()  # now it has a motion
+                    tab.locator(f"{REPLAY}[aria-disabled='false']").wait_for()
+                    tab.locator(".mk-first[data-progress='1']").wait_for()
                 print(f"{name}: {tab.locator('.mk-first').evaluate(FRAMES):.0f} frames a second")
                 answers: dict[int, list[float]] = {}
                 controls = tab.locator(CONTROLS).all()
