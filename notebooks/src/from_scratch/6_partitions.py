@@ -83,7 +83,7 @@ replica.log.end_offset, replica.high_watermark, replica.log.end_of_epoch(0)
 # |---|---|
 # | `data.diverging_epoch` | an `epoch`, and its `end_offset`, which is -1 if the logs agree |
 # | `self.log.end_of_epoch(epoch)` | your last `epoch` up to that one, and its `end_offset` |
-# | `batches(data.records)` | each batch's byte `position` and `header`, which has `size_bytes` |
+# | `batches(data.records)` | `(position, header)` for each batch. A header has `size_bytes` |
 # | `self.log.append(one_batch)`, `self.log.end_offset` | appends bytes; the log's end |
 # | `self.truncate(offset)` | removes the records from there on |
 # | `self.commit(offset)` | raises the high watermark, and never lowers it |

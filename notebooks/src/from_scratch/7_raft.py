@@ -263,7 +263,7 @@ print("10 ms later:", ballots)
 #
 # | You may use | which |
 # |---|---|
-# | `self.send_vote_requests(is_pre_vote)` | returns a dict like `ballots`. It fills as votes come |
+# | `self.send_vote_requests(is_pre_vote)` | returns your vote in a dict that fills like `ballots` |
 # | `self.broker.addresses` | has an entry for each voter, including you |
 # | `await self.broker.wait(condition, timeout_ms)` | lets others run until `condition()` holds |
 # | `self.state` | is a new object after each `enter` |

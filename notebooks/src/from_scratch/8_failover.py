@@ -246,7 +246,7 @@ for _ in range(3):
 # | `self.broker.addresses` | is a dict by the ids of all brokers |
 # | `self.broker.config.broker_session_timeout_ms` | is in milliseconds |
 # | `self.broker.metadata.is_leader` | says whether this broker is the controller |
-# | `await self.broker.sleep(ms)` | lets other work run |
+# | `await self.broker.sleep(ms)` | lets other work run. Sleep for at least 50 ms |
 # | `await wait_until_settled(self.broker)` | waits until earlier decisions have taken effect |
 # | `await self.decide(alive)` | is as above |
 #

@@ -328,7 +328,8 @@ def loses(run: Run) -> None:
     run.sim.run(3_000)
     roles = [each.what["role"] for each in run.trace.of("quorum_role")]
     assert ("Candidate", "Candidate") not in pairwise(roles), (
-        "broker 1 loses, and begins the next epoch without a new pre-vote. Try only once"
+        'broker 1 loses, and begins the next epoch without a new pre-vote as "Prospective". One '
+        "call is one attempt, and it begins with that role"
     )
 
 
