@@ -117,7 +117,7 @@ def kills(sim: Simulator, harm: Harm) -> Iterator[str]:
 def crashes(sim: Simulator, harm: Harm) -> Iterator[str]:
     """A sentence for the first failure of each program. No act shows it, but it can harm work."""
     assert sim.trace is not None
-    events = sim.trace.of("process_failed") if harm.kind.endswith(" work") else []
+    events = sim.trace.of("process_failed") if harm.kind in WORK else []
     for name in sim.processes:
         own = [each for each in events if each.node == name and each.time <= harm.at_ms * MS]
         if own:

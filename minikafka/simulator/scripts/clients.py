@@ -174,7 +174,7 @@ class Clients:
     def mark_closed(self) -> None:
         """Otherwise `__del__` would close them when their thread ends, or during another run."""
         for client in [*self._made]:
-            if hasattr(client, "__del__"):
+            if hasattr(client, "__del__"):  # a closed selector would raise in `finally` blocks
                 client._closed = True
 
     def close_tasks(self) -> None:

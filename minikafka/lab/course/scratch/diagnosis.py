@@ -27,8 +27,8 @@ def in_words(error: BaseException, name: str) -> str:
     tiny = [(it.co_qualname, line) for it, line in lines if it.co_filename.startswith("<my_kafka")]
     own = [line for function, line in tiny if re.match(rf"{re.escape(name)}\b", function)]
     if isinstance(error, OverBudget):
-        where = f"Your function is at `{own[-1]}`" if own else "Your function has returned"
-        return f"the run does not end. {where}. Is a loop endless, or is a timeout 0?"
+        where = f"Your function is at `{own[-1]}`. " if own else ""
+        return f"the run takes too many steps. {where}Is a loop endless, or is a wait very short?"
     if isinstance(error, NoReturn):
         return f"`{tiny[-1][0]}` ends without a `return`, so its caller gets None"
     if isinstance(error, AttributeError) and error.name == "FIELDS" and not own:

@@ -16,6 +16,7 @@ MISTAKES = {
         ),
     ],
     "Failover.watch": [
+        ("sleep(250)", "sleep(1)", "is a wait very short?"),
         (
             "self.heard_at = dict",
             "if broker.metadata.epoch < 2: self.heard_at = dict",

@@ -53,7 +53,7 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
         run.start(1, run.kafka.PARTS, min_insync_replicas=2)
     broker = run.hosts[1].node
     run.picture = None
-    (failover,) = (part for part in broker.parts if isinstance(part, run.kafka.Failover))
+    failover = failover_of(run.hosts[1])
     old = run.kafka.broker.State("orders", 0, 1, [3, 2, 1, 4], [*isr], 7, 9)
     new = failover.without_dead(old, dict.fromkeys(alive, 0))
     case = f"broker 1 leads, the ISR is {isr}, and {alive} are alive."
@@ -74,7 +74,9 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
     assert new.eligible == wanted.eligible, f"{case} `eligible` is not what `with_isr` makes it"
 
 
-@story("Failover.without_dead", promise="A leader that is alive stays, and so does its epoch.")
+@story(
+    "Failover.without_dead", promise="A live leader keeps its epoch, and the ISR keeps its order."
+)
 def keeps_the_leader(run: Run) -> None:
     """Nobody dies. Then a follower does. Then the ISR has another order than the replicas."""
     expect_state(run, isr=[3, 2, 1], alive=[1, 2, 3, 4], leaders=[1])

@@ -231,15 +231,20 @@ def outage(run: Run) -> None:
     expect_copies(run, 1, 2, 3)
 
 
-@story("Replica.follow", promise="Nothing from an old leader reaches the log.")
-def changes_leader(run: Run) -> None:
-    """Broker 2 leads, and its messages to broker 3 take 300 ms. It appends a record, but broker 3
-    becomes the leader before that record arrives."""
+def start_with_a_slow_response(run: Run) -> None:
+    """Broker 2 leads. Its response with a record needs 300 ms to reach broker 3."""
     start(run)
     run.appoint(2)
     run.sim.run(200)
     run.sim.network.set_link("broker-2", "broker-3", Link(latency_us=300_000))
     run.produce(batch(), broker=2, acks=1)
+
+
+@story("Replica.follow", promise="Nothing from an old leader reaches the log.")
+def changes_leader(run: Run) -> None:
+    """Broker 2 leads, and its messages to broker 3 take 300 ms. It appends a record, but broker 3
+    becomes the leader before that record arrives."""
+    start_with_a_slow_response(run)
     run.appoint(3)
     run.sim.run(1_000)
     assert not run.records(3), "broker 3 leads, but has copied a response to its last fetch"
@@ -252,11 +257,7 @@ def changes_leader(run: Run) -> None:
 def leads_again(run: Run) -> None:
     """Broker 2 leads, and its messages to broker 3 take 300 ms. It appends a record, and drops it
     as a follower. It leads again before that record arrives."""
-    start(run)
-    run.appoint(2)
-    run.sim.run(200)
-    run.sim.network.set_link("broker-2", "broker-3", Link(latency_us=300_000))
-    run.produce(batch(), broker=2, acks=1)
+    start_with_a_slow_response(run)
     run.appoint(1)
     run.sim.run(100)
     run.appoint(2)
