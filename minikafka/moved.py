@@ -27,6 +27,14 @@ _FOLDERS = {
     ("log", "disk"): "files system",
     ("broker", "broker.settings"): ("cluster_file config described dynamic file ignored listeners"),
     ("broker", "broker.storage"): "conversion format identity",
+    ("viz", "viz.instruments.theatre"): "alarms decisions details forks programs scene",
+    ("viz", "viz.instruments.log_strip"): "log_columns log_events",
+    ("viz", "viz.instruments.space_time"): "frames journeys",
+    ("viz", "viz.instruments.group_view"): "group_history group_run",
+    ("viz", "viz.instruments.segment_browser"): "directory",
+    ("viz", "viz.instruments.wire_explorer"): "corruption",
+    ("viz", "viz.instruments.compaction"): "compaction",
+    ("viz.widgets", "viz.views"): "first three_logs",
 }
 
 # The modules that have moved to another folder.
@@ -36,10 +44,26 @@ MODULES = {
     for name in names.split()
 }
 MODULES["minikafka.viz.trade"] = "minikafka.bench.trade_chart"
-MODULES["minikafka.viz.story"] = "minikafka.viz.log_events"
+MODULES["minikafka.viz.story"] = "minikafka.viz.instruments.log_strip.log_events"
 MODULES["minikafka.lab.story"] = "minikafka.lab.chaos.schedules"
 MODULES["minikafka.lab.workers"] = "minikafka.lab.experiments.parallel"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
+MODULES["minikafka.viz.widgets.theatre_stage"] = "minikafka.viz.instruments.theatre.stage"
+
+# The widgets that have got a folder of their own, by its parent.
+_WIDGETS = {
+    "viz": "course",
+    "viz.views": "batching election failover fetching groups offsets replication segments",
+    "viz.instruments": (
+        "cluster_watch compaction event_time group_view log_strip microscope pipelines "
+        "segment_browser space_time theatre two_theatres wire_explorer"
+    ),
+}
+MODULES |= {
+    f"minikafka.viz.widgets.{name}": f"minikafka.{parent}.{name}.widget"
+    for parent, names in _WIDGETS.items()
+    for name in names.split()
+}
 
 # The folders and modules that have then moved down, with their new parents.
 _ENGINE = (

@@ -32,7 +32,7 @@ IsPossible = Callable[[Any, Any], bool]
 """Called with a rule's result, and an object whose attributes are the rule's arguments."""
 
 Watch = Callable[[str, Callable[..., Any], str], Callable[..., Any]]
-"""Wraps a rule to record its calls (viz/decisions.py). It is called with the rule's name, its
+"""Wraps a rule to record its calls (theatre/decisions.py). It is called with the rule's name, its
 function, and the name of its replacement or an empty string."""
 
 _POSSIBLE: dict[str, tuple[str, IsPossible]] = {}

@@ -27,11 +27,11 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import play
 from minikafka.viz.engine import run, still
-from minikafka.viz.journeys import Journeys, journeys
-from minikafka.viz.log_columns import LogColumns
-from minikafka.viz.log_events import tell
+from minikafka.viz.instruments.log_strip.log_columns import LogColumns
+from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.instruments.space_time.journeys import Journeys, journeys
+from minikafka.viz.instruments.theatre.scene import Row, Scene
 from minikafka.viz.replay import kafka_failover, scene_of
-from minikafka.viz.scene import Row, Scene
 from minikafka.viz.shapes import Picture, Shape
 from minikafka.viz.static import MARGIN, log_strip_svg, space_time_svg, svg
 from minikafka.viz.theme import DARK, LIGHT

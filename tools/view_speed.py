@@ -12,7 +12,7 @@ from statistics import median
 from minikafka import viz
 from minikafka.bench.lab import in_jupyterlab
 from minikafka.viz.chromium import chromium
-from minikafka.viz.widgets.first import FirstView
+from minikafka.viz.views.first import FirstView
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"

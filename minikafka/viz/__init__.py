@@ -1,25 +1,23 @@
 """Pictures of a run, drawn from its trace and from `statistics()`, never from private fields.
 
-    theme.py    the colours and what they mean
-    index.py    what several pictures look up in a trace: names, arrivals and node states
-    log_events.py, log_columns.py   a trace as columns of drawing data: the state after each event
-    journeys.py a trace as messages, waits and marks, for the space-time diagram
-    microscope.py the timeline of every record in a run, for the timing microscope
-    replay.py   the short strings that restore a run with faults, and the built-in stories
-    scene.py    the state of a cluster at each moment of a trace, for the theatre
-    alarms.py   Kafka's alarms at each moment of a trace, for the theatre
-    twins.py    two settings under the same faults, over many seeds
-    group_run.py, group_history.py   a consumer group in the simulator, and who owned what
-    tiny_runs.py a tiny Kafka's consumer and group, as the pictures expect them
-    frames.py   the bytes of a trace's messages, packed
-    directory.py a partition's directory as files, index entries and batches
-    engine.py   the widgets' drawing code (widgets/*.js), run without a browser
-    linker.py   joins a widget's ES modules into one text
-    static.py   converts shapes to an SVG that survives any sanitizer
-    picture.py  pictures as text: `picture(trace)`, `picture(statistics)`
-    page.py     a widget as one HTML file that needs no kernel and no network
-    widgets/    the interactive widgets
+    views/        the eight views, each with one idea and one sentence; a folder for each
+    instruments/  the detailed widgets, which a view opens with **more**; a folder for each
+    course/       the cards for predictions and progress
+    widgets/      what all widgets share: base classes, shapes, symbols and the play bar
 
+    theme.py      the colours and what they mean
+    index.py      what several pictures look up about a trace's messages
+    microscope.py the timeline of every record in a run, for the timing microscope
+    replay.py     the short strings that restore a run with faults, and the built-in stories
+    twins.py      two settings under the same faults, over many seeds
+    tiny_runs.py  a tiny Kafka's consumer and group, as the pictures expect them
+    engine.py     the widgets' drawing code, run without a browser
+    linker.py     joins a widget's ES modules into one text
+    static.py     converts shapes to an SVG that survives any sanitizer
+    picture.py    pictures as text: `picture(trace)`, `picture(statistics)`
+    page.py       a widget as one HTML file that needs no kernel and no network
+
+simulator/history.py reads the logs, leaders, positions and commits of a run for all of them.
 LANGUAGE.md explains the visual conventions and how to add a picture.
 
 This package imports quickly. The widgets need the `lab` extra and are imported on first use.
@@ -32,26 +30,26 @@ from typing import TYPE_CHECKING, Any
 from minikafka.viz.picture import picture
 
 if TYPE_CHECKING:
-    from minikafka.viz.widgets.batching import Batching
-    from minikafka.viz.widgets.cluster_watch import ClusterWatch
-    from minikafka.viz.widgets.compaction import Compaction
-    from minikafka.viz.widgets.election import Election
-    from minikafka.viz.widgets.event_time import EventTime
-    from minikafka.viz.widgets.failover import Failover
-    from minikafka.viz.widgets.fetching import Fetching
-    from minikafka.viz.widgets.group_view import GroupView
-    from minikafka.viz.widgets.groups import Groups
-    from minikafka.viz.widgets.log_strip import LogStrip
-    from minikafka.viz.widgets.microscope import Microscope
-    from minikafka.viz.widgets.offsets import Offsets
-    from minikafka.viz.widgets.pipelines import Pipelines
-    from minikafka.viz.widgets.replication import Replication
-    from minikafka.viz.widgets.segment_browser import SegmentBrowser
-    from minikafka.viz.widgets.segments import Segments
-    from minikafka.viz.widgets.space_time import SpaceTime
-    from minikafka.viz.widgets.theatre import Theatre
-    from minikafka.viz.widgets.two_theatres import TwoTheatres
-    from minikafka.viz.widgets.wire_explorer import WireExplorer
+    from minikafka.viz.instruments.cluster_watch.widget import ClusterWatch
+    from minikafka.viz.instruments.compaction.widget import Compaction
+    from minikafka.viz.instruments.event_time.widget import EventTime
+    from minikafka.viz.instruments.group_view.widget import GroupView
+    from minikafka.viz.instruments.log_strip.widget import LogStrip
+    from minikafka.viz.instruments.microscope.widget import Microscope
+    from minikafka.viz.instruments.pipelines.widget import Pipelines
+    from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
+    from minikafka.viz.instruments.space_time.widget import SpaceTime
+    from minikafka.viz.instruments.theatre.widget import Theatre
+    from minikafka.viz.instruments.two_theatres.widget import TwoTheatres
+    from minikafka.viz.instruments.wire_explorer.widget import WireExplorer
+    from minikafka.viz.views.batching.widget import Batching
+    from minikafka.viz.views.election.widget import Election
+    from minikafka.viz.views.failover.widget import Failover
+    from minikafka.viz.views.fetching.widget import Fetching
+    from minikafka.viz.views.groups.widget import Groups
+    from minikafka.viz.views.offsets.widget import Offsets
+    from minikafka.viz.views.replication.widget import Replication
+    from minikafka.viz.views.segments.widget import Segments
 
 __all__ = [
     "Batching",
@@ -78,26 +76,26 @@ __all__ = [
 ]
 
 _WIDGETS = {
-    "Batching": "batching",
-    "ClusterWatch": "cluster_watch",
-    "Compaction": "compaction",
-    "Election": "election",
-    "EventTime": "event_time",
-    "Failover": "failover",
-    "Fetching": "fetching",
-    "GroupView": "group_view",
-    "Groups": "groups",
-    "LogStrip": "log_strip",
-    "Microscope": "microscope",
-    "Offsets": "offsets",
-    "Pipelines": "pipelines",
-    "Replication": "replication",
-    "SegmentBrowser": "segment_browser",
-    "Segments": "segments",
-    "SpaceTime": "space_time",
-    "Theatre": "theatre",
-    "TwoTheatres": "two_theatres",
-    "WireExplorer": "wire_explorer",
+    "Batching": "views.batching",
+    "ClusterWatch": "instruments.cluster_watch",
+    "Compaction": "instruments.compaction",
+    "Election": "views.election",
+    "EventTime": "instruments.event_time",
+    "Failover": "views.failover",
+    "Fetching": "views.fetching",
+    "GroupView": "instruments.group_view",
+    "Groups": "views.groups",
+    "LogStrip": "instruments.log_strip",
+    "Microscope": "instruments.microscope",
+    "Offsets": "views.offsets",
+    "Pipelines": "instruments.pipelines",
+    "Replication": "views.replication",
+    "SegmentBrowser": "instruments.segment_browser",
+    "Segments": "views.segments",
+    "SpaceTime": "instruments.space_time",
+    "Theatre": "instruments.theatre",
+    "TwoTheatres": "instruments.two_theatres",
+    "WireExplorer": "instruments.wire_explorer",
 }
 
 
@@ -106,7 +104,8 @@ def __getattr__(name: str) -> Any:
     if name in _WIDGETS:
         from importlib import import_module
 
-        return getattr(import_module(f"minikafka.viz.widgets.{_WIDGETS[name]}"), name)
+        import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
+        return getattr(import_module(f"minikafka.viz.{_WIDGETS[name]}.widget"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

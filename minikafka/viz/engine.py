@@ -17,7 +17,7 @@ from typing import Any
 from minikafka.escaping import escaped
 from minikafka.viz import theme
 from minikafka.viz.linker import WIDGETS as WIDGETS
-from minikafka.viz.linker import linked, modules_of
+from minikafka.viz.linker import files_in, linked, modules_of
 from minikafka.viz.shapes import Picture, Shape
 
 _CALLER = """
@@ -42,10 +42,8 @@ def module(widget: str) -> str:
 def style_sheet(widget: str) -> str:
     """The colours, the shared styles, and the style sheet of each of the widget's modules."""
     names = dict.fromkeys(["chrome", "bytes", *modules_of(widget)])
-    paths = [WIDGETS / f"{name}.css" for name in names]
-    return theme.css() + "".join(
-        each.read_text(encoding="utf-8") for each in paths if each.exists()
-    )
+    paths = [files_in().get(f"{name}.css") for name in names]
+    return theme.css() + "".join(each.read_text(encoding="utf-8") for each in paths if each)
 
 
 def still(widget: str, **arguments: Any) -> Picture:

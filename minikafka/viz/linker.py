@@ -14,7 +14,7 @@ This linker knows only the forms below, at the start of a line. It refuses every
 modules that import each other. tests/viz/test_linker.py compares it with Node.js.
 
     import { a, b } from "./x.js";          export function f…      export const a = …
-    import a from "./x.js";                 export class C…         export default …
+    import a from "../y/x.js";              export class C…         export default …
 """
 
 from __future__ import annotations
@@ -24,9 +24,12 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-WIDGETS = Path(__file__).parent / "widgets"
+VIZ = Path(__file__).parent
+WIDGETS = VIZ / "widgets"
 
-_IMPORT = re.compile(r'^import (?:\{([\w\s,]+)\}|(\w+)) from "\./([\w.]+)\.js";$', re.MULTILINE)
+_IMPORT = re.compile(
+    r'^import (?:\{([\w\s,]+)\}|(\w+)) from "\.[\w./]*/([\w.]+)\.js";$', re.MULTILINE
+)
 _EXPORT = re.compile(r"^export (?=(?:const|class|(?:async )?function) (\w+))", re.MULTILINE)
 _DEFAULT = re.compile(r"^export default (?!function|class|async)", re.MULTILINE)
 _OTHER_FORM = re.compile(r"^ *(import|export)\b(?!:).*|\bimport(\(|\.meta).*", re.MULTILINE)
@@ -41,20 +44,20 @@ class Module:
     script: str
 
 
-def linked(name: str, folder: Path = WIDGETS) -> str:
+def linked(name: str, folder: Path = VIZ) -> str:
     """A script that leaves the exports of each module in `$modules`. Raises ImportError."""
     scripts = [module.script for module in modules_of(name, folder).values()]
     return "\n".join(['"use strict";', "const $modules = {};", *scripts])
 
 
-def modules_of(name: str, folder: Path = WIDGETS) -> dict[str, Module]:
+def modules_of(name: str, folder: Path = VIZ) -> dict[str, Module]:
     """The module and all that it needs, in the order in which JavaScript runs them."""
     found: dict[str, Module] = {}
 
     def visit(name: str, importers: tuple[str, ...]) -> None:
         if name in importers:
             raise ImportError(f"these modules import each other: {' → '.join([*importers, name])}")
-        module = _read(folder / f"{name}.js")
+        module = _read(files_in(folder)[f"{name}.js"])
         for source, wanted in module.imports:
             if source not in found:
                 visit(source, (*importers, name))
@@ -64,6 +67,12 @@ def modules_of(name: str, folder: Path = WIDGETS) -> dict[str, Module]:
 
     visit(name, ())
     return found
+
+
+@cache
+def files_in(folder: Path = VIZ) -> dict[str, Path]:
+    """The modules and style sheets in a folder and below it, by name. Each name is used once."""
+    return {path.name: path for kind in ("js", "css") for path in folder.rglob(f"*.{kind}")}
 
 
 @cache

@@ -28,8 +28,8 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.escaping import escaped
 from minikafka.viz.index import DOWN, PAUSED, UP
-from minikafka.viz.log_columns import Lane, LogColumns
-from minikafka.viz.log_events import tell
+from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
+from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.transactions import states_at
 
 if TYPE_CHECKING:

@@ -42,7 +42,7 @@ from minikafka.simulator.hardware import NETWORKS
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.stories import Story, check_acts, play, rack_of, with_settings
-from minikafka.viz.scene import Scene, scene
+from minikafka.viz.instruments.theatre.scene import Scene, scene
 from minikafka.viz.trust import own_function
 
 
@@ -237,7 +237,7 @@ def replay(
     `story` replaces the story that the token names, and gets the token's settings. For a token from
     `Theatre(sim)`, pass `sim`. A token names no rule, so pass the `rules` that its theatre had.
     """
-    from minikafka.viz.forks import Forks  # imported here to avoid a cycle
+    from minikafka.viz.instruments.theatre.forks import Forks  # imported here to avoid a cycle
 
     take = Take.parse(token).at(at_ms)
     if isinstance(story, Simulator):

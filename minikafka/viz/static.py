@@ -14,8 +14,8 @@ from typing import Any
 
 from minikafka.escaping import escaped
 from minikafka.viz.engine import still
-from minikafka.viz.journeys import Journeys
-from minikafka.viz.log_columns import LogColumns
+from minikafka.viz.instruments.log_strip.log_columns import LogColumns
+from minikafka.viz.instruments.space_time.journeys import Journeys
 from minikafka.viz.shapes import Picture, Shape, number
 from minikafka.viz.theme import DARK_OF, LIGHT, SANS, when_dark
 

@@ -33,8 +33,8 @@ from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.losses import ACKS_0_NOTE
 from minikafka.simulator.stories import check_acts, notes_on, play
+from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.replay import scene_of
-from minikafka.viz.scene import Price
 from minikafka.viz.theme import LIGHT
 
 if TYPE_CHECKING:

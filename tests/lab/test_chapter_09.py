@@ -11,7 +11,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises import check
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
-from minikafka.viz.group_run import GroupRun
+from minikafka.viz.instruments.group_view.group_run import GroupRun
 
 pytestmark = pytest.mark.slow
 

@@ -14,9 +14,9 @@ from minikafka.engine.admin import NewTopic
 from minikafka.lab.course import inside
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import play, with_settings
-from minikafka.viz.corruption import kinds_of
+from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.instruments.wire_explorer.corruption import kinds_of
 from minikafka.viz.replay import failover
-from minikafka.viz.scene import scene
 
 SCRIPTS = Path(__file__).parents[2] / "notebooks/src"
 MINUTE_MS = 60_000

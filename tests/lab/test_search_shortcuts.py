@@ -10,7 +10,7 @@ from minikafka.lab import museum, search, sweep
 from minikafka.simulator.losses import Tally
 from minikafka.simulator.simulator import YOUNG_OBJECTS
 from minikafka.simulator.stories import play
-from minikafka.viz.scene import scene
+from minikafka.viz.instruments.theatre.scene import scene
 
 
 def alone(sim, after=id):

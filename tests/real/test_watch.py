@@ -10,8 +10,8 @@ from minikafka.engine import alarms
 from minikafka.engine.watch import moments
 from minikafka.engine.watch.watcher import Watcher
 from minikafka.node import Request
-from minikafka.viz.details import add_details
-from minikafka.viz.scene import scene
+from minikafka.viz.instruments.theatre.details import add_details
+from minikafka.viz.instruments.theatre.scene import scene
 
 READING = {
     *("ApiVersions", "Metadata", "ListOffsets", "DescribeConfigs", "DescribeTopicPartitions"),

@@ -10,7 +10,7 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka.viz.widgets.course import Outcome, Prediction, ProgressView
+from minikafka.viz.course.widget import Outcome, Prediction, ProgressView
 
 from .opened import Opened
 

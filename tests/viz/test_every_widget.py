@@ -41,7 +41,7 @@ from minikafka.viz import (
     TwoTheatres,
     WireExplorer,
 )
-from minikafka.viz.widgets.course import Outcome, Prediction, ProgressView
+from minikafka.viz.course.widget import Outcome, Prediction, ProgressView
 
 from .conftest import cluster, host, told, write_alone
 from .opened import Opened

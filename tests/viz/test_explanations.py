@@ -14,8 +14,9 @@ import minikafka as mk
 from minikafka.lab.experiments.scenarios import read_all
 from minikafka.simulator.acts import Act
 from minikafka.simulator.stories import play
-from minikafka.viz import Theatre, forks
-from minikafka.viz.forks import Forks
+from minikafka.viz import Theatre
+from minikafka.viz.instruments.theatre import forks
+from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.replay import then_runs
 from minikafka.viz.theme import LIGHT
 

@@ -13,8 +13,8 @@ from minikafka import tiny
 from minikafka.lab.course.scratch.kafka import Kafka, our_code, texts_with
 from minikafka.viz import Fetching, Groups, GroupView, Segments, microscope
 from minikafka.viz.static import still_svg
-from minikafka.viz.widgets.fetching import STOPS
-from minikafka.viz.widgets.groups import SCENES
+from minikafka.viz.views.fetching.widget import STOPS
+from minikafka.viz.views.groups.widget import SCENES
 from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
 

@@ -21,8 +21,9 @@ import minikafka as mk
 from minikafka.simulator import recording
 from minikafka.simulator.acts import ACTS, FOR_LINKS, FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.stories import LINK, play
-from minikafka.viz import Theatre, forks
-from minikafka.viz.forks import Forks
+from minikafka.viz import Theatre
+from minikafka.viz.instruments.theatre import forks
+from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.replay import ENDINGS, failover, replay, scene_of, then_runs
 
 SEEDS = range(int(os.environ.get("MINIKAFKA_FORK_SEEDS", "1")))

@@ -12,7 +12,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
-from minikafka.viz.group_run import PROTOCOLS
+from minikafka.viz.instruments.group_view.group_run import PROTOCOLS
 
 from .opened import Opened
 

@@ -14,9 +14,9 @@ from minikafka.lab.experiments.scenarios import run as run_scenario
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
-from minikafka.viz import frames
-from minikafka.viz.frames import Frames
-from minikafka.viz.journeys import LOST, Journeys, arranged, journeys
+from minikafka.viz.instruments.space_time import frames
+from minikafka.viz.instruments.space_time.frames import Frames
+from minikafka.viz.instruments.space_time.journeys import LOST, Journeys, arranged, journeys
 from minikafka.wire.anatomy import dissect_request, dissect_response
 from minikafka.wire.connection import encode_request, encode_response
 

@@ -17,7 +17,8 @@ from IPython.core.interactiveshell import InteractiveShell
 
 from minikafka.lab.course.librdkafka import has_librdkafka
 from minikafka.trace import Trace
-from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre, engine, journeys
+from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre, engine
+from minikafka.viz.instruments.space_time import journeys
 from minikafka.viz.microscope import Arrivals
 
 from .opened import Opened

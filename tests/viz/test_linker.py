@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.viz.linker import WIDGETS, linked
+from minikafka.viz.linker import VIZ, files_in, linked
 from tests.interop.calls import installed_for_node, needs
 
 ROOT = Path(__file__).parents[2]
@@ -30,8 +30,9 @@ import { readFileSync } from "node:fs";
 const plain = (_, value) =>
   typeof value === "function" ? `${value}` : value instanceof Set ? [...value] : value;
 const sorted = exports => Object.entries(exports).sort(([a], [b]) => (a < b ? -1 : 1));
-for (const [name, script] of Object.entries(JSON.parse(readFileSync("linked.json", "utf8")))) {
-  const both = [await import(`./${name}.js`), new Function(`${script}; return $modules`)()[name]];
+const scripts = JSON.parse(readFileSync("linked.json", "utf8"));
+for (const [name, [path, script]] of Object.entries(scripts)) {
+  const both = [await import(path), new Function(`${script}; return $modules`)()[name]];
   console.log(JSON.stringify([name, ...both.map(sorted)], plain));
 }
 """
@@ -42,13 +43,17 @@ def write(folder: Path, sources: dict[str, str]) -> None:
         (folder / f"{name}.js").write_text(source, encoding="utf-8")
 
 
+def test_no_two_files_have_the_same_name() -> None:
+    assert {*files_in().values()} == {*VIZ.rglob("*.js"), *VIZ.rglob("*.css")}
+
+
 @pytest.mark.slow
 def test_every_module_exports_what_it_exports_in_node(tmp_path: Path) -> None:
     needs("node")
-    for path in set(WIDGETS.glob("*.js")) - {WIDGETS / "mount.js"}:
-        shutil.copy(path, tmp_path)
+    shutil.copytree(VIZ, tmp_path / "viz", ignore=shutil.ignore_patterns("mount.js", "*.py*"))
     write(tmp_path, EXAMPLE)
-    scripts = {path.stem: linked(path.stem, tmp_path) for path in tmp_path.glob("*.js")}
+    paths = tmp_path.rglob("*.js")
+    scripts = {path.stem: [path.as_uri(), linked(path.stem, tmp_path)] for path in paths}
     scripts = {"top": scripts["top"]} | scripts  # first, because it shows the order of loading
     del scripts["log"]  # Node.js shares it between the comparisons
     (tmp_path / "linked.json").write_text(json.dumps(scripts), encoding="utf-8")
@@ -97,6 +102,6 @@ def test_checker_finds_nothing(command: str) -> None:
     program, *options = command.split()
     path = installed_for_node(TOOLS) / ".bin" / program
     done = subprocess.run(
-        [path, *options, *WIDGETS.glob("*.js")], cwd=ROOT, capture_output=True, text=True
+        [path, *options, *VIZ.rglob("*.js")], cwd=ROOT, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stdout + done.stderr

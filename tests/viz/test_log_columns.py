@@ -12,9 +12,9 @@ from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
+from minikafka.viz.instruments.log_strip.log_columns import NEVER_ENDED, LogColumns, Steps
+from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.labels import size_text, span
-from minikafka.viz.log_columns import NEVER_ENDED, LogColumns, Steps
-from minikafka.viz.log_events import tell
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 
 from .conftest import BROKER, CHANNEL, Teller, cluster, write_alone
@@ -304,7 +304,7 @@ def test_steps_keep_only_changes() -> None:
 
 
 def test_viz_reads_no_files_of_its_own_for_a_story() -> None:
-    """The columns are a pure function of the trace: nothing in viz/log_events.py does I/O."""
+    """The columns are a pure function of the trace: nothing in log_events.py does I/O."""
     source = Path(tell.__code__.co_filename).read_text(encoding="utf-8")
     assert "open(" not in source.replace("_open(", "")
 

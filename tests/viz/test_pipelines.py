@@ -15,7 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka.bench.widgets import FRAMES
 from minikafka.viz import Pipelines
 from minikafka.viz.engine import still
-from minikafka.viz.widgets.pipelines import Act
+from minikafka.viz.instruments.pipelines.widget import Act
 
 from .opened import Opened
 from .widths import left_and_width

@@ -25,9 +25,10 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.record.compression import Compression
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz import SegmentBrowser, directory
-from minikafka.viz.directory import Directory, read
+from minikafka.viz import SegmentBrowser
 from minikafka.viz.engine import run
+from minikafka.viz.instruments.segment_browser import directory
+from minikafka.viz.instruments.segment_browser.directory import Directory, read
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 from .opened import Opened

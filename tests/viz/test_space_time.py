@@ -19,7 +19,7 @@ from minikafka.lab.experiments.scenarios import run
 from minikafka.trace import Trace
 from minikafka.viz import SpaceTime
 from minikafka.viz.engine import still
-from minikafka.viz.journeys import Journeys, journeys
+from minikafka.viz.instruments.space_time.journeys import Journeys, journeys
 from minikafka.viz.shapes import Picture
 from minikafka.viz.static import space_time_svg
 

@@ -12,9 +12,9 @@ import pytest
 
 from minikafka.trace import Trace
 from minikafka.viz.engine import still
+from minikafka.viz.instruments.log_strip.log_columns import LogColumns
+from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.labels import size_text, span
-from minikafka.viz.log_columns import LogColumns
-from minikafka.viz.log_events import tell
 from minikafka.viz.shapes import Picture
 from minikafka.viz.static import log_strip_svg
 from minikafka.viz.theme import DARK, LIGHT

@@ -16,10 +16,10 @@ from minikafka.simulator.acts import ACTS, Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import play
 from minikafka.viz.engine import run
+from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.instruments.theatre.stage import MAX_FORKS
+from minikafka.viz.instruments.theatre.widget import Theatre
 from minikafka.viz.replay import failover, replay
-from minikafka.viz.scene import scene
-from minikafka.viz.widgets.theatre import Theatre
-from minikafka.viz.widgets.theatre_stage import MAX_FORKS
 
 from .opened import Opened
 

@@ -13,7 +13,7 @@ from minikafka import tiny
 from minikafka.lab.course.scratch.kafka import Kafka, texts_with
 from minikafka.viz import Failover, Replication, Theatre, WireExplorer
 from minikafka.viz.static import still_svg
-from minikafka.viz.widgets.three_logs import ORDERS
+from minikafka.viz.views.three_logs import ORDERS
 
 from .first_views import click, says
 from .first_views import show as show

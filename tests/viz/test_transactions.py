@@ -13,7 +13,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka.simulator.stories import play
 from minikafka.viz import LogStrip, SegmentBrowser, Theatre, picture
-from minikafka.viz.log_events import tell
+from minikafka.viz.instruments.log_strip.log_events import tell
 
 from .opened import Opened
 from .test_theatre import KERNEL, RESPOND

@@ -18,7 +18,7 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import WireExplorer
-from minikafka.viz.corruption import corrupt_each_byte
+from minikafka.viz.instruments.wire_explorer.corruption import corrupt_each_byte
 from minikafka.viz.page import page
 from minikafka.wire.anatomy import Piece, dissect_request
 from minikafka.wire.connection import encode_request, encode_response

@@ -11,7 +11,7 @@ from __future__ import annotations
 from minikafka.viz import Batching, Election, Offsets
 from minikafka.viz.engine import still
 from minikafka.viz.shapes import Picture, Shape
-from minikafka.viz.widgets.first import FirstView
+from minikafka.viz.views.first import FirstView
 
 GAP, TOP, HEIGHT = 32, 44, 406
 SMALLEST_KEPT, LABEL_SIZE = 12, 14

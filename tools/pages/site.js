@@ -49,7 +49,7 @@ function clearProgress() {
   location.reload();
 }
 
-// Outputs that give an answer away unfold when widgets/course.js shows that answer.
+// Outputs that give an answer away unfold when course/course.js shows that answer.
 window.addEventListener("minikafka:shown", ({ detail }) => {
   for (const node of document.querySelectorAll("details.folded")) node.open ||= node.dataset.outcome === detail;
 });

@@ -4,5 +4,5 @@
     moments.py    the state at one moment, the history, and the part of it that a page shows
     watcher.py    the client that runs the observer
 
-cli/web/watch.py serves the page, and viz/widgets/cluster_watch.py is the widget.
+cli/web/watch.py serves the page, and viz/instruments/cluster_watch/widget.py is the widget.
 """

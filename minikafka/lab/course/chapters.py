@@ -282,7 +282,7 @@ def Progress() -> Any:  # capitalised like a widget class
 
     It reloads whenever it becomes visible, because other notebooks write to the same file.
     """
-    from minikafka.viz.widgets.course import ProgressView
+    from minikafka.viz.course.widget import ProgressView
 
     chapters = [
         {

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from minikafka.lab.course import progress
 
 if TYPE_CHECKING:
-    from minikafka.viz.widgets.course import Outcome, Prediction
+    from minikafka.viz.course.widget import Outcome, Prediction
 
 _asked: dict[str, str] = {}
 """This notebook's questions, so that an outcome can repeat its question."""
@@ -31,7 +31,7 @@ def predict(name: str, question: str, choices: Iterable[object] = ()) -> Predict
 
     `name` begins with the chapter: "01.a".
     """
-    from minikafka.viz.widgets.course import Prediction  # `help(lab)` needs no extra
+    from minikafka.viz.course.widget import Prediction  # `help(lab)` needs no extra
 
     _asked[name] = question
     offered = [_text(choice) for choice in choices]
@@ -51,7 +51,7 @@ def reveal(name: str, actual: object, *, within: float = 0) -> Outcome:
     The two are compared as text. A number is compared as a number: the prediction is
     right when it differs by no more than `within`.
     """
-    from minikafka.viz.widgets.course import Outcome
+    from minikafka.viz.course.widget import Outcome
 
     if not isinstance(within, Real) or not 0 <= within < inf:
         raise ValueError(f"within must be a number that is 0 or more, not {within!r}")

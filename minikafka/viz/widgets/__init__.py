@@ -1,4 +1,4 @@
-"""The live widgets. Each has a Python class, an ES module and a style sheet, and no build step.
+"""What the widgets share. Each has a class, an ES module and a style sheet, and no build step.
 
 The browser gets a story once and plays it. The kernel only learns the playhead's position.
 """

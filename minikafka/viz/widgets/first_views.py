@@ -1,8 +1,8 @@
 """The earlier import path of three first views. Each view now has its own file."""
 
-from minikafka.viz.widgets.batching import Batching
-from minikafka.viz.widgets.election import Election
-from minikafka.viz.widgets.first import FirstView
-from minikafka.viz.widgets.offsets import Offsets
+from minikafka.viz.views.batching.widget import Batching
+from minikafka.viz.views.election.widget import Election
+from minikafka.viz.views.first import FirstView
+from minikafka.viz.views.offsets.widget import Offsets
 
 __all__ = ["Batching", "Election", "FirstView", "Offsets"]

@@ -86,7 +86,7 @@ def _is_acknowledged(acks: str, copies: int, least: int, dead: int) -> bool:
 
 def lose_one(sim: Simulator) -> Verdict:
     """06.3: lose a record that was acknowledged with acks=1."""
-    from minikafka.viz.scene import scene
+    from minikafka.viz.instruments.theatre.scene import scene
 
     trace = sim.trace
     if trace is None:

@@ -8,11 +8,11 @@ from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.losses import Tally, total
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.replay import Take, replay
-from minikafka.viz.scene import scene
 
 if TYPE_CHECKING:
-    from minikafka.viz.widgets.theatre import Theatre
+    from minikafka.viz.instruments.theatre.widget import Theatre
 
 
 def who_leads(answer: Any) -> Verdict:

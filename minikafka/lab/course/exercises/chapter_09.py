@@ -11,10 +11,15 @@ from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, 
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.group_run import HEARTBEAT_MS, WARM_UP_MS, GroupAct, GroupRun
+from minikafka.viz.instruments.group_view.group_run import (
+    HEARTBEAT_MS,
+    WARM_UP_MS,
+    GroupAct,
+    GroupRun,
+)
 
 if TYPE_CHECKING:
-    from minikafka.viz.widgets.group_view import GroupView
+    from minikafka.viz.instruments.group_view.widget import GroupView
 
 ORDERS = 10
 CONFIGS = {"session_timeout_ms", "max_poll_interval_ms", "max_poll_records"}
@@ -100,7 +105,7 @@ def slow_member(configs: Mapping[str, Any]) -> Verdict:
 
 def deploy(view: GroupView) -> Verdict:
     """09.4: two new members replace A and B, and partitions are unread only briefly."""
-    from minikafka.viz.group_history import GroupHistory
+    from minikafka.viz.instruments.group_view.group_history import GroupHistory
 
     run = GroupRun(view.run.acts, seconds=20)
     ended = {member for _, what, member in run.acts if what in ("kill", "leave")}

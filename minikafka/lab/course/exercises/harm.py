@@ -29,7 +29,7 @@ from minikafka.simulator.budget import OverBudget, budget, counted
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import LINK
-from minikafka.viz.decisions import parameters_of
+from minikafka.viz.instruments.theatre.decisions import parameters_of
 from minikafka.wire.errors import KafkaError
 
 Replaced = dict[str, Callable[..., Any]]

@@ -1,0 +1,427 @@
+// The course's own widgets: a question before a run, its outcome, and the reader's progress.
+//
+//     ○ (0,1) and (0,2)        predicted   (0,1) and (1,1)        00  ✓ □ □
+//     ● (0,1) and (1,1)    ≠   it is       (0,1) and (0,2)        03  □ □ □
+//
+// The three share one module, because each shows the answers given in the others on the same page.
+// In Jupyter, a file stores the answers (lab/course/progress.py). On the site, the browser stores them.
+// Only this module decides whether an answer is right.
+//
+// `still` draws the static picture. drawing.js and glyphs.js come before this file.
+
+import { button, chrome, element, glyph, kbd, Picture, plural, textWidth, withCode } from "../widgets/drawing.js";
+import { hasKernelEnded, renderer } from "../widgets/frame.js";
+
+// ---- checking answers ----------------------------------------------------------------------
+
+const plain = text => text.replace(/\s+/g, "").toLowerCase();
+const numberIn = text => parseFloat(text.replace(/(\d)[,_ ](?=\d{3}(?!\d))/g, "$1").match(/-?\d*\.?\d+/)?.[0]);
+const isNumber = text => /^-?[\d,._]+$/.test(text);
+
+// Compare as text. If the outcome is a number, the answer may differ from it by `within`.
+function isRight(answer, actual, within = 0) {
+  if (plain(answer) === plain(actual)) return true;
+  return isNumber(actual) && Math.abs(numberIn(answer) - numberIn(actual)) <= within + 1e-9;
+}
+
+// A prediction and its outcome, as a sentence. There is no prediction if the reader skipped to the answer.
+function sentence(answer, actual, within) {
+  if (!answer) return `The answer: ${actual}.`;
+  if (!isRight(answer, actual, within)) return `You predicted ${answer}. The answer: ${actual}.`;
+  return isRight(answer, actual)
+    ? `You predicted ${answer}. That is right.`
+    : `You predicted ${answer}. That is close enough: ${actual}.`;
+}
+
+// How many predictions were made in a chapter, and how many were right.
+function predictedText(predictions) {
+  const made = predictions.filter(each => each.answer);
+  const right = made.filter(each => each.actual !== undefined && isRight(each.answer, each.actual, each.within));
+  return made.length ? `${plural(made.length, "prediction")}, ${right.length} right` : "";
+}
+
+// ---- static rendering --------------------------------------------------------------------------
+
+// Wrap text into lines. A Korean syllable is about as wide as a W.
+const inLines = (text, width, size, bold) =>
+  text.split(" ").reduce(
+    (lines, word) => {
+      const longer = `${lines.at(-1)} ${word}`;
+      if (lines.at(-1) && textWidth(longer.replace(/[가-힣]/g, "W"), size, bold) > width) lines.push(word);
+      else lines[lines.length - 1] = lines.at(-1) ? longer : word;
+      return lines;
+    },
+    [""],
+  );
+
+const bare = text => text.replaceAll("`", "");
+
+// Draw wrapped text from `y` down. Returns the y of the next line.
+function paragraph(p, x, y, text, width, colour, size, bold = false) {
+  const lines = inLines(bare(text), width - x, size, bold);
+  lines.forEach((line, i) => p.text(x, y + i * size * 1.35, line, colour, size, bold ? { bold: 1 } : {}));
+  return y + lines.length * size * 1.35;
+}
+
+const capitals = (p, x, y, words) => p.text(x, y, words.toUpperCase(), "ink-3", 11, { bold: 1, letter_spacing: 0.6 });
+
+// A filled disc with a tick means done. A hollow disc with "not equal" means a wrong prediction.
+function sign(p, x, y, isEqual) {
+  p.circle(x, y, 9, isEqual ? { fill: "ink" } : { fill: "none", stroke: "ink", stroke_width: 1.6 });
+  const points = isEqual
+    ? ["M", x - 4, y, "L", x - 1, y + 3, "L", x + 4, y - 3.2]
+    : ["M", x - 4, y - 2, "H", x + 4, "M", x - 4, y + 2, "H", x + 4, "M", x + 2.5, y - 5, "L", x - 2.5, y + 5];
+  p.path(points, { stroke: isEqual ? "inv" : "ink", stroke_width: isEqual ? 2 : 1.4, stroke_linecap: "round" });
+}
+
+export function still({ kind, width, ...what }) {
+  const picture = new Picture(width);
+  const { height, label } = STILLS[kind](picture, what);
+  return { width, height, shapes: picture.shapes, anchors: {}, label };
+}
+
+const STILLS = { prediction: stillPrediction, outcome: stillOutcome, progress: stillProgress };
+
+function stillPrediction(p, { title, choices, answer }) {
+  capitals(p, 0, 9, "predict");
+  let y = paragraph(p, 0, 34, title, p.width, "ink", 16, true) + 8;
+  for (const choice of choices) {
+    p.circle(8, y - 4.5, 7, { fill: "surface", stroke: "edge", stroke_width: 1.4 });
+    if (choice === answer) p.circle(8, y - 4.5, 4, { fill: "ink" });
+    y = paragraph(p, 26, y, choice, p.width, "ink", 13) + 7;
+  }
+  if (!choices.length) {
+    p.rect(0.5, y - 14, 220, 28, { rx: 6, fill: "surface", stroke: "edge" });
+    p.text(10, y + 4.5, answer || "a number or a few words", answer ? "ink" : "ink-3", 13);
+    y += 28;
+  }
+  return { height: y - 8, label: title };
+}
+
+const HIDDEN = "Hidden until you make a prediction.";
+
+function stillOutcome(p, { title, answer, actual, within }) {
+  capitals(p, 0, 9, "what happened");
+  let y = title ? paragraph(p, 0, 33, title, p.width, "ink-2", 13) + 8 : 36;
+  const said = answer ? sentence(answer, actual, within) : HIDDEN,
+    x = answer ? 28 : 0;
+  if (answer) sign(p, 10, y - 5, isRight(answer, actual, within));
+  y = paragraph(p, x, y, said, p.width, "ink", 16, true);
+  return { height: y - 10, label: said };
+}
+
+function stillProgress(p, { title, chapters, accepted, predictions }) {
+  let y = 14;
+  p.text(0, y, title, "ink", 16, { bold: 1 });
+  y += 14;
+  for (const chapter of chapters) {
+    p.line(0, y, p.width, y, { stroke: "line" });
+    y += 22;
+    p.text(0, y, chapter.number, "ink-3", 13);
+    p.text(32, y, chapter.title, "ink", 13, { bold: 1 });
+    chapter.exercises.forEach((exercise, i) => stillExercise(p, 424 + i * 34, y, i + 1, accepted.includes(exercise)));
+    p.text(p.width, y, predictedText(ofChapter(predictions, chapter)), "ink-2", 12, { text_anchor: "end" });
+    y += 12;
+  }
+  return { height: y, label: progressText(chapters, accepted) };
+}
+
+// An exercise is shown by its place in its chapter. Its id may name another chapter, where it used to be.
+function stillExercise(p, x, y, number, isDone) {
+  p.rect(x, y - 14, 26, 20, { rx: 5, ...(isDone ? { fill: "ink" } : { fill: "surface", stroke: "edge" }) });
+  if (isDone) p.path(["M", x + 8, y - 4, "L", x + 12, y, "L", x + 19, y - 8], { stroke: "inv", stroke_width: 2 });
+  else p.text(x + 13, y, `${number}`, "ink-2", 12, { text_anchor: "middle" });
+}
+
+const ofChapter = (predictions, { number }) =>
+  Object.keys(predictions)
+    .filter(name => name.startsWith(`${number}.`))
+    .map(name => predictions[name]);
+
+// How many exercises are accepted, and which one is next.
+function progressText(chapters, accepted) {
+  const every = chapters.flatMap(chapter => chapter.exercises),
+    open = every.find(e => !accepted.includes(e));
+  const count = every.filter(each => accepted.includes(each)).length;
+  const chapter = chapters.find(each => each.exercises.includes(open));
+  const next = open ? `next up: exercise ${open} in “${chapter.title}”` : "you are done";
+  return `${count} of ${plural(every.length, "exercise")} accepted; ${next}.`;
+}
+
+// ---- the answers given on this page ----------------------------------------------------------------
+
+const STORE = "minikafka.predictions";
+const ANSWERED = "minikafka:answered";
+const WATCHED = ["answer", "accepted", "predictions"];
+
+// The exercises that the site's kernel has accepted (tools/pages/live.js).
+function acceptedInBrowser() {
+  try {
+    return [...JSON.parse(localStorage.getItem("minikafka.exercises"))];
+  } catch {
+    return [];
+  }
+}
+
+// Outside Jupyter, the browser stores the answers. If storage is blocked, a variable holds them.
+function kept() {
+  try {
+    return JSON.parse(localStorage.getItem(STORE)) ?? {};
+  } catch {
+    return globalThis[STORE] ?? {};
+  }
+}
+
+function keep(all) {
+  globalThis[STORE] = all;
+  try {
+    localStorage.setItem(STORE, JSON.stringify(all));
+  } catch {
+    /* kept in memory */
+  }
+}
+
+// A question hides nothing.
+function withoutMore(root) {
+  root.querySelector(".mk-more").remove();
+  root.classList.remove("mk-brief");
+  return root;
+}
+
+// The frame of a question, with `words` as a label above it.
+function card(model, kind, words, keys, body) {
+  const root = withoutMore(chrome(model, kind, keys, body));
+  root.querySelector("h2").replaceChildren(...withCode(model.get("title")));
+  root.querySelector("header").prepend(element("h3", {}, words));
+  root.setAttribute("aria-label", `${words}: ${model.get("title")}`);
+  return root;
+}
+
+// A widget that is redrawn when any question on the page is answered.
+class Part {
+  constructor(model) {
+    this.model = model;
+    this.hasKernel = Boolean(model.widget_manager);
+    this.pageAnswers = globalThis[ANSWERED] ??= {};
+    this.onAnswer = () => this.show();
+    window.addEventListener(ANSWERED, this.onAnswer);
+    for (const name of WATCHED) model.on(`change:${name}`, this.onAnswer);
+  }
+
+  remove() {
+    window.removeEventListener(ANSWERED, this.onAnswer);
+    for (const name of WATCHED) this.model.off(`change:${name}`, this.onAnswer);
+  }
+
+  get name() {
+    return this.model.get("name");
+  }
+
+  get answer() {
+    return (
+      this.pageAnswers[this.name] ?? (this.model.get("answer") || (!this.hasKernel && kept()[this.name]?.answer) || "")
+    );
+  }
+
+  // Store an answer or an outcome in the browser, unless Jupyter's kernel stores it.
+  note(what) {
+    if (this.hasKernel) return;
+    const all = kept();
+    keep({ ...all, [this.name]: { ...all[this.name], ...what } });
+  }
+
+  saveAnswer(answer) {
+    this.pageAnswers[this.name] = answer;
+    this.note({ answer });
+    this.model.set("answer", answer);
+    this.model.save_changes();
+    window.dispatchEvent(new Event(ANSWERED));
+  }
+}
+
+// ---- the question ----------------------------------------------------------------------------------
+
+class Prediction extends Part {
+  constructor(model, root) {
+    super(model);
+    this.said = element("span", { "aria-live": "polite" });
+    this.choices = model.get("choices");
+    const body = this.choices.length ? this.buildChoices() : this.buildField();
+    this.root = card(model, "mk-prediction", "Predict", [this.said], body);
+    root.append(this.root);
+    if (this.hasKernel && this.answer !== model.get("answer")) this.saveAnswer(this.answer); // given while there was no kernel
+    this.show();
+  }
+
+  buildChoices() {
+    const group = `mk-${this.name}-${Math.random()}`;
+    this.inputs = this.choices.map(choice => {
+      const input = element("input", { type: "radio", name: group, value: choice });
+      input.addEventListener("change", () => this.saveAnswer(choice));
+      return input;
+    });
+    return element(
+      "div",
+      { class: "mk-choices", role: "radiogroup", "aria-label": this.model.get("title") },
+      ...this.inputs.map(input => element("label", {}, input, element("span", {}, ...withCode(input.value)))),
+    );
+  }
+
+  buildField() {
+    this.field = element("input", {
+      type: "text",
+      "aria-label": this.model.get("title"),
+      autocomplete: "off",
+      placeholder: "a number or a few words",
+    });
+    const saveButton = element("button", { type: "submit" }, "Save");
+    const form = element("form", { class: "mk-field" }, this.field, saveButton);
+    form.addEventListener("submit", event => {
+      event.preventDefault();
+      this.saveAnswer(this.field.value.trim());
+    });
+    this.field.addEventListener("change", () => this.saveAnswer(this.field.value.trim()));
+    return form;
+  }
+
+  show() {
+    const answer = this.answer;
+    this.inputs?.forEach(input => {
+      input.checked = input.value === answer;
+    });
+    if (this.field && document.activeElement !== this.field) this.field.value = answer;
+    this.said.replaceChildren(
+      ...(answer
+        ? [kbd(hasKernelEnded(this.model) ? "saved when you run this cell: " : "saved: "), ...withCode(answer)]
+        : [`No prediction yet. ${this.field ? "Press Enter to save yours." : "Choose an answer, then continue."}`]),
+    );
+    this.root.dataset.answer = answer;
+  }
+}
+
+// ---- the outcome ------------------------------------------------------------------------------------
+
+// The outcome is hidden until the reader predicts, or asks for the answer.
+
+class Outcome extends Part {
+  constructor(model, root) {
+    super(model);
+    this.body = element("div", { class: "mk-outcome-body", "aria-live": "polite" });
+    this.root = card(model, "mk-outcome", "What happened", [], this.body);
+    this.root.querySelector("footer").remove();
+    this.note({ actual: model.get("actual"), within: model.get("within") });
+    root.append(this.root);
+    this.show();
+  }
+
+  show() {
+    const actual = this.model.get("actual"),
+      within = this.model.get("within"),
+      answer = this.answer;
+    const right = Boolean(answer) && isRight(answer, actual, within);
+    this.body.replaceChildren(
+      ...(answer || this.isAsked
+        ? [
+            ...(answer ? [glyph(20, 20, p => sign(p, 10, 10, right))] : []),
+            element("p", {}, ...withCode(sentence(answer, actual, within))),
+          ]
+        : [element("p", {}, HIDDEN), button("Show the answer", () => this.ask())]),
+    );
+    this.root.dataset.right = answer ? `${right}` : "";
+    if (answer || this.isAsked) window.dispatchEvent(new CustomEvent("minikafka:shown", { detail: this.name }));
+  }
+
+  ask() {
+    this.isAsked = true;
+    this.show();
+    this.root.focus({ preventScroll: true }); // the focused button was removed
+  }
+}
+
+// ---- progress -----------------------------------------------------------------------------------------
+
+class Progress extends Part {
+  constructor(model, root) {
+    super(model);
+    this.list = element("ol", { class: "mk-chapters" });
+    this.next = element("span", { "aria-live": "polite" });
+    this.root = withoutMore(chrome(model, "mk-progress", [this.next], this.list));
+    root.append(this.root);
+    this.show();
+    this.watch = new IntersectionObserver(([entry]) => {
+      if (entry.isIntersecting) this.ask();
+    });
+    this.watch.observe(this.root);
+  }
+
+  remove() {
+    super.remove();
+    this.watch.disconnect();
+  }
+
+  // Another notebook may have changed the file while this widget was not visible.
+  ask() {
+    if (!this.hasKernel) return;
+    this.model.set("asked", this.model.get("asked") + 1);
+    this.model.save_changes();
+  }
+
+  show() {
+    const accepted = this.hasKernel ? this.model.get("accepted") : acceptedInBrowser(),
+      chapters = this.model.get("chapters");
+    const predictions = this.hasKernel ? this.model.get("predictions") : kept();
+    this.list.replaceChildren(
+      ...chapters.map(chapter =>
+        element(
+          "li",
+          {},
+          element("span", {}, chapter.number),
+          this.link(chapter),
+          element(
+            "ul",
+            { "aria-label": "Exercises" },
+            ...chapter.exercises.map((each, i) => this.box(each, i + 1, accepted)),
+          ),
+          element("small", {}, predictedText(ofChapter(predictions, chapter))),
+        ),
+      ),
+    );
+    this.next.textContent = progressText(chapters, accepted);
+    this.root.dataset.accepted = accepted.join(" ");
+  }
+
+  // JupyterLab opens a chapter in a new tab. On the site, this is an ordinary link.
+  link({ file, title }) {
+    const link = element(
+      "a",
+      { href: this.hasKernel ? file : file.split("/").at(-1).replace(".ipynb", ".html") },
+      title,
+    );
+    const { resolver, linkHandler } = this.model.widget_manager?.rendermime ?? {};
+    if (resolver && linkHandler)
+      resolver.resolveUrl(file).then(path => linkHandler.handleLink(link, decodeURI(path), ""));
+    return link;
+  }
+
+  box(exercise, place, accepted) {
+    const isDone = accepted.includes(exercise),
+      number = `${place}`;
+    const box = element(
+      "li",
+      {
+        class: isDone ? "mk-done" : null,
+        role: "listitem",
+        title: `exercise ${exercise}: ${isDone ? "accepted" : "unsolved"}`,
+      },
+      element("span", { class: "mk-said" }, `exercise ${number}, ${isDone ? "accepted" : "unsolved"}`),
+      isDone
+        ? glyph(14, 14, p => p.path(["M", 2, 7, "L", 5.5, 10.5, "L", 12, 3.5], { stroke: "inv", stroke_width: 2 }))
+        : element("span", { "aria-hidden": "true" }, number),
+    );
+    return box;
+  }
+}
+
+const KINDS = { prediction: Prediction, outcome: Outcome, progress: Progress };
+
+export default renderer((model, el) => new KINDS[model.get("kind")](model, el));

@@ -1,0 +1,1 @@
+"""The detailed widgets. Only a folder's widget classes need the `lab` extra."""

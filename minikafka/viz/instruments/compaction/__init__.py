@@ -1,0 +1,1 @@
+"""`Compaction`: widget.py has its class, and compaction.js draws it."""

@@ -1,0 +1,1 @@
+"""`GroupView`: widget.py has its class, and group_view.js draws it."""

@@ -1,0 +1,617 @@
+"""Turns the events of a trace into the columns of log_columns.py.
+
+Record keys and values come from the produce requests in the trace, found through
+the cause of the append.
+
+Not done: time index entries. Most are written along with offset index entries, the others when a
+file is closed, and no event reports them.
+Not done: records appended without a produce request in the trace show their offset only.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import Any, NamedTuple
+
+from minikafka.engine.producer.partitioner import murmur2, partition_of_key
+from minikafka.node import Channel, Request
+from minikafka.record.batch import batches
+from minikafka.record.records import Record, decode
+from minikafka.trace import Event, Trace
+from minikafka.viz.index import CREATED, LIFE, Index
+from minikafka.viz.instruments.log_strip.log_columns import (
+    ABSENT,
+    NEVER_ENDED,
+    Flights,
+    HashedKey,
+    Lane,
+    LogColumns,
+    Moments,
+    Steps,
+    lifetimes,
+    mark_gone,
+    open_lane,
+)
+from minikafka.viz.labels import (
+    broker_name,
+    file_name,
+    records_text,
+    request_labels,
+    size_text,
+    span,
+)
+from minikafka.viz.transactions import deliveries
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.produce import ProduceRequest
+
+LIFE_WORDS = {
+    "started": "starts",
+    "stopped": "stops cleanly",
+    "crashed": "crashes: only flushed data is guaranteed to survive",
+    "killed": "is killed: all written data stays on its disk",
+    "paused": "is paused: it stops working without warning",
+    "resumed": "resumes",
+}
+
+MAX_HASHED_KEYS = 4
+"""The table of keys is shown only if each key can have its own shape."""
+
+MAX_BYTES_PER_CHARACTER = 4
+"""The maximum size of a UTF-8 character."""
+
+PREVIEW_CHARACTERS = 24
+"""Keys and values are shortened to this length."""
+
+
+def tell(
+    trace: Trace, *, topics: list[str] | None = None, index: Index | None = None
+) -> LogColumns:
+    """The columns of these topics' logs. The default is all topics except internal ones (`__…`)."""
+    return _Builder(trace, topics, index or Index(trace)).build()
+
+
+def find_logs(trace: Trace, topics: list[str] | None = None) -> list[tuple[str, int, str]]:
+    """The topic, the partition and the broker of each log in a run. `topics` is as for `tell`."""
+    replicas = _find_replicas(trace)
+    logs = {(*place, broker) for place, brokers in replicas.items() for broker in brokers}
+    for _, node, kind, _, what in trace.of(*CREATED, "append", "high_watermark", "recovered"):
+        if kind in CREATED:
+            places = ((what["topic"], partition) for partition in range(what["partitions"]))
+            logs |= {(*place, node) for place in places if place not in replicas}
+        else:
+            logs.add((what["topic"], what["partition"], node))
+    return sorted(log for log in logs if _is_shown(log[0], topics))
+
+
+def _is_shown(topic: str, topics: list[str] | None) -> bool:
+    return topic in topics if topics is not None else not topic.startswith("__")
+
+
+def _find_replicas(trace: Trace) -> dict[tuple[str, int], set[str]]:
+    """The brokers in each partition. Only cluster traces have these events."""
+    found: dict[tuple[str, int], set[str]] = {}
+    for event in trace.of("leads", "isr_changed", "follows"):
+        brokers = found.setdefault((event.what["topic"], event.what["partition"]), set())
+        brokers |= {event.node, *map(broker_name, event.what.get("isr", ()))}
+    return found
+
+
+class _Produced(NamedTuple):
+    """The records of one produce request for one partition."""
+
+    sender: str
+    topic: str
+    partition: int
+    records: list[list[str | None]]
+    flight: int
+
+
+class _Builder:
+    """Reads a trace once. The method `on_<kind>` handles each kind of event."""
+
+    def __init__(self, trace: Trace, topics: list[str] | None, index: Index) -> None:
+        self.trace, self.index = trace, index
+        self.topics = topics
+        self.logs = LogColumns([], Moments(), Flights(), [])
+        self.lanes: dict[tuple[str, str, int], int] = {}
+        self.partition_counts: dict[str, int] = {}
+        self.key_partitions: dict[bytes, set[int]] = {}
+        # id of the "sent" event -> the request's records, by partition
+        self.produced: dict[int, dict[tuple[str, int], _Produced]] = {}
+        self.in_transit: dict[int, Channel] = {}  # requests in transit, by the same id
+        self.appending = {(e.cause, e.what["topic"], e.what["partition"])
+                          for e in trace.of("append")}  # fmt: skip
+        self.deliveries = deliveries(trace, index)
+        for append, delivery in self.deliveries.items():
+            what = trace.events[append].what
+            self.appending.add((delivery, what["topic"], what["partition"]))
+        # (topic, partition) of a cluster -> the brokers that have it
+        self.replicas = _find_replicas(trace)
+        # (broker, partition's name, base offset) -> index into the lane's batches
+        self.places: dict[tuple[str, str, int], int] = {}
+        # (client, topic, partition) -> the broker that it last asked about that partition
+        self.asked: dict[tuple[str, str, int], str] = {}
+
+    def build(self) -> LogColumns:
+        self._make_lanes()
+        self._note_first_asked()
+        for ident, event in enumerate(self.trace):
+            handler: Callable[[int, Event], None] | None = getattr(self, f"on_{event.kind}", None)
+            if handler is not None:
+                handler(ident, event)
+        self.logs.keys = self._hashed_keys()
+        for lane in self.logs.lanes:
+            gone = dict(zip(lane.batches.born, lane.batches.gone, strict=True))
+            for row in lane.transactions:
+                row[1] = gone[row[0]]
+        return self.logs
+
+    def _hashed_keys(self) -> list[HashedKey]:
+        """Empty if a key was not placed by hash, as with explicit or added partitions."""
+        if len({lane.topic for lane in self.logs.lanes}) != 1:
+            return []
+        count = self.partition_counts.get(self.logs.lanes[0].topic, 0)
+        if count < 2 or len(self.key_partitions) > MAX_HASHED_KEYS:
+            return []
+        found = []
+        for key, partitions in self.key_partitions.items():
+            place = partition_of_key(key, count)
+            if partitions != {place}:
+                return []
+            found.append(HashedKey(_text(key) or "", f"{murmur2(key):08x}", place))
+        return found
+
+    def _make_lanes(self) -> None:
+        """Create all lanes first, sorted by name, so that none appears during playback."""
+        for topic, partition, broker in find_logs(self.trace, self.topics):
+            self.lanes[broker, topic, partition] = len(self.logs.lanes)
+            self.logs.lanes.append(Lane(broker, topic, partition))
+
+    def lane_of(self, event: Event) -> tuple[int, Lane] | tuple[int, None]:
+        what = event.what
+        index = self.lanes.get((event.node, what["topic"], what["partition"]), -1)
+        return (index, self.logs.lanes[index]) if index >= 0 else (-1, None)
+
+    def lane_for(self, client: str, topic: str, partition: int) -> tuple[int, Lane] | None:
+        """The lane on the broker that the client last used for a partition, or else the first.
+
+        Client events do not name a broker.
+        """
+        found = [
+            (index, lane)
+            for index, lane in enumerate(self.logs.lanes)
+            if (lane.topic, lane.partition) == (topic, partition)
+        ]
+        broker = self.asked.get((client, topic, partition))
+        return next((pair for pair in found if pair[1].broker == broker), next(iter(found), None))
+
+    def _note_first_asked(self) -> None:
+        """A client may report a position before its first request."""
+        for event in reversed(self.trace.of("sent")):
+            self._note_asked(event.what)
+
+    def _note_asked(self, message: Any) -> None:
+        if isinstance(message, Request) and isinstance(message.body, FetchRequest | ProduceRequest):
+            client, broker = message.channel.client, self.index.servers.get(message.channel.server)
+            for place in self.index.partitions(message.body) if broker else ():
+                self.asked[client, *place] = broker or ""
+
+    def moment(self, event: Event, lane: int, text: str) -> int:
+        moments = self.logs.moments
+        moments.time_us.append(event.time)
+        moments.kind.append(event.kind)
+        moments.lane.append(lane)
+        moments.text.append(text)
+        return len(moments) - 1
+
+    # -- broker lifecycle ---------------------------------------------------------
+
+    def on_started(self, ident: int, event: Event) -> None:
+        self._set_state(ident, event)
+        for lane in self.logs.lanes:
+            if lane.broker == event.node and lane.is_replica and self._label(lane) != lane.name:
+                # After a restart, show it as a follower in the latest epoch until it gets a role.
+                epochs = [each.epoch.last for each in self.logs.lanes if each.name == lane.name]
+                self._follow(lane, self.logs.last, max(epochs))
+
+    def _set_state(self, _: int, event: Event) -> None:
+        lanes = [lane for lane in self.logs.lanes if lane.broker == event.node]
+        if lanes:
+            moment = self.moment(event, -1, f"{event.node} {LIFE_WORDS[event.kind]}")
+            for lane in lanes:
+                lane.down.set(moment, LIFE[event.kind])
+
+    on_stopped = on_crashed = on_killed = on_paused = on_resumed = _set_state
+
+    def on_cut(self, _: int, event: Event) -> None:
+        self._linked(event, "{} cannot reach {}", "{} and {} cannot reach each other")
+
+    def on_healed(self, _: int, event: Event) -> None:
+        self._linked(event, "{} can reach {} again", "{} and {} can reach each other again")
+
+    def _linked(self, event: Event, one_way: str, both_ways: str) -> None:
+        """If both directions of a link change at once, they share one moment."""
+        moments, ends = self.logs.moments, (event.node, event.what["to"])
+        if not self.logs.lanes:
+            return
+        before = one_way.format(*ends[::-1])
+        if moments.text and (moments.time_us[-1], moments.text[-1]) == (event.time, before):
+            moments.text[-1] = both_ways.format(*ends[::-1])
+        else:
+            self.moment(event, -1, one_way.format(*ends))
+
+    # -- replicas -----------------------------------------------------------------
+
+    def on_leads(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        epoch = event.what["leader_epoch"]
+        moment = self.moment(event, index, f"{event.node} leads {lane.name} in epoch {epoch}")
+        open_lane(lane, moment, 0)
+        lane.epoch.set(moment, epoch)
+        lane.follows.set(moment, ABSENT)
+        self._set_isr(lane, moment, event.what["isr"])
+
+    def on_follows(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        leader, epoch = event.what["leader"], event.what["leader_epoch"]
+        words = f"follows {broker_name(leader)}" if leader >= 0 else "has no leader"
+        text = f"{event.node} {words} for {lane.name} in epoch {epoch}"
+        self._follow(lane, self.moment(event, index, text), epoch)
+
+    def _follow(self, lane: Lane, moment: int, epoch: int) -> None:
+        open_lane(lane, moment, 0)
+        lane.follows.set(moment, epoch)
+        lane.epoch.set(moment, ABSENT)
+
+    def on_isr_changed(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        isr, before = event.what["isr"], event.what["before"]
+        changes = [f"{broker_name(each)} is out of sync" for each in before if each not in isr]
+        changes += [f"{broker_name(each)} is in sync again" for each in isr if each not in before]
+        moment = self.moment(event, index, f"{lane.name}: {', '.join(changes)}")
+        self._set_isr(lane, moment, isr)
+
+    def _set_isr(self, leader: Lane, moment: int, isr: Collection[int]) -> None:
+        brokers = set(map(broker_name, isr))
+        for lane in self.logs.lanes:
+            if lane.name == leader.name:
+                lane.in_sync.set(moment, int(lane.broker in brokers))
+
+    def _label(self, lane: Lane) -> str:
+        """A partition that has several logs needs its broker's name, too."""
+        several = len(self.replicas.get((lane.topic, lane.partition), ())) > 1
+        return f"{lane.name} on {lane.broker}" if several else lane.name
+
+    # -- logs ---------------------------------------------------------------------
+
+    def on_topic_created(self, _: int, event: Event) -> None:
+        self._created(event, "is created with")
+
+    def on_partitions_created(self, _: int, event: Event) -> None:
+        self._created(event, "now has")
+
+    def _created(self, event: Event, verb: str) -> None:
+        topic, count = event.what["topic"], event.what["partitions"]
+        if not _is_shown(topic, self.topics):
+            return
+        is_known = self.partition_counts.get(topic) == count and (topic, 0) in self.replicas
+        self.partition_counts[topic] = count
+        noun = "partition" if count == 1 else "partitions"
+        if is_known:  # every broker of a cluster reports the creation
+            moment = self.logs.last
+        else:
+            moment = self.moment(event, -1, f"topic {topic} {verb} {count} {noun}")
+        for partition in range(count):
+            index = self.lanes.get((event.node, topic, partition))
+            lane = None if index is None else self.logs.lanes[index]
+            if lane is None or lane.log_end.at(moment) is not None:
+                continue
+            if (topic, partition) in self.replicas:
+                self._follow(lane, moment, event.what["leader_epoch"])
+            else:
+                open_lane(lane, moment, 0)
+                _lead(lane, moment, event)
+
+    def on_topic_deleted(self, _: int, event: Event) -> None:
+        topic = event.what["topic"]
+        lanes = [
+            each for each in self.logs.lanes if (each.broker, each.topic) == (event.node, topic)
+        ]
+        if not lanes:
+            return
+        self._remove(lanes, self.moment(event, -1, f"topic {topic} is deleted"))
+
+    def on_replica_removed(self, _: int, event: Event) -> None:
+        _, lane = self.lane_of(event)
+        if lane is not None:
+            self._remove([lane], self.moment(event, -1, f"{lane.name} moves off {event.node}"))
+
+    def _remove(self, lanes: list[Lane], moment: int) -> None:
+        for lane in lanes:
+            mark_gone(lane.batches, moment, lambda _: True)
+            mark_gone(lane.segments, moment, lambda _: True)
+            for steps in (lane.log_start, lane.high_watermark, lane.log_end):
+                steps.set(moment, ABSENT)
+
+    def on_append(self, ident: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        base, last, size = (event.what[k] for k in ("base_offset", "last_offset", "size_bytes"))
+        is_copy = lane.follows.at(self.logs.last) is not None
+        produced = None if is_copy else self._request_of(ident, lane)
+        count, where = records_text(last + 1 - base), span(base, last + 1)
+        text = f"{self._label(lane)}: {count} at {where}, {size_text(size)}"
+        if is_copy:
+            text = f"{event.node} has copied {where} of {lane.name}"
+        moment = self.moment(event, index, text)
+        open_lane(lane, moment, base)
+        column = lane.batches
+        self.places[lane.broker, lane.name, base] = len(column.base)
+        column.base.append(base)
+        column.end.append(last + 1)
+        column.size_bytes.append(size)
+        column.born.append(moment)
+        column.gone.append(NEVER_ENDED)
+        known = produced is not None and len(produced.records) == last + 1 - base
+        records = produced.records if produced is not None and known else []
+        if is_copy:
+            records = self._copied(lane, base, last + 1)
+        column.records.append(records)
+        column.indexed.append(bool(event.what.get("indexed")))
+        if (producer_id := event.what.get("transaction")) is not None:
+            lane.transactions.append([moment, NEVER_ENDED, base, last + 1, producer_id, ""])
+        if not is_copy:
+            _lead(lane, moment, event)
+        lane.log_end.set(moment, last + 1)
+        if produced is not None:
+            self.logs.flights.end[produced.flight] = moment
+            self.logs.flights.base[produced.flight] = base
+
+    def on_marker(self, _: int, event: Event) -> None:
+        """The event follows the marker's own append."""
+        if (lane := self.lane_of(event)[1]) is not None and lane.transactions:
+            row, result = lane.transactions[-1], event.what["result"]
+            row[-1] = result
+            self.logs.moments.text[row[0]] = f"{self._label(lane)}: {result} marker at {row[2]}"
+
+    def _copied(self, copy: Lane, base: int, end: int) -> list[list[str | None]]:
+        """The records of a follower's batch, taken from its leader's copy."""
+        others = [each for each in self.logs.lanes if each.name == copy.name and each is not copy]
+        for lane in sorted(others, key=lambda each: each.epoch.last, reverse=True):
+            place, column = self.places.get((lane.broker, lane.name, base)), lane.batches
+            if place is not None and (column.end[place], column.gone[place]) == (end, NEVER_ENDED):
+                return column.records[place]
+        return []
+
+    def on_roll(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        base = event.what["base_offset"]
+        alive = [b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED]
+        if base not in alive:
+            text = f"{self._label(lane)}: the open file is closed and {file_name(base)} begins"
+            moment = self.moment(event, index, text if alive else f"{file_name(base)} begins")
+            open_lane(lane, moment, base, roll=True)
+
+    def on_segment_deleted(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        base = event.what["base_offset"]
+        why = f" ({event.what['reason']})" if event.what.get("reason") else ""
+        moment = self.moment(
+            event, index, f"{self._label(lane)}: {file_name(base)} is deleted{why}"
+        )
+        alive = sorted(
+            b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED and b > base
+        )
+        end = alive[0] if alive else lane.log_end.last
+        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] == base)
+        mark_gone(lane.batches, moment, lambda i: base <= lane.batches.base[i] < end)
+
+    def on_log_start_offset(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        offset = event.what["offset"]
+        if lane is not None and offset != lane.log_start.last:
+            why = f" ({event.what['reason']})" if event.what.get("reason") else ""
+            text = f"{self._label(lane)}: the log now starts at {offset}{why}"
+            moment = self.moment(event, index, text)
+            lane.log_start.set(moment, offset)
+
+    def on_high_watermark(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        offset = event.what["offset"]
+        if lane is None or offset == lane.high_watermark.last:
+            return
+        before = lane.high_watermark.last
+        text = f"{lane.name}: high watermark {offset}"
+        text += f", {span(before, offset)} committed" if offset > before else ""
+        if lane.follows.at(self.logs.last) is not None:
+            text = f"{event.node} learns the high watermark of {lane.name}: {offset}"
+        lane.high_watermark.set(self.moment(event, index, text), offset)
+
+    def on_truncate(self, _: int, event: Event) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None or event.what["offset"] <= lane.log_end.last:
+            self._cut(event, "is truncated to")
+            return
+        offset = event.what["offset"]  # its leader's log begins there
+        moment = self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
+        mark_gone(lane.segments, moment, lambda _: True)
+        open_lane(lane, moment, offset)
+        for steps in (lane.log_start, lane.high_watermark, lane.log_end):
+            steps.set(moment, offset)
+
+    def on_recovered(self, _: int, event: Event) -> None:
+        self._cut(event, "is recovered up to")
+
+    def _cut(self, event: Event, verb: str) -> None:
+        index, lane = self.lane_of(event)
+        if lane is None:
+            return
+        offset, before = event.what["offset"], lane.log_end.last
+        is_loss = event.kind == "recovered" or offset < lane.high_watermark.last
+        how = "lost" if is_loss or not lane.is_replica else "had not been committed"
+        lost = f"; {span(offset, before)} {how}" if offset < before else ""
+        # A crash undoes DeleteRecords requests since the last checkpoint.
+        start = event.what.get("log_start_offset", lane.log_start.last)
+        back = f"; it starts at {start} again" if start < lane.log_start.last else ""
+        moment = self.moment(event, index, f"{self._label(lane)} {verb} {offset}{lost}{back}")
+        if offset < before:
+            lane.cut[moment] = before
+        open_lane(lane, moment, 0)
+        lane.log_start.set(moment, min(start, offset))
+        lane.log_end.set(moment, offset)
+        if lane.high_watermark.last > offset:
+            lane.high_watermark.set(moment, offset)
+        mark_gone(lane.batches, moment, lambda i: lane.batches.base[i] >= offset)
+        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] > offset)
+
+    # -- clients ------------------------------------------------------------------
+
+    def on_sent(self, ident: int, event: Event) -> None:
+        message = event.what
+        self._note_asked(message)
+        if not isinstance(message, Request) or not isinstance(message.body, ProduceRequest):
+            return
+        for topic in message.body.topic_data:
+            name = topic.name or self.index.topic(topic.topic_id)
+            for part in topic.partition_data:
+                self._send(ident, event, name, part.index, part.records)
+
+    def _send(self, ident: int, event: Event, topic: str, partition: int, buffer: Any) -> None:
+        found = self.lane_for(event.node, topic, partition)
+        if found is None:
+            return
+        index, lane = found
+        decoded = _decoded(buffer)
+        self._note_keys(decoded, partition)
+        records = [[_text(record.key), _text(record.value)] for record in decoded]
+        text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
+        flights = self.logs.flights
+        flights.lane.append(index)
+        flights.label.append(request_labels(event.node, records))
+        flights.sent.append(self.moment(event._replace(kind="produce"), index, text))
+        flights.end.append(NEVER_ENDED)
+        flights.lost.append(False)
+        flights.base.append(-1)
+        flights.acknowledged.append(NEVER_ENDED)
+        self.in_transit[ident] = event.what.channel
+        of_request = self.produced.setdefault(ident, {})
+        of_request[topic, partition] = _Produced(
+            event.node, topic, partition, records, len(flights.lane) - 1
+        )
+
+    def _note_keys(self, records: list[Record], partition: int) -> None:
+        for record in records:
+            if record.key is not None and len(self.key_partitions) <= MAX_HASHED_KEYS:
+                self.key_partitions.setdefault(bytes(record.key), set()).add(partition)
+
+    def on_delivered(self, ident: int, event: Event) -> None:
+        if self.in_transit.pop(event.cause, None):
+            for each in self.produced[event.cause].values():
+                if (ident, each.topic, each.partition) not in self.appending:
+                    self._end_flight(event, each, "{name}: nothing is appended")
+
+    def on_dropped(self, _: int, event: Event) -> None:
+        self._lose(event, event.cause)
+
+    def on_closed(self, _: int, event: Event) -> None:
+        """Requests in transit on this connection are lost."""
+        for ident, channel in list(self.in_transit.items()):
+            if channel is event.what.channel:
+                self._lose(event, ident)
+
+    def _lose(self, event: Event, ident: int) -> None:
+        if self.in_transit.pop(ident, None):
+            for each in self.produced[ident].values():
+                self._end_flight(event, each, "the records for {name} are lost in transit")
+                self.logs.flights.lost[each.flight] = True
+
+    def _end_flight(self, event: Event, produced: _Produced, text: str) -> None:
+        flights, index = self.logs.flights, self.logs.flights.lane[produced.flight]
+        words = text.format(name=self.logs.lanes[index].name)
+        flights.end[produced.flight] = self.moment(event, index, words)
+
+    def _request_of(self, append: int, lane: Lane) -> _Produced | None:
+        """The part of a produce request that caused an append."""
+        for ident in reversed(self.trace.causes(self.deliveries.get(append, append))):
+            if ident in self.produced:
+                return self.produced[ident].get((lane.topic, lane.partition))
+        return None
+
+    def on_batch_acknowledged(self, _: int, event: Event) -> None:
+        what = event.what
+        end = what["base_offset"] + what["records"]
+        found = self.lane_for(event.node, what["topic"], what["partition"])
+        if found is None:
+            return
+        index, lane = found
+        text = f"{event.node} learns that {lane.name} holds {span(what['base_offset'], end)}"
+        moment = self.moment(event, index, text)
+        flights = self.logs.flights
+        for i in range(len(flights.lane) - 1, -1, -1):
+            if (flights.lane[i], flights.base[i]) == (index, what["base_offset"]):
+                flights.acknowledged[i] = moment
+                break
+
+    def on_position(self, _: int, event: Event) -> None:
+        what = event.what
+        found = self.lane_for(event.node, what["topic"], what["partition"])
+        if found is None:
+            return
+        index, lane = found
+        steps = lane.readers.setdefault(event.node, Steps())
+        offset, before = what["offset"], steps.last
+        if steps.value and offset == before:
+            return
+        if steps.value and offset > before:
+            text = f"{event.node} moves on from offset {before} to offset {offset} of {lane.name}"
+        else:
+            text = f"{event.node} will read offset {offset} of {lane.name} next"
+        moment = self.moment(event, index, text)
+        steps.set(moment, offset)
+        if lane.is_replica:  # previously it may have read from another broker
+            for other in self.logs.lanes:
+                if other is not lane and other.name == lane.name and event.node in other.readers:
+                    other.readers[event.node].set(moment, ABSENT)
+
+
+# -- columns ------------------------------------------------------------------------
+
+
+def _lead(lane: Lane, moment: int, event: Event) -> None:
+    """Only a leader stamps an epoch on the batches that it appends."""
+    epoch = event.what.get("leader_epoch")
+    if epoch is not None:
+        lane.epoch.set(moment, epoch)
+
+
+def _decoded(buffer: Any) -> list[Record]:
+    """The records in a produce request's bytes."""
+    if not buffer:
+        return []
+    view = memoryview(buffer)
+    return [
+        record
+        for position, header in batches(view)
+        for record in decode(view, position, header, check_crc=False)
+    ]
+
+
+def _text(data: bytes | None) -> str | None:
+    if data is None:
+        return None
+    head = bytes(data[: MAX_BYTES_PER_CHARACTER * (PREVIEW_CHARACTERS + 1)])
+    text = head.decode("utf-8", errors="replace")
+    if not text.isprintable() or "\ufffd" in text[: PREVIEW_CHARACTERS + 1]:
+        text = head[: PREVIEW_CHARACTERS + 1].hex(" ", 1)
+    return text if len(text) <= PREVIEW_CHARACTERS else text[: PREVIEW_CHARACTERS - 1] + "…"

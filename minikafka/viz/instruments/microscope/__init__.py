@@ -1,0 +1,1 @@
+"""`Microscope`: widget.py has its class, and microscope.js draws it."""

@@ -1,0 +1,1 @@
+"""`Pipelines`: widget.py has its class, and pipelines.js draws it."""

@@ -1,0 +1,1 @@
+"""`SegmentBrowser`: widget.py has its class, and segment_browser.js draws it."""

@@ -1,0 +1,1 @@
+"""`SpaceTime`: widget.py has its class, and space_time.js draws it."""

@@ -1,0 +1,1 @@
+"""`Theatre`: widget.py has its class, and theatre.js draws it."""

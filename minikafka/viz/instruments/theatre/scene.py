@@ -1,0 +1,581 @@
+"""The data that the theatre draws: nodes, logs, messages and decisions over time.
+
+      trace ─► scene(trace) ─► columns that change with time ─► the theatre draws any instant
+
+      role of broker 1    0 Unattached   1.3 s Candidate, term 1   1.4 s Follower, term 1
+      orders-0, broker 1  0 LEO 0        2.5 s LEO 1               3.3 s LEO 2
+      messages            Vote 1→3 from 1.40 to 1.41 s, …
+
+Each value is stored once, with the time (µs) from which it is valid, so a binary search finds the
+state at any time. *Beats* are the events that the step buttons stop at, such as a fault, a vote or
+a new leader. A scene is built only from trace events.
+
+Not done: discovery requests (ApiVersions, Metadata, …), empty fetches and fetches of internal
+topics are not shown.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from minikafka.node import Request, Response
+from minikafka.record.batch import batches
+from minikafka.simulator.losses import Tally, partition_of, sending_of, total
+from minikafka.trace import Event, Trace
+from minikafka.viz.index import (
+    FOLLOWER_FETCH,
+    IN_TRANSIT,
+    LIFE,
+    LOST,
+    PAUSED,
+    QUORUM_FETCH,
+    UP,
+    Index,
+)
+from minikafka.viz.instruments.log_strip.log_columns import LogColumns
+from minikafka.viz.instruments.log_strip.log_events import find_logs, tell
+from minikafka.viz.instruments.space_time.journeys import SETUP_APIS, idea_of, words_of
+from minikafka.viz.instruments.theatre.programs import Programs
+from minikafka.viz.labels import records_text
+
+LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
+"""The kinds of log strip moments that count as beats, with their colours."""
+NODE_BEATS = {
+    "killed": "is killed", "crashed": "loses power", "paused": "is paused", "stopped": "stops",
+    "started": "restarts", "resumed": "resumes",
+}  # fmt: skip
+LINK_BEATS = {
+    "cut": ("lost", "is cut off from"),
+    "healed": ("rule", "is reconnected to"),
+    "slowed": ("lost", "has a slow link to"),
+    "quickened": ("rule", "regains a fast link to"),
+}
+
+Row = list[Any]
+"""A time, and the values that take effect then."""
+
+
+@dataclass
+class Replica:
+    """One partition's log on one broker. A role is [time, "leads" or "follows", epoch]."""
+
+    broker: str
+    name: str
+    log_start: list[Row] = field(default_factory=list)
+    high_watermark: list[Row] = field(default_factory=list)
+    log_end: list[Row] = field(default_factory=list)
+    role: list[Row] = field(default_factory=list)
+    in_sync: list[Row] = field(default_factory=list)
+    appends: list[Row] = field(default_factory=list)  # [time, base, end, epoch]
+    acknowledged: list[Row] = field(default_factory=list)  # [time, the end of the last such batch]
+    transactions: list[Row] = field(default_factory=list)  # as in a `Lane`, but with times
+
+
+class Price(NamedTuple):
+    """The cost of a run's faults, in records and seconds."""
+
+    acknowledged: int
+    """With acks=0, a record counts as soon as it is sent."""
+    lost: int
+    leaderless_s: float
+    """The time during which the leader of at least one partition was down, paused or isolated.
+
+    An isolated leader still gets requests from clients, but cannot replicate their records."""
+    duplicates: int = 0
+    """Records that are in a log twice, because their batch arrived twice."""
+    unread_s: float = 0.0
+    """The longest time that a record was in the log before a consumer read it."""
+
+
+@dataclass
+class Scene:
+    """Everything that the theatre shows for one run."""
+
+    brokers: list[str] = field(default_factory=list)
+    controllers: list[str] = field(default_factory=list)  # without the broker role
+    producers: list[str] = field(default_factory=list)
+    consumers: list[str] = field(default_factory=list)
+    programs: dict[str, list[Row]] = field(default_factory=dict)  # [time, state, error]
+    replicas: list[Replica] = field(default_factory=list)
+    life: dict[str, list[Row]] = field(default_factory=dict)
+    cuts: list[Row] = field(default_factory=list)  # [since, until, from, to]
+    slow: list[Row] = field(default_factory=list)  # same format as `cuts`
+    quorum: dict[str, list[Row]] = field(default_factory=dict)  # [time, role, term, leader]
+    heard: dict[str, list[int]] = field(default_factory=dict)  # when a voter heard from its leader
+    messages: list[Row] = field(default_factory=list)
+    # [sent, arrived, from, to, idea, is a response, title, more, kind, its event's number]
+    waiting: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
+    # by producer and partition: [time, the record count of each closed batch, is one open?]
+    targets: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
+    # by client and partition: [time, the broker that gets its requests]
+    positions: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
+    groups: dict[str, list[Row]] = field(default_factory=dict)
+    # by consumer: [time, generation, partitions, group]
+    acknowledged: list[Row] = field(default_factory=list)
+    lost: list[Row] = field(default_factory=list)
+    lost_records: list[Row] = field(default_factory=list)  # [time, partition, offset, epoch]
+    counted: str = "acknowledged"  # or "sent", if some of these records had acks=0
+    leaderless: list[Row] = field(default_factory=list)  # [since, until], without overlap
+    duplicates: list[Row] = field(default_factory=list)
+    unread: list[Row] = field(default_factory=list)  # [since, until, partition], by length
+    timeouts: dict[str, list[Row]] = field(default_factory=dict)  # [time, every_us, offset_us]
+    beats: list[Row] = field(default_factory=list)  # [time, idea, text]
+    end: int = 0
+    # These come from the configs, which are not in the trace:
+    fetch_timeout_us: int = 2_000_000  # the quorum's timeout
+    session_timeout_us: int = 9_000_000
+    racks: dict[str, str] = field(default_factory=dict)  # by broker
+    # These come from viz/instruments/theatre/details.py:
+    raft: list[Replica] = field(default_factory=list)  # each voter's metadata log
+    filling: dict[str, list[Row]] = field(default_factory=dict)
+    # by "producer partition": [time, the records in its open batch, or 0 if unknown]
+    alarms: list[Row] = field(default_factory=list)  # [time, values by name]
+    forms: list[list[str]] = field(default_factory=list)  # a message type and its field names
+    fields: list[list[Any]] = field(default_factory=list)  # for each message: its form, its values
+    rules: dict[str, list[str]] = field(default_factory=dict)  # a purpose, and the parameters
+    reasons: list[Row] = field(default_factory=list)
+    # [the time of its effect, node, rule, the name of its replacement, result, *arguments]
+
+    @property
+    def price(self) -> Price:
+        acknowledged, lost, duplicates = map(total, (self.acknowledged, self.lost, self.duplicates))
+        without = sum(until - since for since, until in self.leaderless)
+        unread = max((until - since for since, until, _ in self.unread), default=0)
+        return Price(
+            acknowledged, lost, round(without / 1e6, 3), duplicates, round(unread / 1e6, 3)
+        )
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            **vars(self),
+            "replicas": [*map(vars, self.replicas)],
+            "raft": [*map(vars, self.raft)],
+        }
+
+
+def scene(trace: Trace) -> Scene:
+    """Build the scene of a trace."""
+    return _SceneBuilder(trace).build()
+
+
+class _SceneBuilder:
+    """Reads a trace once. The method `on_<kind>` handles each kind of event."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.scene = Scene(end=trace.now)
+        self._replicas = {
+            (broker, f"{topic}-{partition}"): Replica(broker, f"{topic}-{partition}")
+            for topic, partition, broker in find_logs(trace)
+        }
+        self._copies = Counter(name for _, name in self._replicas)
+        self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
+        self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
+        self._leaders: dict[str, str] = {}
+        self._epochs: dict[str, int] = {}
+        self._trace = trace
+        self._min_isr: dict[str, str] = {}  # by topic
+        self._deleted: set[str] = set()  # topic ids
+        self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
+        self._read: dict[str, int] = {}  # partition -> the highest consumer position
+
+    def build(self) -> Scene:
+        scene, trace = self.scene, self._trace
+        self._index = Index(trace)
+        self._shown = {
+            name
+            for name in (*self._index.topics.values(), *self._index.names)
+            if not name.startswith("__")
+        }
+        programs = Programs(trace)
+        self._node, scene.programs, scene.beats = programs.node, programs.states, programs.beats
+        nodes = {
+            event.node for event in trace.of("quorum_role", "append", "topic_created", "follows")
+        }
+        for name in sorted(nodes, key=lambda name: (len(name), name)):
+            (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
+        self._read_logs(tell(trace, index=self._index))
+        self._find_clients(trace)
+        self._add_link_beats(trace)
+        for ident, event in enumerate(trace):
+            if isinstance(event.what, (Request, Response)):
+                if event.kind == "sent":
+                    self._message(ident, event)
+            elif handler := getattr(self, f"on_{event.kind}", None):
+                if event.node not in programs.owners:
+                    handler(event, event.what)
+                elif event.kind not in LIFE:
+                    handler(event._replace(node=self._node(event.node)), event.what)
+        for since in (*self._dead.values(), *self._isolated.values()):
+            scene.leaderless.append([since, scene.end])
+        scene.leaderless = _merged(scene.leaderless)
+        for name in self._read:
+            self._reads(name, scene.end, self._written.get(name, []))
+        for cut in (*scene.cuts, *scene.slow):
+            cut[1] = scene.end + 1 if cut[1] is None else cut[1]
+        self._read_tally(Tally(trace))
+        scene.beats.sort(key=lambda beat: beat[0])
+        return scene
+
+    def _read_tally(self, tally: Tally) -> None:
+        self.scene.acknowledged = tally.acknowledged
+        self.scene.lost = tally.lost
+        self.scene.lost_records = [list(row) for row in tally.lost_records]
+        self.scene.counted = counted = "sent" if tally.has_acks_0 else "acknowledged"
+        self.scene.duplicates = tally.duplicates
+        for time, name, count in tally.repeats:
+            self._beat(time, "write", f"{records_text(count)} of {name} {_is(count)} written again")
+        totals = {row[0]: row[1] for row in tally.lost}  # one beat for each instant
+        for time, count in totals.items():
+            words = f"{records_text(count, f'{counted} ')} {_is(count)} lost"
+            self._beat(time, "lost", words if time == tally.lost[-1][0] else f"{words} so far")
+
+    # --- logs ---
+    def _read_logs(self, story: LogColumns) -> None:
+        """Take the log strip's columns, indexed by time instead of by moment."""
+        times = story.moments.time_us
+
+        def rows(steps: Any, *more: Any) -> list[Row]:
+            pairs = zip(steps.moment, steps.value, strict=True)
+            return [[times[moment], value, *more] for moment, value in pairs]
+
+        for lane in story.lanes:
+            replica = self._replicas[lane.broker, lane.name]
+            replica.log_start = rows(lane.log_start)
+            replica.high_watermark = rows(lane.high_watermark)
+            replica.log_end = rows(lane.log_end)
+            replica.in_sync = rows(lane.in_sync)
+            roles = [[time, "leads", epoch] for time, epoch in rows(lane.epoch) if epoch >= 0]
+            roles += [[time, "follows", epoch] for time, epoch in rows(lane.follows) if epoch >= 0]
+            replica.role = sorted(roles, key=lambda row: (row[0], row[2]))  # by time, then epoch
+            for born, gone, *batch in lane.transactions:
+                replica.transactions.append(
+                    [times[born], gone if gone < 0 else times[gone], *batch]
+                )
+            self.scene.replicas.append(replica)
+            for reader, steps in lane.readers.items():
+                places = self.scene.positions.setdefault(self._node(reader), {})
+                found = [row for row in rows(steps) if row[1] >= 0]
+                places[lane.name] = sorted([*places.get(lane.name, []), *found])
+        for time, kind, text in zip(times, story.moments.kind, story.moments.text, strict=True):
+            if kind in LOG_BEATS:
+                self._beat(time, LOG_BEATS[kind], text)
+
+    def _beat(self, time: int, idea: str, text: str) -> None:
+        self.scene.beats.append([time, idea, text])
+
+    def on_append(self, event: Event, what: dict[str, Any]) -> None:
+        name = partition_of(what)
+        replica = self._replicas.get((event.node, name))
+        if replica is None:
+            return
+        base, end, epoch = what["base_offset"], what["last_offset"] + 1, what["leader_epoch"]
+        replica.appends.append([event.time, base, end, epoch])
+        if event.node == self._leaders.setdefault(name, event.node):
+            self._written.setdefault(name, []).append([end, event.time])
+
+    # --- nodes and links ---
+    def _find_clients(self, trace: Trace) -> None:
+        writing, reading = trace.of("batch_opened"), trace.of("position", "partitions_assigned")
+        self.scene.producers += dict.fromkeys(self._node(event.node) for event in writing)
+        self.scene.consumers += sorted({self._node(event.node) for event in reading})
+
+    def on_process_started(self, event: Event, _: Any) -> None:
+        """A program's new clients have none of the batches and partitions of its earlier ones."""
+        for rows in self.scene.waiting.get(event.node, {}).values():
+            rows.append([event.time, [], False])
+        if groups := self.scene.groups.get(event.node):
+            groups.append([event.time, -1, [], groups[-1][3]])
+
+    def on_started(self, event: Event, _: Any) -> None:
+        """A voter that restarts keeps its term, but has no role until it takes one."""
+        self._set_life(event)
+        if rows := self.scene.quorum.get(event.node):
+            rows.append([event.time, "Unattached", rows[-1][2], -1])
+        self._leads_again(event, [name for name in self._dead if self._copies[name] == 1])
+
+    def on_recovered(self, event: Event, what: dict[str, Any]) -> None:
+        """A partition's only replica emits no "leads" event after a restart, so check it here."""
+        if self._copies[partition_of(what)] == 1:
+            self._check_leader(event, what)
+
+    def on_resumed(self, event: Event, _: Any) -> None:
+        if self.scene.life[event.node][-1][1] == PAUSED:
+            self._set_life(event)
+            self._leads_again(event, list(self._dead))
+
+    def _set_life(self, event: Event, _: Any = None) -> None:
+        life = LIFE[event.kind]
+        is_client = event.node not in (*self.scene.brokers, *self.scene.controllers)
+        if event.node in self.scene.life and not (is_client and event.kind == "stopped"):
+            words = f"{event.node} {NODE_BEATS[event.kind]}"
+            self._beat(event.time, "rule" if life == UP else "lost", words)
+        self.scene.life.setdefault(event.node, []).append([event.time, life])
+        for name, leader in self._leaders.items():
+            if leader == event.node and life != UP:
+                self._dead.setdefault(name, event.time)
+
+    on_paused = on_killed = on_crashed = on_stopped = _set_life
+
+    def _leads_again(self, event: Event, names: list[str]) -> None:
+        for name in names:
+            if self._leaders[name] == event.node:
+                self.scene.leaderless.append([self._dead.pop(name), event.time])
+
+    def _add_link_beats(self, trace: Trace) -> None:
+        """One beat covers both directions of all links of a node that change together."""
+        changes: dict[tuple[int, str, str], list[str]] = {}
+        for event in trace.of(*LINK_BEATS):
+            if event.node not in changes.get((event.time, event.kind, event.what["to"]), ()):
+                changes.setdefault((event.time, event.kind, event.node), []).append(
+                    event.what["to"]
+                )
+        for (time, kind, node), others in changes.items():
+            idea, verb = LINK_BEATS[kind]
+            self._beat(time, idea, f"{node} {verb} {', '.join(others)}")
+
+    def on_cut(self, event: Event, what: dict[str, Any]) -> None:
+        self.scene.cuts.append([event.time, None, event.node, what["to"]])
+        self._check_isolation(event.time)
+
+    def on_healed(self, event: Event, what: dict[str, Any]) -> None:
+        _end(self.scene.cuts, event, what["to"])
+        self._check_isolation(event.time)
+
+    def _check_isolation(self, time: int) -> None:
+        """A leader is isolated if its links to all other nodes are cut, in either direction."""
+        scene = self.scene
+        cuts = [{source, target} for _, until, source, target in scene.cuts if until is None]
+        for name, leader in self._leaders.items():
+            others = (node for node in (*scene.brokers, *scene.controllers) if node != leader)
+            if self._copies[name] > 1 and all({leader, node} in cuts for node in others):
+                self._isolated.setdefault(name, time)
+            elif name in self._isolated:
+                scene.leaderless.append([self._isolated.pop(name), time])
+
+    def on_slowed(self, event: Event, what: dict[str, Any]) -> None:
+        self.scene.slow.append([event.time, None, event.node, what["to"]])
+
+    def on_quickened(self, event: Event, what: dict[str, Any]) -> None:
+        _end(self.scene.slow, event, what["to"])
+
+    # --- decisions ---
+    def on_quorum_role(self, event: Event, what: dict[str, Any]) -> None:
+        role, term = what["role"], what["epoch"]
+        if role == "Observer" and event.node not in self.scene.quorum:
+            return  # not a voter
+        rows = self.scene.quorum.setdefault(event.node, [])
+        if rows and rows[-1][1:] == [role, term, what["leader"]]:
+            return
+        rows.append([event.time, role, term, what["leader"]])
+        self.scene.heard.setdefault(event.node, []).append(event.time)
+        words = {
+            "Prospective": "asks for pre-votes",
+            "Candidate": f"asks for votes in term {term}",
+            "Leader": f"leads the quorum in term {term}",
+            "Resigned": "resigns as quorum leader",
+        }.get(role)
+        if words:
+            self._beat(event.time, "rule", f"{event.node} {words}")
+
+    def on_leads(self, event: Event, what: dict[str, Any]) -> None:
+        name = partition_of(what)
+        if name.startswith("__") or what["leader_epoch"] < self._epochs.get(name, 0):
+            return
+        self._leaders[name], self._epochs[name] = event.node, what["leader_epoch"]
+        self._check_leader(event, what)
+        if self.scene.cuts:
+            self._check_isolation(event.time)
+
+    def _check_leader(self, event: Event, what: dict[str, Any]) -> None:
+        """A partition has a leader again. Nobody will read the records that this one lacks."""
+        name = partition_of(what)
+        kept = [row for row in self._written.get(name, []) if row[0] <= what["offset"]]
+        self._written[name] = kept
+        since = self._dead.pop(name, None)
+        if since is not None:
+            self.scene.leaderless.append([since, event.time])
+
+    def on_topic_deleted(self, event: Event, what: dict[str, Any]) -> None:
+        """A new topic may take its name. Each broker reports it."""
+        if what["topic_id"] in self._deleted:
+            return
+        self._deleted.add(what["topic_id"])
+        for name in [each for each in self._leaders if each.rpartition("-")[0] == what["topic"]]:
+            for table in self._epochs, self._leaders:
+                table.pop(name, None)
+            for outages in self._dead, self._isolated:
+                if name in outages:
+                    self.scene.leaderless.append([outages.pop(name), event.time])
+
+    def on_config_changed(self, event: Event, what: dict[str, Any]) -> None:
+        """Each broker reports a change. The first report is the beat."""
+        topic, value = what["resource"], what["value"]
+        is_shown = what["config"] == "min.insync.replicas" and topic in self._shown
+        if is_shown and self._min_isr.get(topic) != value:
+            self._min_isr[topic] = value
+            self._beat(event.time, "rule", f"min.insync.replicas of {topic} is {value}")
+
+    def on_timeouts_moved(self, event: Event, what: dict[str, Any]) -> None:
+        row = [event.time, what["every_us"], what["offset_us"]]
+        self.scene.timeouts.setdefault(event.node, []).append(row)
+        words = f"the election timers now expire {what['how']}"
+        if [event.time, "rule", words] not in self.scene.beats:  # one event for each controller
+            self._beat(event.time, "rule", words)
+
+    # --- clients ---
+    def on_batch_opened(self, event: Event, what: dict[str, Any]) -> None:
+        self._batches(event, what, is_open=True)
+
+    def on_batch_closed(self, event: Event, what: dict[str, Any]) -> None:
+        if what["reason"] != "split":
+            self._batches(event, what, is_open=False).append(what["records"])
+
+    def on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
+        self._finish_batch(event, what)
+        name, base, sent = partition_of(what), what["base_offset"], sending_of(self._trace, event)
+        replica = self._replicas.get((sent.node, name))
+        if replica and base >= 0 and isinstance(sent.what, Response):  # acks=0 gives no offset
+            replica.acknowledged.append([event.time, base + what["records"]])
+
+    def _server(self, message: Request | Response) -> str:
+        server = message.channel.server
+        return self._index.servers.get(server, server.partition(":")[0])
+
+    def _finish_batch(self, event: Event, what: dict[str, Any]) -> None:
+        waiting = self._batches(event, what)
+        if not waiting:  # the open batch has failed
+            self._batches(event, what, is_open=False)
+        elif waiting[0] > what["records"]:  # part of a split batch
+            waiting[0] -= what["records"]
+        else:
+            del waiting[:1]
+
+    on_batch_failed = _finish_batch
+
+    def _batches(
+        self, event: Event, what: dict[str, Any], is_open: bool | None = None
+    ) -> list[int]:
+        """Start a new row of a producer's unacknowledged batches, for the caller to change."""
+        rows = self.scene.waiting.setdefault(event.node, {}).setdefault(partition_of(what), [])
+        waiting, was_open = ([*rows[-1][1]], rows[-1][2]) if rows else ([], False)
+        rows.append([event.time, waiting, was_open if is_open is None else is_open])
+        return waiting
+
+    def on_position(self, event: Event, what: dict[str, Any]) -> None:
+        """A consumer has read all records before its position, or starts there."""
+        name, position = partition_of(what), what["offset"]
+        written = self._written.get(name, [])
+        read = [row for row in written if row[0] <= position]
+        self._written[name] = [row for row in written if row[0] > position]
+        if name in self._read:
+            self._reads(name, event.time, read)
+        self._read[name] = max(position, self._read.get(name, 0))
+
+    def _reads(self, name: str, until: int, written: list[Row]) -> None:
+        """Store the oldest batch's wait time, if it is the longest so far."""
+        unread = self.scene.unread
+        longest = unread[-1][1] - unread[-1][0] if unread else 0
+        if written and until - written[0][1] > longest:
+            unread.append([written[0][1], until, name])
+
+    def on_partitions_assigned(self, event: Event, what: dict[str, Any]) -> None:
+        rows = self.scene.groups.setdefault(event.node, [])
+        owned = [name for name in (rows[-1][2] if rows else []) if name not in what["partitions"]]
+        if event.kind == "partitions_assigned":
+            owned = sorted([*owned, *what["partitions"]])
+            words = f"{event.node} reads {len(owned)} partition{'s' * (len(owned) != 1)}"
+            self._beat(event.time, "read", f"{words} for the group {what['group']}")
+        rows.append([event.time, what["generation"], owned, what["group"]])
+
+    on_partitions_revoked = on_partitions_lost = on_partitions_assigned
+
+    # --- messages ---
+    def _message(self, ident: int, event: Event) -> None:
+        message = event.what
+        api, is_response = self._index.kind_of(message), isinstance(message, Response)
+        client = self._node(message.channel.client)
+        ends = [client, self._server(message)][:: -1 if is_response else 1]
+        closed = self._index.closings.get(id(message.channel), [self.scene.end + 1])[0]
+        if is_response and closed < event.time:
+            return
+        number = self._index.arrivals.get(ident)
+        arrival = None if number is None else self._trace.events[number]
+        if api == QUORUM_FETCH:
+            if arrival is not None and arrival.kind == "delivered":
+                self._record_contact(arrival, is_response)
+            return
+        if api in SETUP_APIS or not api:
+            return
+        if api in ("Produce", "Fetch") and not is_response:
+            self._set_targets(event.time, message)
+        is_fetch = api in ("Fetch", FOLLOWER_FETCH)
+        title, more = self._fetch_label(message, api) if is_fetch else words_of(message)
+        if not title:
+            return
+        if arrival is None:
+            arrived = LOST if closed <= self.scene.end else IN_TRANSIT
+        else:
+            arrived = LOST if arrival.kind == "dropped" else arrival.time
+        if arrival is not None and arrival.kind == "dropped":
+            self._beat(arrival.time, "lost", f"dropped: {title} from {ends[0]} to {ends[1]}")
+        self.scene.messages.append(
+            [event.time, arrived, *ends, idea_of(api), is_response, title, more, api, ident]
+        )
+
+    def _set_targets(self, time: int, request: Request) -> None:
+        """A client does not always use the leader: it may use a former one, or a nearby replica."""
+        broker = self._server(request)
+        targets = self.scene.targets.setdefault(self._node(request.channel.client), {})
+        for topic, number in self._index.partitions(request.body):
+            rows = targets.setdefault(f"{topic}-{number}", [])
+            if not rows or rows[-1][1] != broker:
+                rows.append([time, broker])
+
+    def _fetch_label(self, message: Request | Response, api: str) -> tuple[str, str]:
+        """The records in a response, or a follower's new offset. Other fetches get no label."""
+        topics = message.body.topics if isinstance(message, Request) else message.body.responses
+        shown = [
+            topic
+            for topic in topics
+            if (topic.topic or self._index.topic(topic.topic_id)) in self._shown
+        ]
+        parts = [part for topic in shown for part in topic.partitions]
+        if isinstance(message, Request):
+            offset = f"from {parts[0].fetch_offset}" if len(parts) == 1 else ""
+            return "Fetch" if parts and api == FOLLOWER_FETCH else "", offset
+        heads = [head for part in parts for _, head in batches(part.records or b"")]
+        count = sum(head.record_count for head in heads if not head.is_control)
+        marker = "marker" if any(head.is_control for head in heads) else ""
+        return records_text(count) if count else marker, ""
+
+    def _record_contact(self, event: Event, is_response: bool) -> None:
+        """Record contact between the quorum leader and a follower. A refusal is none."""
+        topics = event.what.body.responses if is_response else ()
+        if any(each.error_code for topic in topics for each in topic.partitions):
+            return
+        name = event.node if is_response else f"{event.node}<{event.what.channel.client}"
+        self.scene.heard.setdefault(name, []).append(event.time)
+
+
+def _end(intervals: list[Row], event: Event, to: str) -> None:
+    """End the open intervals of the link from the event's node to `to`."""
+    for interval in intervals:
+        if interval[1] is None and interval[2:] == [event.node, to]:
+            interval[1] = event.time
+
+
+def _is(count: int) -> str:
+    return "is" if count == 1 else "are"
+
+
+def _merged(intervals: list[Row]) -> list[Row]:
+    """Merge overlapping intervals."""
+    merged: list[Row] = []
+    for since, until in sorted(intervals):
+        if merged and since <= merged[-1][1]:
+            merged[-1][1] = max(merged[-1][1], until)
+        else:
+            merged.append([since, until])
+    return merged

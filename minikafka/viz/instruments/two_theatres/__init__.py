@@ -1,0 +1,1 @@
+"""`TwoTheatres`: widget.py has its class, and two_theatres.js draws it."""

@@ -1,0 +1,138 @@
+"""Two synchronised theatres with the same story and faults, but one different setting.
+
+    def shop(sim, acks): ...                             a story, as for the theatre, with settings
+    both = TwoTheatres(shop, {"acks": 1}, {"acks": "all"}, acts=["4 s: isolate broker-3"])
+    both                                                 # play, step, and break both at once
+    both.prices                                          # what the faults have cost in A and in B
+    TwoTheatres(both.token)                              # "shop~acks=1~acks=all.7..4000i3"
+
+The seed determines all random choices, so records arrive at the same times in both runs. One
+pair of runs shows what can happen. `twins` (viz/twins.py) shows how often it happens.
+
+Not done: a message exists in only one of the runs, so it cannot be dropped, delayed or duplicated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import traitlets
+
+from minikafka.ruleset import Rules
+from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.stories import with_settings
+from minikafka.viz.engine import run, still
+from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz.instruments.theatre.scene import Price
+from minikafka.viz.instruments.theatre.stage import Run, Stage, scope_of
+from minikafka.viz.linker import files_in
+from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
+from minikafka.viz.static import MARGIN, svg
+from minikafka.viz.twins import sides_of
+
+
+class TwoTheatres(Stage, files="two_theatres"):
+    """Two clusters, A and B, under one playhead.
+
+        def shop(sim, acks):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        TwoTheatres(shop, {"acks": 1}, {"acks": "all"}, acts=["3 s: isolate broker-3"])
+
+    `story` is a function that takes a simulator and the settings `a` or `b`. `acts` apply to both,
+    such as `["4 s: kill broker-3"]`. The playhead starts at `at_ms`, or before the first fault;
+    the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.
+    `rules` replaces rules on both sides, or is a pair with the rules for each side.
+    `view` is as for `Theatre`.
+
+    `story` may also be a token, which contains the settings. If its story is neither built in nor
+    your own, use `TwoTheatres(story=function, token=…)`.
+    """
+
+    names: traitlets.List[str] = traitlets.List().tag(sync=True)
+    quorum = traitlets.Bool(True).tag(sync=True)
+
+    def __init__(
+        self,
+        story: Callable[..., object] | str,
+        a: Mapping[str, Any] | None = None,
+        b: Mapping[str, Any] | None = None,
+        *,
+        token: str | None = None,
+        seed: int = 7,
+        acts: Sequence[str | Act] = (),
+        at_ms: float = 0,
+        rules: Rules | tuple[Rules, Rules] = None,
+        quorum: bool = True,
+        view: str = "auto",
+        title: str = "The same faults with two settings",
+        settings: str = "",
+        caption: str = "",
+    ) -> None:
+        if isinstance(story, str) or token is not None:
+            take = Take.parse(story if isinstance(story, str) else token or "")
+            if len(take.sides) != 2 or a is not None or b is not None:
+                raise ValueError("pass only a two-run token, such as shop~acks=1~acks=all.7.0")
+            if isinstance(story, str):
+                story = find(take.story.partition("~")[0])
+            a, b = settings_in(take.story)
+        elif isinstance(a, Mapping) and isinstance(b, Mapping):
+            take = Take(name_of(story) + settings_text(a) + settings_text(b), seed)
+        else:
+            raise TypeError("two theatres need two dicts of settings, such as {'acks': 1}")
+        sides = sides_of(a, b, rules)
+        forks = [
+            Forks(with_settings(story, side.settings), take.seed, side.rules, take.network)
+            for side in sides
+        ]
+        super().__init__(
+            take._replace(acts=(*take.acts, *parse_acts(acts))),
+            forks,
+            Run.played(forks, ()),
+            names=[side.name for side in sides],
+            scope=scope_of(story) if settings_in(take.story) == [a, b] else "nowhere",
+            at_ms=take.at(at_ms or None).at_ms or 0,
+            quorum=quorum,
+            view=view,
+            title=title,
+            settings=settings,
+            caption=caption or f"seed {take.seed}",
+        )
+
+    @property
+    def prices(self) -> tuple[Price, ...]:
+        """The cost of the faults in A and in B."""
+        return tuple(scene.price for scene in self._run.scenes)
+
+    @property
+    def stories(self) -> list[dict[str, Any]]:
+        """The drawing data for A and B (viz/instruments/theatre/scene.py)."""
+        return [scene.to_json() for scene in self._run.scenes]
+
+    def __repr__(self) -> str:
+        words = [
+            f"{name}: {price.lost} of {price.acknowledged} lost"
+            for name, price in zip(self.names, self.prices, strict=True)
+        ]
+        return f"TwoTheatres({'; '.join(words)}{self._rules_note})"
+
+    def svg(self, width: int = 720) -> str:
+        """The instant at the playhead in both runs, A above B, as a static SVG."""
+        shown = {"quorum": self.quorum, "view": self.view}
+        return svg(still("two_theatres", width=width - 2 * MARGIN, **shown, **self._now))
+
+    def text(self) -> str:
+        """The same picture in text form."""
+        words: str = run("two_theatres", "inWords", **self._now)
+        return words
+
+    @property
+    def _now(self) -> dict[str, Any]:
+        return {"stories": self.stories, "names": self.names, "time": self.at_ms * 1_000}
+
+
+TwoTheatres._css += files_in()["theatre.css"].read_text(encoding="utf-8")  # the shared controls

@@ -1,0 +1,1 @@
+"""The eight views. Each shows one idea in plain words; first.py says how they work."""

@@ -1,0 +1,1 @@
+"""`Batching`: widget.py has its class, and batching.js draws it."""

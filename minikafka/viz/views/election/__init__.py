@@ -1,0 +1,1 @@
+"""`Election`: widget.py has its class, and election.js draws it."""

@@ -1,0 +1,1 @@
+"""`Failover`: widget.py has its class, and failover.js draws it."""

@@ -1,0 +1,1 @@
+"""`Fetching`: widget.py has its class, and fetching.js draws it."""

@@ -1,0 +1,1 @@
+"""`Groups`: widget.py has its class, and groups.js draws it."""

@@ -1,0 +1,1 @@
+"""`Offsets`: widget.py has its class, and offsets.js draws it."""

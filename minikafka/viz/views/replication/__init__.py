@@ -1,0 +1,1 @@
+"""`Replication`: widget.py has its class, and replication.js draws it."""

@@ -1,0 +1,1 @@
+"""`Segments`: widget.py has its class, and segments.js draws it."""
