@@ -4,7 +4,8 @@
       broker-2 leads in epoch 1    0 1 2         two are lost
 
 An offset and a leader epoch identify a record. An acknowledged record is lost when a leader of its
-partition lacks it. Every picture and every experiment takes its numbers from here.
+partition lacks it, unless retention has deleted it. Every picture and every experiment takes its
+numbers from here.
 
 With acks=0, the producer reports success as soon as a request has left, so its records count as
 acknowledged. They can be lost before they reach any log: when their connection breaks, or when
@@ -16,15 +17,15 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from minikafka.node import Channel, Closed, Request, Response
-from minikafka.trace import Event, Trace
-from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.simulator.history import Batch, History, Partition
+from minikafka.trace import NO_CAUSE, Event, Trace
 
 Row = list[int]
 """A time in µs, and the total from then on."""
 Place = tuple[str, int, int]
 """A partition, an offset and a leader epoch. They identify a record on all replicas."""
-NO_EPOCH = -2
-"""No log has a record with this epoch."""
+Written = tuple[int, Batch]
+"""A record, as its offset and its batch."""
 ACKS_0_NOTE = "With acks=0, a record counts as acknowledged once it is sent."
 
 
@@ -32,14 +33,14 @@ class _Batch(NamedTuple):
     """A batch that was sent with acks=0, and that no broker appends during the run."""
 
     channel: Channel
-    name: str  # of its partition
+    partition: Partition
     records: int
 
 
 class Tally:
     """The totals of one trace over time. The method `_on_<kind>` reads each kind of event."""
 
-    def __init__(self, trace: Trace) -> None:
+    def __init__(self, trace: Trace, history: History | None = None) -> None:
         self.sent = sum(map(_new_records, trace.of("batch_closed")))
         """The trace does not know the records of a batch that is still open."""
         self.acknowledged: list[Row] = []
@@ -52,70 +53,53 @@ class Tally:
         self.leaders: list[tuple[int, str, str]] = []  # a time, a partition, and its new leader
         self._trace = trace
         self._void = not_committed(trace)
-        self._brokers: dict[str, set[str]] = {}  # by partition
-        self._leaders: dict[str, str] = {}
-        self._epochs: dict[str, int] = {}
-        self._logs: dict[tuple[str, str], dict[int, int]] = {}  # the epoch at each offset
-        self._safe: dict[str, list[tuple[int, int | None]]] = {}  # acknowledged offsets and epochs
+        self._history = history or History(trace)
+        self._moment = 0  # of the event that is being read
+        self._safe: dict[str, list[Written]] = {}  # by partition: acknowledged, and not lost
         self._places: dict[tuple[str, int], int] = {}  # partition and batch -> its offset
-        self._takeovers: dict[tuple[str, str], tuple[int, int]] = {}  # the time and the log's end
         self._deleted: set[str] = set()  # topic ids
         self._unpromised: set[Place] = set()  # written with acks=0
         self._astray: list[_Batch] = []
         self._broken: set[Channel] = set()
         self._written = {(_sent_id(trace, it), partition_of(it.what)) for it in trace.of("append")}
-        for event in trace.of("leads", "follows", "append", "recovered"):
-            self._brokers.setdefault(partition_of(event.what), set()).add(event.node)
-        kinds = "append", "leads", "recovered", "topic_deleted", "batch_acknowledged", "closed"
-        for event in trace.of(*kinds):
-            if event.kind == "closed" or not event.what["topic"].startswith("__"):
+        kinds = {"append", "leads", "recovered", "topic_deleted", "batch_acknowledged"}
+        for moment, event in enumerate(trace):
+            if event.kind == "closed" or (event.kind in kinds and event.what["topic"][:2] != "__"):
+                self._moment = moment
                 getattr(self, f"_on_{event.kind}")(event, event.what)
 
     def _on_append(self, event: Event, what: dict[str, Any]) -> None:
-        name, base, epoch = partition_of(what), what["base_offset"], what["leader_epoch"]
-        log = self._logs.setdefault((event.node, name), {})
-        _truncate(log, base)
-        offsets = range(base, what["last_offset"] + 1)
-        log.update(dict.fromkeys(offsets, epoch))
-        if name not in self._leaders:  # a stand-alone broker emits no "leads" event
-            self._set_leader(event, name)
-        body = getattr(sending_of(self._trace, event).what, "body", None)
-        if not isinstance(body, ProduceRequest):
+        partition = self._history.partition_of(what)
+        batch = self._history.appended[self._moment]
+        name = partition.name
+        if name not in self._safe:  # a stand-alone broker emits no "leads" event
+            self._safe[name] = []
+            self.leaders.append((event.time, name, event.node))
+        if batch.sent == NO_CAUSE or batch.written != self._moment:
             return
-        if event.node == self._leaders[name] and (name, base, epoch) not in self._void:
-            self._maybe_duplicate(event, name, body)
-        if body.acks == 0:
-            self._unpromised.update((name, offset, epoch) for offset in offsets)
-            self._count_lost(name, [(offset, epoch) for offset in offsets], event.time)
-
-    def _maybe_duplicate(self, event: Event, name: str, body: ProduceRequest) -> None:
-        """A producer builds a batch once. The same bytes in two requests are the same records."""
-        what = event.what
-        base, count = what["base_offset"], what["last_offset"] + 1 - what["base_offset"]
-        for topic in body.topic_data:
-            for data in topic.partition_data:
-                if (topic.name, data.index) != (what["topic"], what["partition"]):
-                    continue
-                if self._places.setdefault((name, id(data.records)), base) != base:
-                    _add(self.duplicates, count, event.time)
-                    self.repeats.append((event.time, name, count))
+        count = batch.end - batch.base
+        is_leader = event.node == partition.leader.at(self._moment)
+        is_counted = is_leader and (name, batch.base, batch.epoch) not in self._void
+        # A producer builds a batch once. The same bytes in two requests are the same records.
+        if is_counted and self._places.setdefault((name, id(batch.data)), batch.base) != batch.base:
+            _add(self.duplicates, count, event.time)
+            self.repeats.append((event.time, name, count))
+        if self._trace.events[batch.sent].what.body.acks == 0:
+            offsets = range(batch.base, batch.end)
+            self._unpromised.update((name, offset, batch.epoch) for offset in offsets)
+            self._count_lost(partition, [(offset, batch) for offset in offsets], event.time)
 
     def _on_recovered(self, event: Event, what: dict[str, Any]) -> None:
         """A partition's only replica emits no "leads" event after a restart, so check it here."""
-        if len(self._brokers[partition_of(what)]) == 1:
+        if len(self._history.partition_of(what).logs) == 1 and partition_of(what) in self._safe:
             self._check_leader(event, what)
 
     def _on_leads(self, event: Event, what: dict[str, Any]) -> None:
-        name = partition_of(what)
-        if what["leader_epoch"] >= self._epochs.get(name, 0):
-            self._set_leader(event, name)
-            self._epochs[name] = what["leader_epoch"]
+        partition = self._history.partition_of(what)
+        if what["leader_epoch"] == partition.epoch.at(self._moment):
+            self.leaders.append((event.time, partition.name, event.node))
             self._check_leader(event, what)
             self._astray = self._count_astray(self._astray, event.time)
-
-    def _set_leader(self, event: Event, name: str) -> None:
-        self._leaders[name] = event.node
-        self.leaders.append((event.time, name, event.node))
 
     def _on_closed(self, event: Event, closed: Closed) -> None:
         """If a client closes its connection, what it has sent before still arrives."""
@@ -129,7 +113,8 @@ class Tally:
         waiting = []
         for batch in batches:
             broker = batch.channel.server.partition(":")[0]
-            if batch.channel in self._broken or self._leaders.get(batch.name, broker) != broker:
+            leader = batch.partition.leader.at(self._moment) or broker
+            if batch.channel in self._broken or leader != broker:
                 _add(self.lost, batch.records, time)
             else:
                 waiting.append(batch)
@@ -141,17 +126,25 @@ class Tally:
         for key in [key for key, base in self._places.items() if base >= what["offset"]]:
             if key[0] == name:
                 del self._places[key]
-        _truncate(self._logs.setdefault((event.node, name), {}), what["offset"])
-        self._takeovers[event.node, name] = event.time, what["offset"]
-        self._count_lost(name, self._safe.pop(name, []), event.time)
+        self._count_lost(self._history.partition_of(what), self._safe.pop(name, []), event.time)
 
-    def _count_lost(self, name: str, records: list[tuple[int, int | None]], time: int) -> None:
+    def _count_lost(self, partition: Partition, records: list[Written], time: int) -> None:
         """Count the records that the leader lacks, and remember the others."""
-        log = self._logs.get((self._leaders.get(name, ""), name), {})
-        records = [each for each in records if (name, *each) not in self._void]
-        safe = [(offset, epoch) for offset, epoch in records if log.get(offset) == epoch]
-        self._safe.setdefault(name, []).extend(safe)
-        lost = [(name, offset, epoch) for offset, epoch in records if log.get(offset) != epoch]
+        log = partition.logs.get(partition.leader.at(self._moment))
+        if log is None:  # its topic is deleted
+            return
+        safe = self._safe.setdefault(partition.name, [])
+        lost = []
+        for offset, batch in records:
+            place = partition.name, offset, batch.epoch
+            stored = log.batch_with(offset, self._moment)
+            has_expired = stored is None and offset < log.start.at(self._moment)
+            if has_expired or place in self._void:
+                continue
+            if _is_same(stored, batch):
+                safe.append((offset, batch))
+            else:
+                lost.append(place)
         _add(self.lost, len(lost), time)
         self.lost_records += [(time, *place) for place in lost]
         _add(self.lost_despite_response, sum(it not in self._unpromised for it in lost), time)
@@ -161,27 +154,27 @@ class Tally:
         if what["topic_id"] in self._deleted:
             return
         self._deleted.add(what["topic_id"])
-        for name in [each for each in self._leaders if each.rpartition("-")[0] == what["topic"]]:
-            for table in self._safe, self._epochs, self._leaders:
-                table.pop(name, None)
+        for name in [each for each in self._safe if each.rpartition("-")[0] == what["topic"]]:
+            del self._safe[name]
 
     def _on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
         _add(self.acknowledged, what["records"], event.time)
-        name, base, sent = partition_of(what), what["base_offset"], sending_of(self._trace, event)
+        partition = self._history.partition_of(what)
+        sent_id = _sent_id(self._trace, event)
+        sent = self._trace.events[sent_id]
+        base = what["base_offset"]
         if isinstance(sent.what, Request):  # acks=0: the cause is that the request has left
             self.has_acks_0 = True
-            if name in self._brokers and (_sent_id(self._trace, event), name) not in self._written:
-                batch = _Batch(sent.what.channel, name, what["records"])
-                self._astray += self._count_astray([batch], event.time)
-        elif base >= 0 and isinstance(sent.what, Response):
-            log = self._logs.get((sent.node, name), {})
-            time, end = self._takeovers.get((sent.node, name), (0, 0))
-            # If the broker has restarted while its response was on the way, it may have lost them.
-            records = [
-                (offset, NO_EPOCH if time > sent.time and offset >= end else log.get(offset))
-                for offset in range(base, base + what["records"])
-            ]
-            self._count_lost(name, records, event.time)  # the sender may be a deposed leader
+            if partition.logs and (sent_id, partition.name) not in self._written:
+                astray = _Batch(sent.what.channel, partition, what["records"])
+                self._astray += self._count_astray([astray], event.time)
+        elif base >= 0 and isinstance(sent.what, Response) and sent.node in partition.logs:
+            # While its response was on the way, the broker may have restarted or lost the lead.
+            log = partition.logs[sent.node]
+            offsets = range(base, base + what["records"])
+            found = [(offset, log.batch_with(offset, sent_id)) for offset in offsets]
+            records = [(offset, batch) for offset, batch in found if batch]
+            self._count_lost(partition, records, event.time)
 
 
 def total(rows: list[Row]) -> int:
@@ -237,6 +230,11 @@ def _add(rows: list[Row], more: int, time: int) -> None:
         rows.append([time, total(rows) + more])
 
 
-def _truncate(log: dict[int, int], end: int) -> None:
-    while log and next(reversed(log)) >= end:
-        log.popitem()
+def _is_same(stored: Batch | None, batch: Batch) -> bool:
+    """A stand-alone broker keeps its epoch after a crash, so the same place is not enough.
+
+    A copy has no request if the cleaner has changed its offsets.
+    """
+    if stored is None or stored.epoch != batch.epoch:
+        return False
+    return stored.data is batch.data or NO_CAUSE in (stored.sent, batch.sent)

@@ -1,8 +1,8 @@
 """Turns the trace of a compacted partition into frames for the `Compaction` widget.
 
 A frame is the whole picture after one event: records, segments, the cleaner's progress, and the
-table that each consumer has built. Keys and values come from the produce requests in the trace, so
-the frames show the broker that first leads the partition, until it becomes a follower.
+table that each consumer has built. The frames show the broker that first leads the partition, until
+it becomes a follower.
 """
 
 from __future__ import annotations
@@ -10,11 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from minikafka.record.batch import batches
-from minikafka.record.records import Record, decode
+from minikafka.record.records import Record
+from minikafka.simulator.history import History, Log, records_of
 from minikafka.trace import Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
-from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.types import uuid_text
 
 MAX_RECORDS, MAX_KEYS, MAX_CONSUMERS, MAX_CHARACTERS = 48, 8, 2, 24
@@ -41,13 +40,13 @@ class _Replay:
 
     def __init__(self, trace: Trace, topic: str, partition: int) -> None:
         self.trace, self.topic, self.partition = trace, topic, partition
-        self.broker = next((each.node for each in trace.of("append") if self._is_here(each)), "")
-        created = (event.what for event in trace.of("topic_created"))
-        self.names = {topic, *(each["topic_id"] for each in created if each["topic"] == topic)}
+        self.history = History(trace)
+        first = next((each for each in trace.of("append") if self._is_here(each)), None)
+        self.broker = first.node if first else ""
+        self.log = self.history.log_of(first) if first else Log()
+        self.names = {topic, *(key for key, name in self.history.topics.items() if name == topic)}
+        self.moment = 0  # of the event that is being read
         self.keys: list[bytes | None] = []
-        self.records: list[Record] = []  # by offset
-        self.segments = [0]
-        self.gone: set[int] = set()
         self.discarded: set[int] = set()  # missing from the copy, but still in the log
         self.mapped: dict[bytes | None, int] = {}
         self.cleaned_to = self.cleaning_to = 0
@@ -55,8 +54,16 @@ class _Replay:
         self.positions: dict[str, int] = {}
         self.tables: dict[str, dict[bytes | None, bytes | None]] = {}
 
+    @property
+    def records(self) -> list[Record]:
+        """The record at each offset, even if it has been deleted."""
+        offsets = range(self.log.end.at(self.moment))
+        batches = dict.fromkeys(self.log.batch_with(offset, self.moment) for offset in offsets)
+        return [record for batch in batches if batch for record in batch.records]
+
     def frames(self) -> Iterator[dict[str, Any]]:
-        for event in self.trace:
+        for moment, event in enumerate(self.trace):
+            self.moment = moment
             text = ""
             if event.kind == "delivered" and isinstance(event.what.body, FetchResponse):
                 self._on_fetched(event.node, event.what.body)
@@ -85,23 +92,21 @@ class _Replay:
     def _on_log(self, event: Event) -> str:
         match event.kind, event.what:
             case "append", {"base_offset": offset}:
-                added = self._produced(event)
-                self.records += added
+                added = self.history.appended[self.moment].records
+                if not added:
+                    name = f"{self.topic}-{self.partition}"
+                    raise ValueError(f"no producer has sent the records in {name}")
                 self.keys = [*dict.fromkeys([*self.keys, *(record.key for record in added)])]
                 if len(self.records) > MAX_RECORDS or len(self.keys) > MAX_KEYS:
                     raise ValueError(f"can draw at most {MAX_RECORDS} records and {MAX_KEYS} keys")
                 return f"The broker appends {', '.join(map(_pair, added))} at offset {offset}."
             case "roll", {"base_offset": offset}:
-                self.segments.append(offset)
                 return f"The broker closes the segment and starts a new one at offset {offset}."
             case "log_start_offset", {"offset": offset, "reason": reason}:
-                self.gone.update(range(offset))
                 return f"The log now starts at offset {offset} ({reason})."
             case "segment_deleted", {"base_offset": offset}:
-                self.segments = [base for base in self.segments if base != offset]
                 return f"The broker deletes the segment that begins at offset {offset}."
             case "recovered", {"offset": offset}:
-                del self.records[offset:]
                 return f"The broker restarts. Its log ends at offset {offset}."
         return ""
 
@@ -125,8 +130,6 @@ class _Replay:
                     f"The tombstone in the batch at offset {offset} stays until {until} or later."
                 )
             case "segments_swapped", {"base_offsets": bases}:
-                self.segments = [base for base in self.segments if base not in bases[1:]]
-                self.gone |= self.discarded
                 self.discarded = set()
                 old = f"{len(bases)} old segments" if bases[1:] else "the old segment"
                 return f"The copy replaces {old}. Every record keeps its offset."
@@ -142,19 +145,6 @@ class _Replay:
     def _end_cleaning(self) -> None:
         self.cleaning_to, self.mapped, self.discarded = 0, {}, set()
 
-    def _produced(self, append: Event) -> list[Record]:
-        request = getattr(self.trace.events[append.cause].what, "body", None)
-        if not isinstance(request, ProduceRequest):
-            raise ValueError(f"no producer has sent the records in {self.topic}-{self.partition}")
-        return [
-            record
-            for topic in request.topic_data
-            if (topic.name or uuid_text(topic.topic_id)) in self.names
-            for part in topic.partition_data
-            if part.index == self.partition
-            for record in _decoded(part.records)
-        ]
-
     def _on_fetched(self, consumer: str, response: FetchResponse) -> None:
         self.fetched.setdefault(consumer, {}).update(
             (record.offset, record)
@@ -162,7 +152,7 @@ class _Replay:
             if (topic.topic or uuid_text(topic.topic_id)) in self.names
             for part in topic.partitions
             if part.partition_index == self.partition
-            for record in _decoded(part.records or b"")
+            for record in records_of(part.records)
         )
 
     def _on_position(self, consumer: str, offset: int) -> str:
@@ -175,11 +165,12 @@ class _Replay:
         return f"{consumer} reads {', '.join(map(_pair, read))}." if read else ""
 
     def _frame(self, event: Event, text: str) -> dict[str, Any]:
+        log, now = self.log, self.moment
+        gone = {offset for offset, moment in log.compacted.items() if moment <= now}
+        gone.update(range(log.start.at(now)))
         states = dict.fromkeys(self.mapped.values(), "mapped")
-        states |= dict.fromkeys(self.discarded, "discarded") | dict.fromkeys(self.gone, "gone")
-        latest = {
-            each.key: each.value for at, each in enumerate(self.records) if at not in self.gone
-        }
+        states |= dict.fromkeys(self.discarded, "discarded") | dict.fromkeys(gone, "gone")
+        latest = {each.key: each.value for each in self.records if each.offset not in gone}
         return {
             "time_us": event.time,
             "kind": event.kind,
@@ -188,7 +179,7 @@ class _Replay:
                 [self.keys.index(each.key), _text(each.value), states.get(at, "stored")]
                 for at, each in enumerate(self.records)
             ],
-            "segments": [*self.segments],
+            "segments": [each.base for each in log.segments if each.opened <= now < each.removed],
             "cleaned_to": self.cleaned_to,
             "cleaning_to": self.cleaning_to,
             "table": [_text(latest.get(key)) for key in self.keys],
@@ -197,10 +188,6 @@ class _Replay:
                 for name, table in self.tables.items()
             ],
         }
-
-
-def _decoded(data: Any) -> list[Record]:
-    return [record for at, header in batches(data) for record in decode(data, at, header)]
 
 
 def _text(data: bytes | None) -> str | None:

@@ -22,7 +22,6 @@ log_events.py fills the columns from a trace.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -181,26 +180,3 @@ class LogColumns:
             row["name"] = lane.name
             row["first"] = lane.first
         return plain
-
-
-def mark_gone(columns: Batches | Segments, moment: int, is_gone: Callable[[int], bool]) -> None:
-    for i, gone in enumerate(columns.gone):
-        if gone == NEVER_ENDED and is_gone(i):
-            columns.gone[i] = moment
-
-
-def lifetimes(segments: Segments) -> Iterator[tuple[int, int]]:
-    return zip(segments.base, segments.gone, strict=True)
-
-
-def open_lane(lane: Lane, moment: int, base: int, *, roll: bool = False) -> None:
-    """Give a lane its first segment and offsets if it has none, or roll a new segment."""
-    alive = any(gone == NEVER_ENDED for _, gone in lifetimes(lane.segments))
-    if alive and not roll:
-        return
-    lane.segments.base.append(base)
-    lane.segments.born.append(moment)
-    lane.segments.gone.append(NEVER_ENDED)
-    for steps in (lane.log_start, lane.high_watermark, lane.log_end):
-        if steps.at(moment) is None:
-            steps.set(moment, base)

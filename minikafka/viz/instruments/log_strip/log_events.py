@@ -1,7 +1,6 @@
 """Turns the events of a trace into the columns of log_columns.py.
 
-Record keys and values come from the produce requests in the trace, found through
-the cause of the append.
+The logs come from simulator/history.py. This file chooses the moments, and gives them words.
 
 Not done: time index entries. Most are written along with offset index entries, the others when a
 file is closed, and no event reports them.
@@ -10,15 +9,16 @@ Not done: records appended without a produce request in the trace show their off
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Collection
-from typing import Any, NamedTuple
+from typing import Any
 
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.node import Channel, Request
-from minikafka.record.batch import batches
-from minikafka.record.records import Record, decode
+from minikafka.record.records import Record
+from minikafka.simulator.history import History, Log, records_of
 from minikafka.trace import Event, Trace
-from minikafka.viz.index import CREATED, LIFE, Index
+from minikafka.viz.index import LIFE, Index
 from minikafka.viz.instruments.log_strip.log_columns import (
     ABSENT,
     NEVER_ENDED,
@@ -28,9 +28,6 @@ from minikafka.viz.instruments.log_strip.log_columns import (
     LogColumns,
     Moments,
     Steps,
-    lifetimes,
-    mark_gone,
-    open_lane,
 )
 from minikafka.viz.labels import (
     broker_name,
@@ -40,7 +37,6 @@ from minikafka.viz.labels import (
     size_text,
     span,
 )
-from minikafka.viz.transactions import deliveries
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
 
@@ -64,71 +60,42 @@ PREVIEW_CHARACTERS = 24
 
 
 def tell(
-    trace: Trace, *, topics: list[str] | None = None, index: Index | None = None
+    trace: Trace,
+    *,
+    topics: list[str] | None = None,
+    index: Index | None = None,
+    history: History | None = None,
 ) -> LogColumns:
     """The columns of these topics' logs. The default is all topics except internal ones (`__…`)."""
-    return _Builder(trace, topics, index or Index(trace)).build()
-
-
-def find_logs(trace: Trace, topics: list[str] | None = None) -> list[tuple[str, int, str]]:
-    """The topic, the partition and the broker of each log in a run. `topics` is as for `tell`."""
-    replicas = _find_replicas(trace)
-    logs = {(*place, broker) for place, brokers in replicas.items() for broker in brokers}
-    for _, node, kind, _, what in trace.of(*CREATED, "append", "high_watermark", "recovered"):
-        if kind in CREATED:
-            places = ((what["topic"], partition) for partition in range(what["partitions"]))
-            logs |= {(*place, node) for place in places if place not in replicas}
-        else:
-            logs.add((what["topic"], what["partition"], node))
-    return sorted(log for log in logs if _is_shown(log[0], topics))
+    return _Builder(history or History(trace), topics, index or Index(trace)).build()
 
 
 def _is_shown(topic: str, topics: list[str] | None) -> bool:
     return topic in topics if topics is not None else not topic.startswith("__")
 
 
-def _find_replicas(trace: Trace) -> dict[tuple[str, int], set[str]]:
-    """The brokers in each partition. Only cluster traces have these events."""
-    found: dict[tuple[str, int], set[str]] = {}
-    for event in trace.of("leads", "isr_changed", "follows"):
-        brokers = found.setdefault((event.what["topic"], event.what["partition"]), set())
-        brokers |= {event.node, *map(broker_name, event.what.get("isr", ()))}
-    return found
-
-
-class _Produced(NamedTuple):
-    """The records of one produce request for one partition."""
-
-    sender: str
-    topic: str
-    partition: int
-    records: list[list[str | None]]
-    flight: int
-
-
 class _Builder:
     """Reads a trace once. The method `on_<kind>` handles each kind of event."""
 
-    def __init__(self, trace: Trace, topics: list[str] | None, index: Index) -> None:
-        self.trace, self.index = trace, index
+    def __init__(self, history: History, topics: list[str] | None, index: Index) -> None:
+        self.history = history
+        self.trace = history.trace
+        self.index = index
         self.topics = topics
         self.logs = LogColumns([], Moments(), Flights(), [])
         self.lanes: dict[tuple[str, str, int], int] = {}
         self.partition_counts: dict[str, int] = {}
         self.key_partitions: dict[bytes, set[int]] = {}
-        # id of the "sent" event -> the request's records, by partition
-        self.produced: dict[int, dict[tuple[str, int], _Produced]] = {}
+        # id of the "sent" event -> the request's flight for each partition
+        self.produced: dict[int, dict[tuple[str, int], int]] = {}
         self.in_transit: dict[int, Channel] = {}  # requests in transit, by the same id
-        self.appending = {(e.cause, e.what["topic"], e.what["partition"])
-                          for e in trace.of("append")}  # fmt: skip
-        self.deliveries = deliveries(trace, index)
-        for append, delivery in self.deliveries.items():
-            what = trace.events[append].what
-            self.appending.add((delivery, what["topic"], what["partition"]))
-        # (topic, partition) of a cluster -> the brokers that have it
-        self.replicas = _find_replicas(trace)
-        # (broker, partition's name, base offset) -> index into the lane's batches
-        self.places: dict[tuple[str, str, int], int] = {}
+        self.appending = {
+            (batch.sent, history.partition_of(self.trace.events[ident].what).name)
+            for ident, batch in history.appended.items()
+        }
+        self.replicas = history.replicas
+        self.idents: list[int] = []  # for each moment, the id of the last event that it covers
+        self.ident = 0  # of the event that is being read
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
 
@@ -138,13 +105,47 @@ class _Builder:
         for ident, event in enumerate(self.trace):
             handler: Callable[[int, Event], None] | None = getattr(self, f"on_{event.kind}", None)
             if handler is not None:
+                self.ident = ident
                 handler(ident, event)
         self.logs.keys = self._hashed_keys()
         for lane in self.logs.lanes:
+            self._copy_log(lane)
             gone = dict(zip(lane.batches.born, lane.batches.gone, strict=True))
             for row in lane.transactions:
                 row[1] = gone[row[0]]
         return self.logs
+
+    def _log(self, lane: Lane) -> Log:
+        return self.history.partitions[lane.topic, lane.partition].logs[lane.broker]
+
+    def _moment_of(self, ident: int) -> int:
+        """The first moment that shows an event's effect."""
+        moment = bisect_left(self.idents, ident)
+        return moment if moment < len(self.idents) else NEVER_ENDED
+
+    def _copy_log(self, lane: Lane) -> None:
+        log = self._log(lane)
+        for steps, timeline in (
+            (lane.log_start, log.start),
+            (lane.high_watermark, log.high_watermark),
+            (lane.log_end, log.end),
+        ):
+            for ident, offset in timeline:
+                if (moment := self._moment_of(ident)) != NEVER_ENDED:
+                    steps.set(moment, offset)
+        for segment in log.segments:
+            lane.segments.base.append(segment.base)
+            lane.segments.born.append(self._moment_of(segment.opened))
+            lane.segments.gone.append(self._moment_of(segment.removed))
+        column = lane.batches
+        for copy in log.copies:
+            column.base.append(copy.batch.base)
+            column.end.append(copy.batch.end)
+            column.size_bytes.append(copy.batch.size_bytes)
+            column.born.append(self._moment_of(copy.appended))
+            column.gone.append(self._moment_of(copy.removed))
+            column.records.append(_pairs(copy.batch.records))
+            column.indexed.append(bool(self.trace.events[copy.appended].what.get("indexed")))
 
     def _hashed_keys(self) -> list[HashedKey]:
         """Empty if a key was not placed by hash, as with explicit or added partitions."""
@@ -163,9 +164,10 @@ class _Builder:
 
     def _make_lanes(self) -> None:
         """Create all lanes first, sorted by name, so that none appears during playback."""
-        for topic, partition, broker in find_logs(self.trace, self.topics):
-            self.lanes[broker, topic, partition] = len(self.logs.lanes)
-            self.logs.lanes.append(Lane(broker, topic, partition))
+        for (topic, number), partition in sorted(self.history.partitions.items()):
+            for broker in sorted(partition.logs) if _is_shown(topic, self.topics) else ():
+                self.lanes[broker, topic, number] = len(self.logs.lanes)
+                self.logs.lanes.append(Lane(broker, topic, number))
 
     def lane_of(self, event: Event) -> tuple[int, Lane] | tuple[int, None]:
         what = event.what
@@ -202,6 +204,7 @@ class _Builder:
         moments.kind.append(event.kind)
         moments.lane.append(lane)
         moments.text.append(text)
+        self.idents.append(self.ident)
         return len(moments) - 1
 
     # -- broker lifecycle ---------------------------------------------------------
@@ -248,7 +251,6 @@ class _Builder:
             return
         epoch = event.what["leader_epoch"]
         moment = self.moment(event, index, f"{event.node} leads {lane.name} in epoch {epoch}")
-        open_lane(lane, moment, 0)
         lane.epoch.set(moment, epoch)
         lane.follows.set(moment, ABSENT)
         self._set_isr(lane, moment, event.what["isr"])
@@ -263,7 +265,6 @@ class _Builder:
         self._follow(lane, self.moment(event, index, text), epoch)
 
     def _follow(self, lane: Lane, moment: int, epoch: int) -> None:
-        open_lane(lane, moment, 0)
         lane.follows.set(moment, epoch)
         lane.epoch.set(moment, ABSENT)
 
@@ -305,39 +306,28 @@ class _Builder:
         noun = "partition" if count == 1 else "partitions"
         if is_known:  # every broker of a cluster reports the creation
             moment = self.logs.last
+            self.idents[-1] = self.ident
         else:
             moment = self.moment(event, -1, f"topic {topic} {verb} {count} {noun}")
         for partition in range(count):
             index = self.lanes.get((event.node, topic, partition))
             lane = None if index is None else self.logs.lanes[index]
-            if lane is None or lane.log_end.at(moment) is not None:
+            if lane is None or self._log(lane).end.at(self.ident - 1) != ABSENT:
                 continue
             if (topic, partition) in self.replicas:
                 self._follow(lane, moment, event.what["leader_epoch"])
             else:
-                open_lane(lane, moment, 0)
                 _lead(lane, moment, event)
 
     def on_topic_deleted(self, _: int, event: Event) -> None:
         topic = event.what["topic"]
-        lanes = [
-            each for each in self.logs.lanes if (each.broker, each.topic) == (event.node, topic)
-        ]
-        if not lanes:
-            return
-        self._remove(lanes, self.moment(event, -1, f"topic {topic} is deleted"))
+        if any((each.broker, each.topic) == (event.node, topic) for each in self.logs.lanes):
+            self.moment(event, -1, f"topic {topic} is deleted")
 
     def on_replica_removed(self, _: int, event: Event) -> None:
         _, lane = self.lane_of(event)
         if lane is not None:
-            self._remove([lane], self.moment(event, -1, f"{lane.name} moves off {event.node}"))
-
-    def _remove(self, lanes: list[Lane], moment: int) -> None:
-        for lane in lanes:
-            mark_gone(lane.batches, moment, lambda _: True)
-            mark_gone(lane.segments, moment, lambda _: True)
-            for steps in (lane.log_start, lane.high_watermark, lane.log_end):
-                steps.set(moment, ABSENT)
+            self.moment(event, -1, f"{lane.name} moves off {event.node}")
 
     def on_append(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
@@ -345,34 +335,20 @@ class _Builder:
             return
         base, last, size = (event.what[k] for k in ("base_offset", "last_offset", "size_bytes"))
         is_copy = lane.follows.at(self.logs.last) is not None
-        produced = None if is_copy else self._request_of(ident, lane)
         count, where = records_text(last + 1 - base), span(base, last + 1)
         text = f"{self._label(lane)}: {count} at {where}, {size_text(size)}"
         if is_copy:
             text = f"{event.node} has copied {where} of {lane.name}"
         moment = self.moment(event, index, text)
-        open_lane(lane, moment, base)
-        column = lane.batches
-        self.places[lane.broker, lane.name, base] = len(column.base)
-        column.base.append(base)
-        column.end.append(last + 1)
-        column.size_bytes.append(size)
-        column.born.append(moment)
-        column.gone.append(NEVER_ENDED)
-        known = produced is not None and len(produced.records) == last + 1 - base
-        records = produced.records if produced is not None and known else []
-        if is_copy:
-            records = self._copied(lane, base, last + 1)
-        column.records.append(records)
-        column.indexed.append(bool(event.what.get("indexed")))
         if (producer_id := event.what.get("transaction")) is not None:
             lane.transactions.append([moment, NEVER_ENDED, base, last + 1, producer_id, ""])
-        if not is_copy:
-            _lead(lane, moment, event)
-        lane.log_end.set(moment, last + 1)
-        if produced is not None:
-            self.logs.flights.end[produced.flight] = moment
-            self.logs.flights.base[produced.flight] = base
+        if is_copy:
+            return
+        _lead(lane, moment, event)
+        of_request = self.produced.get(self.history.appended[ident].sent, {})
+        if (flight := of_request.get((lane.topic, lane.partition))) is not None:
+            self.logs.flights.end[flight] = moment
+            self.logs.flights.base[flight] = base
 
     def on_marker(self, _: int, event: Event) -> None:
         """The event follows the marker's own append."""
@@ -381,99 +357,67 @@ class _Builder:
             row[-1] = result
             self.logs.moments.text[row[0]] = f"{self._label(lane)}: {result} marker at {row[2]}"
 
-    def _copied(self, copy: Lane, base: int, end: int) -> list[list[str | None]]:
-        """The records of a follower's batch, taken from its leader's copy."""
-        others = [each for each in self.logs.lanes if each.name == copy.name and each is not copy]
-        for lane in sorted(others, key=lambda each: each.epoch.last, reverse=True):
-            place, column = self.places.get((lane.broker, lane.name, base)), lane.batches
-            if place is not None and (column.end[place], column.gone[place]) == (end, NEVER_ENDED):
-                return column.records[place]
-        return []
-
-    def on_roll(self, _: int, event: Event) -> None:
+    def on_roll(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
         if lane is None:
             return
         base = event.what["base_offset"]
-        alive = [b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED]
+        alive = [it.base for it in self._log(lane).segments if it.opened < ident < it.removed]
         if base not in alive:
             text = f"{self._label(lane)}: the open file is closed and {file_name(base)} begins"
-            moment = self.moment(event, index, text if alive else f"{file_name(base)} begins")
-            open_lane(lane, moment, base, roll=True)
+            self.moment(event, index, text if alive else f"{file_name(base)} begins")
 
     def on_segment_deleted(self, _: int, event: Event) -> None:
         index, lane = self.lane_of(event)
-        if lane is None:
-            return
-        base = event.what["base_offset"]
-        why = f" ({event.what['reason']})" if event.what.get("reason") else ""
-        moment = self.moment(
-            event, index, f"{self._label(lane)}: {file_name(base)} is deleted{why}"
-        )
-        alive = sorted(
-            b for b, gone in lifetimes(lane.segments) if gone == NEVER_ENDED and b > base
-        )
-        end = alive[0] if alive else lane.log_end.last
-        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] == base)
-        mark_gone(lane.batches, moment, lambda i: base <= lane.batches.base[i] < end)
+        if lane is not None:
+            name = file_name(event.what["base_offset"])
+            self.moment(event, index, f"{self._label(lane)}: {name} is deleted{_why(event)}")
 
-    def on_log_start_offset(self, _: int, event: Event) -> None:
+    def on_log_start_offset(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
         offset = event.what["offset"]
-        if lane is not None and offset != lane.log_start.last:
-            why = f" ({event.what['reason']})" if event.what.get("reason") else ""
-            text = f"{self._label(lane)}: the log now starts at {offset}{why}"
-            moment = self.moment(event, index, text)
-            lane.log_start.set(moment, offset)
+        if lane is not None and offset != max(0, self._log(lane).start.at(ident - 1)):
+            text = f"{self._label(lane)}: the log now starts at {offset}{_why(event)}"
+            self.moment(event, index, text)
 
-    def on_high_watermark(self, _: int, event: Event) -> None:
+    def on_high_watermark(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
         offset = event.what["offset"]
-        if lane is None or offset == lane.high_watermark.last:
+        before = max(0, self.history.log_of(event).high_watermark.at(ident - 1))
+        if lane is None or offset == before:
             return
-        before = lane.high_watermark.last
         text = f"{lane.name}: high watermark {offset}"
         text += f", {span(before, offset)} committed" if offset > before else ""
         if lane.follows.at(self.logs.last) is not None:
             text = f"{event.node} learns the high watermark of {lane.name}: {offset}"
-        lane.high_watermark.set(self.moment(event, index, text), offset)
+        self.moment(event, index, text)
 
-    def on_truncate(self, _: int, event: Event) -> None:
+    def on_truncate(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
-        if lane is None or event.what["offset"] <= lane.log_end.last:
-            self._cut(event, "is truncated to")
-            return
-        offset = event.what["offset"]  # its leader's log begins there
-        moment = self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
-        mark_gone(lane.segments, moment, lambda _: True)
-        open_lane(lane, moment, offset)
-        for steps in (lane.log_start, lane.high_watermark, lane.log_end):
-            steps.set(moment, offset)
+        offset = event.what["offset"]
+        if lane is None or offset <= max(0, self._log(lane).end.at(ident - 1)):
+            self._cut(ident, event, "is truncated to")
+        else:  # its leader's log begins there
+            self.moment(event, index, f"{self._label(lane)} restarts at {offset}")
 
-    def on_recovered(self, _: int, event: Event) -> None:
-        self._cut(event, "is recovered up to")
+    def on_recovered(self, ident: int, event: Event) -> None:
+        self._cut(ident, event, "is recovered up to")
 
-    def _cut(self, event: Event, verb: str) -> None:
+    def _cut(self, ident: int, event: Event, verb: str) -> None:
         index, lane = self.lane_of(event)
         if lane is None:
             return
-        offset, before = event.what["offset"], lane.log_end.last
-        is_loss = event.kind == "recovered" or offset < lane.high_watermark.last
+        log = self._log(lane)
+        offset, before = event.what["offset"], log.end.at(ident - 1)
+        is_loss = event.kind == "recovered" or offset < log.high_watermark.at(ident - 1)
         how = "lost" if is_loss or not lane.is_replica else "had not been committed"
         lost = f"; {span(offset, before)} {how}" if offset < before else ""
-        # A crash undoes DeleteRecords requests since the last checkpoint.
-        start = event.what.get("log_start_offset", lane.log_start.last)
-        back = f"; it starts at {start} again" if start < lane.log_start.last else ""
+        old_start = log.start.at(ident - 1)
+        start = event.what.get("log_start_offset", old_start)
+        back = f"; it starts at {start} again" if start < old_start else ""
         moment = self.moment(event, index, f"{self._label(lane)} {verb} {offset}{lost}{back}")
         if offset < before:
             lane.cut[moment] = before
-        open_lane(lane, moment, 0)
-        lane.log_start.set(moment, min(start, offset))
-        lane.log_end.set(moment, offset)
-        if lane.high_watermark.last > offset:
-            lane.high_watermark.set(moment, offset)
-        mark_gone(lane.batches, moment, lambda i: lane.batches.base[i] >= offset)
-        mark_gone(lane.segments, moment, lambda i: lane.segments.base[i] > offset)
 
     # -- clients ------------------------------------------------------------------
 
@@ -482,19 +426,17 @@ class _Builder:
         self._note_asked(message)
         if not isinstance(message, Request) or not isinstance(message.body, ProduceRequest):
             return
-        for topic in message.body.topic_data:
-            name = topic.name or self.index.topic(topic.topic_id)
-            for part in topic.partition_data:
-                self._send(ident, event, name, part.index, part.records)
+        for (topic, partition), data in self.history.produced(message.body).items():
+            self._send(ident, event, topic, partition, data)
 
     def _send(self, ident: int, event: Event, topic: str, partition: int, buffer: Any) -> None:
         found = self.lane_for(event.node, topic, partition)
         if found is None:
             return
         index, lane = found
-        decoded = _decoded(buffer)
+        decoded = records_of(buffer)
         self._note_keys(decoded, partition)
-        records = [[_text(record.key), _text(record.value)] for record in decoded]
+        records = _pairs(decoded)
         text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
         flights = self.logs.flights
         flights.lane.append(index)
@@ -505,10 +447,7 @@ class _Builder:
         flights.base.append(-1)
         flights.acknowledged.append(NEVER_ENDED)
         self.in_transit[ident] = event.what.channel
-        of_request = self.produced.setdefault(ident, {})
-        of_request[topic, partition] = _Produced(
-            event.node, topic, partition, records, len(flights.lane) - 1
-        )
+        self.produced.setdefault(ident, {})[topic, partition] = len(flights.lane) - 1
 
     def _note_keys(self, records: list[Record], partition: int) -> None:
         for record in records:
@@ -517,9 +456,9 @@ class _Builder:
 
     def on_delivered(self, ident: int, event: Event) -> None:
         if self.in_transit.pop(event.cause, None):
-            for each in self.produced[event.cause].values():
-                if (ident, each.topic, each.partition) not in self.appending:
-                    self._end_flight(event, each, "{name}: nothing is appended")
+            for (topic, partition), flight in self.produced[event.cause].items():
+                if (event.cause, f"{topic}-{partition}") not in self.appending:
+                    self._end_flight(event, flight, "{name}: nothing is appended")
 
     def on_dropped(self, _: int, event: Event) -> None:
         self._lose(event, event.cause)
@@ -534,19 +473,12 @@ class _Builder:
         if self.in_transit.pop(ident, None):
             for each in self.produced[ident].values():
                 self._end_flight(event, each, "the records for {name} are lost in transit")
-                self.logs.flights.lost[each.flight] = True
+                self.logs.flights.lost[each] = True
 
-    def _end_flight(self, event: Event, produced: _Produced, text: str) -> None:
-        flights, index = self.logs.flights, self.logs.flights.lane[produced.flight]
+    def _end_flight(self, event: Event, flight: int, text: str) -> None:
+        flights, index = self.logs.flights, self.logs.flights.lane[flight]
         words = text.format(name=self.logs.lanes[index].name)
-        flights.end[produced.flight] = self.moment(event, index, words)
-
-    def _request_of(self, append: int, lane: Lane) -> _Produced | None:
-        """The part of a produce request that caused an append."""
-        for ident in reversed(self.trace.causes(self.deliveries.get(append, append))):
-            if ident in self.produced:
-                return self.produced[ident].get((lane.topic, lane.partition))
-        return None
+        flights.end[flight] = self.moment(event, index, words)
 
     def on_batch_acknowledged(self, _: int, event: Event) -> None:
         what = event.what
@@ -595,16 +527,12 @@ def _lead(lane: Lane, moment: int, event: Event) -> None:
         lane.epoch.set(moment, epoch)
 
 
-def _decoded(buffer: Any) -> list[Record]:
-    """The records in a produce request's bytes."""
-    if not buffer:
-        return []
-    view = memoryview(buffer)
-    return [
-        record
-        for position, header in batches(view)
-        for record in decode(view, position, header, check_crc=False)
-    ]
+def _why(event: Event) -> str:
+    return f" ({event.what['reason']})" if event.what.get("reason") else ""
+
+
+def _pairs(records: list[Record]) -> list[list[str | None]]:
+    return [[_text(record.key), _text(record.value)] for record in records]
 
 
 def _text(data: bytes | None) -> str | None:

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
+from minikafka.simulator.history import History
 from minikafka.simulator.losses import Tally, partition_of, sending_of, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
@@ -35,7 +36,7 @@ from minikafka.viz.index import (
     Index,
 )
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import find_logs, tell
+from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.instruments.space_time.journeys import SETUP_APIS, idea_of, words_of
 from minikafka.viz.instruments.theatre.programs import Programs
 from minikafka.viz.labels import records_text
@@ -165,18 +166,21 @@ class _SceneBuilder:
 
     def __init__(self, trace: Trace) -> None:
         self.scene = Scene(end=trace.now)
-        self._replicas = {
-            (broker, f"{topic}-{partition}"): Replica(broker, f"{topic}-{partition}")
-            for topic, partition, broker in find_logs(trace)
+        self._history = History(trace)
+        self._partitions = {
+            each.name: each for each in self._history.partitions.values() if each.name[:2] != "__"
         }
+        self._replicas = {
+            (broker, name): Replica(broker, name)
+            for name, partition in self._partitions.items()
+            for broker in partition.logs
+        }
+        self._moment = 0  # of the event that is being read
         self._copies = Counter(name for _, name in self._replicas)
         self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
         self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
-        self._leaders: dict[str, str] = {}
-        self._epochs: dict[str, int] = {}
         self._trace = trace
         self._min_isr: dict[str, str] = {}  # by topic
-        self._deleted: set[str] = set()  # topic ids
         self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
         self._read: dict[str, int] = {}  # partition -> the highest consumer position
 
@@ -195,7 +199,7 @@ class _SceneBuilder:
         }
         for name in sorted(nodes, key=lambda name: (len(name), name)):
             (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
-        self._read_logs(tell(trace, index=self._index))
+        self._read_logs(tell(trace, index=self._index, history=self._history))
         self._find_clients(trace)
         self._add_link_beats(trace)
         for ident, event in enumerate(trace):
@@ -203,6 +207,7 @@ class _SceneBuilder:
                 if event.kind == "sent":
                     self._message(ident, event)
             elif handler := getattr(self, f"on_{event.kind}", None):
+                self._moment = ident
                 if event.node not in programs.owners:
                     handler(event, event.what)
                 elif event.kind not in LIFE:
@@ -214,7 +219,7 @@ class _SceneBuilder:
             self._reads(name, scene.end, self._written.get(name, []))
         for cut in (*scene.cuts, *scene.slow):
             cut[1] = scene.end + 1 if cut[1] is None else cut[1]
-        self._read_tally(Tally(trace))
+        self._read_tally(Tally(trace, self._history))
         scene.beats.sort(key=lambda beat: beat[0])
         return scene
 
@@ -253,6 +258,9 @@ class _SceneBuilder:
                 replica.transactions.append(
                     [times[born], gone if gone < 0 else times[gone], *batch]
                 )
+            for copy in self._partitions[lane.name].logs[lane.broker].copies:
+                time = self._history.time_of(copy.appended)
+                replica.appends.append([time, copy.batch.base, copy.batch.end, copy.batch.epoch])
             self.scene.replicas.append(replica)
             for reader, steps in lane.readers.items():
                 places = self.scene.positions.setdefault(self._node(reader), {})
@@ -262,18 +270,16 @@ class _SceneBuilder:
             if kind in LOG_BEATS:
                 self._beat(time, LOG_BEATS[kind], text)
 
+    def _leader(self, name: str) -> str:
+        return self._partitions[name].leader.at(self._moment)
+
     def _beat(self, time: int, idea: str, text: str) -> None:
         self.scene.beats.append([time, idea, text])
 
     def on_append(self, event: Event, what: dict[str, Any]) -> None:
         name = partition_of(what)
-        replica = self._replicas.get((event.node, name))
-        if replica is None:
-            return
-        base, end, epoch = what["base_offset"], what["last_offset"] + 1, what["leader_epoch"]
-        replica.appends.append([event.time, base, end, epoch])
-        if event.node == self._leaders.setdefault(name, event.node):
-            self._written.setdefault(name, []).append([end, event.time])
+        if name in self._partitions and event.node == self._leader(name):
+            self._written.setdefault(name, []).append([what["last_offset"] + 1, event.time])
 
     # --- nodes and links ---
     def _find_clients(self, trace: Trace) -> None:
@@ -312,15 +318,15 @@ class _SceneBuilder:
             words = f"{event.node} {NODE_BEATS[event.kind]}"
             self._beat(event.time, "rule" if life == UP else "lost", words)
         self.scene.life.setdefault(event.node, []).append([event.time, life])
-        for name, leader in self._leaders.items():
-            if leader == event.node and life != UP:
+        for name in self._partitions:
+            if self._leader(name) == event.node and life != UP:
                 self._dead.setdefault(name, event.time)
 
     on_paused = on_killed = on_crashed = on_stopped = _set_life
 
     def _leads_again(self, event: Event, names: list[str]) -> None:
         for name in names:
-            if self._leaders[name] == event.node:
+            if self._leader(name) == event.node:
                 self.scene.leaderless.append([self._dead.pop(name), event.time])
 
     def _add_link_beats(self, trace: Trace) -> None:
@@ -347,7 +353,8 @@ class _SceneBuilder:
         """A leader is isolated if its links to all other nodes are cut, in either direction."""
         scene = self.scene
         cuts = [{source, target} for _, until, source, target in scene.cuts if until is None]
-        for name, leader in self._leaders.items():
+        for name in self._partitions:
+            leader = self._leader(name)
             others = (node for node in (*scene.brokers, *scene.controllers) if node != leader)
             if self._copies[name] > 1 and all({leader, node} in cuts for node in others):
                 self._isolated.setdefault(name, time)
@@ -380,10 +387,9 @@ class _SceneBuilder:
             self._beat(event.time, "rule", f"{event.node} {words}")
 
     def on_leads(self, event: Event, what: dict[str, Any]) -> None:
-        name = partition_of(what)
-        if name.startswith("__") or what["leader_epoch"] < self._epochs.get(name, 0):
+        partition = self._partitions.get(partition_of(what))
+        if partition is None or what["leader_epoch"] < partition.epoch.at(self._moment):
             return
-        self._leaders[name], self._epochs[name] = event.node, what["leader_epoch"]
         self._check_leader(event, what)
         if self.scene.cuts:
             self._check_isolation(event.time)
@@ -398,16 +404,9 @@ class _SceneBuilder:
             self.scene.leaderless.append([since, event.time])
 
     def on_topic_deleted(self, event: Event, what: dict[str, Any]) -> None:
-        """A new topic may take its name. Each broker reports it."""
-        if what["topic_id"] in self._deleted:
-            return
-        self._deleted.add(what["topic_id"])
-        for name in [each for each in self._leaders if each.rpartition("-")[0] == what["topic"]]:
-            for table in self._epochs, self._leaders:
-                table.pop(name, None)
-            for outages in self._dead, self._isolated:
-                if name in outages:
-                    self.scene.leaderless.append([outages.pop(name), event.time])
+        for outages in self._dead, self._isolated:
+            for name in [each for each in outages if not self._leader(each)]:
+                self.scene.leaderless.append([outages.pop(name), event.time])
 
     def on_config_changed(self, event: Event, what: dict[str, Any]) -> None:
         """Each broker reports a change. The first report is the beat."""
