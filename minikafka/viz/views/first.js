@@ -6,7 +6,7 @@
 //     sentenceOf(state)
 //     motionOf(state)                         { key, ms, steps }, or null; see first.motion.js
 //
-// first.shapes.js and first.controls.js have the parts that the views share.
+// view.shapes.js and view.controls.js have the parts that the views share.
 
 import {
   actOn,
@@ -25,7 +25,7 @@ import {
 import { Motion } from "./first.motion.js";
 import { renderer } from "../widgets/frame.js";
 
-export const NO_KERNEL = "This is a recording. Run this cell to make it live.";
+import { NO_KERNEL } from "./view.js";
 
 // The picture with its sentence, for viz/engine.py. `state` also has the `width`, and may have a `progress`.
 export function stillOf({ pictureOf, sentenceOf }, state) {

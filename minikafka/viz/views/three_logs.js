@@ -7,7 +7,7 @@
 
 import { fitting, Picture } from "../widgets/drawing.js";
 import { FirstView } from "./first.js";
-import { between, logRow, partOf, pointAlong, recordAt } from "./first.shapes.js";
+import { between, logRow, partOf, pointAlong, recordAt } from "./view.shapes.js";
 import { crack, cross, crown, DEAD, GROUNDS, tag, tick } from "../widgets/glyphs.js";
 import { inWordsOf, listOf, valueAt } from "../instruments/theatre/theatre.state.js";
 

@@ -15,6 +15,9 @@ from __future__ import annotations
 
 import html
 from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any, ClassVar
 
 import anywidget
@@ -32,6 +35,21 @@ ONE_OF_TWO = """<style>
 .jp-OutputArea-child:not(:has(.mk-widget)):has(+ .jp-OutputArea-child .mk-saved) { display: none }
 </style>"""
 """Hides the picture below a live widget, and the output of a widget that did not load."""
+
+_opens = ContextVar("opens", default=True)
+
+
+@contextmanager
+def unopened() -> Iterator[None]:
+    """The widgets that are made in this block connect to the browser only if they are displayed.
+
+    ipywidgets keeps a connected widget until it is closed, but Python frees these.
+    """
+    token = _opens.set(False)
+    try:
+        yield
+    finally:
+        _opens.reset(token)
 
 
 class Widget(anywidget.AnyWidget):
@@ -60,6 +78,8 @@ class Widget(anywidget.AnyWidget):
 
     def open(self) -> None:
         """Connect to the browser. This also reopens a widget that was closed (cells.py)."""
+        if not _opens.get():
+            return
         self.layout.open()
         super().open()
         cells.use(self)

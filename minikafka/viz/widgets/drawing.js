@@ -8,12 +8,14 @@
 
 const NARROW = new Set("iljtfrI.,:;'|!()[]· ");
 const WIDE = new Set("mwMW@—%…");
+// Korean, Chinese and Japanese characters are square, and emoji are wider still.
+const otherEms = c => (c.length > 1 ? 1.3 : c >= "\u2e80" ? 1 : 0.63);
 
 // ---- shapes as data -----------------------------------------------------------------------
 
 export function textWidth(text, size = 12, bold = false) {
   let ems = 0;
-  for (const c of text) ems += NARROW.has(c) ? 0.36 : WIDE.has(c) ? 0.95 : 0.63;
+  for (const c of text) ems += NARROW.has(c) ? 0.36 : WIDE.has(c) ? 0.95 : otherEms(c);
   return ems * size * (bold ? 1.06 : 1);
 }
 export const fitting = (wordings, width, size = 12, bold = false) =>

@@ -1,9 +1,10 @@
 // The first view of the microscope: each record's wait, and why each batch leaves. In its motion, the time passes.
 
 import { actOn, element, fitting, hasModifier, Picture, plural, whole } from "../../widgets/drawing.js";
-import { slider } from "../first.controls.js";
-import { firstOrMore, FirstView, NO_KERNEL, stillOf } from "../first.js";
-import { between, CENTRED, partOf, straightArrow } from "../first.shapes.js";
+import { slider } from "../view.controls.js";
+import { firstOrMore, FirstView, stillOf } from "../first.js";
+import { NO_KERNEL } from "../view.js";
+import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
 import { timerRing } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/microscope/microscope.js";
 import { BATCH } from "../../instruments/microscope/microscope.story.js";

@@ -5,7 +5,7 @@
 import { actOn, button, fitting, hasModifier, Picture, textWidth } from "../../widgets/drawing.js";
 import { nodeWord, ROUNDS, stepsOf } from "./election.steps.js";
 import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, partOf, straightArrow } from "../first.shapes.js";
+import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
 import { crown, cut, DEAD, ribbon, timerRing } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/theatre/theatre.js";
 import { DOWN, lookAt, nodeNames, PAUSED, UP } from "../../instruments/theatre/theatre.state.js";

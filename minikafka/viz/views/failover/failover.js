@@ -1,9 +1,9 @@
 // The first view of a failover: the leader fails, another broker takes over, and the orders survive or are lost.
 
 import { button, fitting } from "../../widgets/drawing.js";
-import { choice } from "../first.controls.js";
+import { choice } from "../view.controls.js";
 import { firstOrMore, stillOf } from "../first.js";
-import { straightArrow } from "../first.shapes.js";
+import { straightArrow } from "../view.shapes.js";
 import { cut, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/theatre/theatre.js";
 import { inWordsOf, valueAt } from "../../instruments/theatre/theatre.state.js";

@@ -1,9 +1,9 @@
 // A first view of the microscope: each fetch waits at the broker, fills, and returns. In its motion, the time passes.
 
 import { fitting, Picture, plural, thousands, whole } from "../../widgets/drawing.js";
-import { slider } from "../first.controls.js";
+import { slider } from "../view.controls.js";
 import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, partOf, straightArrow } from "../first.shapes.js";
+import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
 import { GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/microscope/microscope.js";
 import { sidesOf } from "../../instruments/microscope/microscope.story.js";

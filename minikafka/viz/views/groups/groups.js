@@ -2,7 +2,7 @@
 
 import { button, fitting, Picture, textWidth } from "../../widgets/drawing.js";
 import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, pointAlong, READ, straightArrow } from "../first.shapes.js";
+import { between, CENTRED, pointAlong, READ, straightArrow } from "../view.shapes.js";
 import { cross, DEAD, GROUNDS, notched, ruler } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/group_view/group_view.js";
 import { inSeconds, longestUnread, stepAt, totalLag } from "../../instruments/group_view/group_view.picture.js";

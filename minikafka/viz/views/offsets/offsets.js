@@ -2,7 +2,7 @@
 
 import { button, fitting, Picture, plural } from "../../widgets/drawing.js";
 import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, logRow, partOf, READ, smooth, straightArrow, travellingRecord } from "../first.shapes.js";
+import { between, CENTRED, logRow, partOf, READ, smooth, straightArrow, travellingRecord } from "../view.shapes.js";
 import { GROUNDS, ruler } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/log_strip/log_strip.js";
 

@@ -1,9 +1,9 @@
 // The first view of replication: one order on its way to three logs, and the acknowledgement on its way back.
 
 import { button, fitting, textWidth } from "../../widgets/drawing.js";
-import { slider } from "../first.controls.js";
+import { slider } from "../view.controls.js";
 import { firstOrMore, stillOf } from "../first.js";
-import { between, CENTRED, smooth, straightArrow } from "../first.shapes.js";
+import { between, CENTRED, smooth, straightArrow } from "../view.shapes.js";
 import { callOut, GROUNDS } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/theatre/theatre.js";
 import { inWordsOf, valueAt } from "../../instruments/theatre/theatre.state.js";

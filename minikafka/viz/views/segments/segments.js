@@ -1,7 +1,7 @@
 // The first view of the segment browser: files fill and roll, and a search jumps by the index and then walks.
 
 import { button, element, fileName, fitting, Picture, plural, thousands } from "../../widgets/drawing.js";
-import { slider } from "../first.controls.js";
+import { slider } from "../view.controls.js";
 import { firstOrMore, FirstView, stillOf } from "../first.js";
 import {
   between,
@@ -12,7 +12,7 @@ import {
   smooth,
   straightArrow,
   travellingRecord,
-} from "../first.shapes.js";
+} from "../view.shapes.js";
 import { arrowHead, callOut, GROUNDS, pin } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/segment_browser/segment_browser.js";
 

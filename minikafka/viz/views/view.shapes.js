@@ -1,6 +1,6 @@
 // What the first views draw with: parts of a motion, and large shapes.
 
-import { fitting } from "../widgets/drawing.js";
+import { textWidth } from "../widgets/drawing.js";
 import { arrowHead, GROUNDS } from "../widgets/glyphs.js";
 
 export const CENTRED = { text_anchor: "middle" };
@@ -26,6 +26,34 @@ export function pointAlong(points, part) {
   return points.at(-1);
 }
 
+// ---- words -------------------------------------------------------------------------------------
+
+// Shorten a key or a value in the middle until it fits, so that "order 17" and "order 18" still differ.
+export function clipped(words, width, size = 14, bold = false) {
+  if (textWidth(words, size, bold) <= width) return words;
+  const letters = [...words];
+  const numbered = words.match(/\d{1,6}\W{0,2}$/)?.[0].length ?? 0;
+  for (let count = letters.length - 1; count >= Math.max(1, numbered); count--) {
+    const short = `${letters.slice(0, count - numbered).join("")}…${words.slice(words.length - numbered)}`;
+    if (textWidth(short, size, bold) <= width) return short.replace("……", "…");
+  }
+  return width >= size ? "…" : "";
+}
+
+// A record is [key, value], each as `text_of` in run.py gives it. This is its name in a sentence.
+export function nameOf([key, value]) {
+  if (value === null) return key === null ? "a record without a value" : `a tombstone for “${key}”`;
+  return value ? `“${value}”` : "an empty value";
+}
+
+// A time in µs as "0.4 ms", "37 ms", "2.5 s", "5 min", "3 h" or "7 days".
+export function duration(us) {
+  const units = { days: 864e8, h: 36e8, min: 6e7 };
+  const [unit, size] =
+    Object.entries(units).find(([, each]) => us >= 2 * each) ?? (us < 1e6 ? ["ms", 1e3] : ["s", 1e6]);
+  return `${+(us / size).toFixed(us < 1e4 || unit !== "ms" ? 1 : 0)} ${unit}`;
+}
+
 // ---- shapes ------------------------------------------------------------------------------------
 
 // A record that has just been read. GROUNDS in glyphs.js has the other looks.
@@ -37,10 +65,15 @@ export function straightArrow(p, x0, y0, x1, y1, stroke, more = {}) {
   arrowHead(p, x0, y0, x1, y1, stroke, 7.5);
 }
 
-// A record with its value, around the point [x, y].
-export function recordAt(p, [x, y], words, { wide = 52, tall = 30, look = GROUNDS.landing } = {}) {
+// A record around the point [x, y], with its key above its value. `record` may be only a value.
+export function recordAt(p, [x, y], record, { wide = 52, tall = 30, look = GROUNDS.landing } = {}) {
+  const [key, value] = typeof record === "string" ? [null, record] : record;
+  const words = value ?? (key !== null && wide >= 66 ? "tombstone" : "null");
+  const size = [14, 12].find(each => textWidth(words, each) <= wide - 2) ?? 11;
+  const style = value === null ? { font_style: "italic", ...CENTRED } : CENTRED;
   p.rect(x - wide / 2, y - tall / 2, wide, tall, { rx: 7, ...look });
-  p.text(x, y + 5, fitting([words, words.slice(0, 1)], wide - 2, 14), "ink", 14, CENTRED);
+  if (key !== null) p.text(x, y - 4, `${clipped(key, wide - 6, 11)}:`, "ink-2", 11, CENTRED);
+  p.text(x, y + (key === null ? 5 : 11), clipped(words, wide - 2, size), "ink", size, style);
 }
 
 // A record on its way along `points`. It is drawn only while `part` is between 0 and 1.

@@ -1,0 +1,96 @@
+"""The part of a run that a view draws, and the words for its records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from numbers import Real
+from unicodedata import category, normalize
+
+from minikafka.engine.client.arguments import whole_number
+from minikafka.escaping import escaped
+from minikafka.node import MS
+from minikafka.simulator.history import History, Partition
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Event
+
+MOST_CHARACTERS = 20
+"""A longer key or value is shortened in the middle, because its end often tells it from others."""
+
+
+class Missing(Exception):
+    """The run has nothing for this view to draw. The view shows the message instead."""
+
+
+class Run:
+    """A simulator's history, and what the reader has chosen from it.
+
+    Raises TypeError or ValueError for a choice that the run does not have.
+    """
+
+    def __init__(
+        self,
+        sim: Simulator,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+    ) -> None:
+        if not isinstance(sim, Simulator):
+            raise TypeError(f"a view draws a Simulator, but got an object of {type(sim)}")
+        if sim.trace is None:
+            raise ValueError("a view draws a trace, so create the Simulator without trace=False")
+        self.sim = sim
+        self.trace = sim.trace
+        self.history = History(sim.trace)
+        self.partitions = self._choose(topic, partition)
+        """The partitions that the view may draw, by name. Internal topics need `topic=`."""
+        self.has_span = since_ms is not None or until_ms is not None
+        self.since = 0 if since_ms is None else _time("since_ms", since_ms, sim.now + 1)
+        self.until = sim.now if until_ms is None else _time("until_ms", until_ms, sim.now)
+        if self.since > self.until:
+            end = "the end of the run" if self.until == sim.now else "until_ms"
+            raise ValueError(f"since_ms={since_ms} is after {end}, which is {self.until / MS} ms")
+        self.before = self.history.moment_at(self.since - 1)
+        """The moment just before the span. `last` is the last one in it."""
+        self.last = self.history.moment_at(self.until)
+
+    def events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
+        """The events of these kinds in the span, with their moments."""
+        for moment in range(self.before + 1, self.last + 1):
+            if (event := self.trace.events[moment]).kind in kinds:
+                yield moment, event
+
+    def _choose(self, topic: str | None, index: int | None) -> list[Partition]:
+        known = [each for _, each in sorted(self.history.partitions.items()) if each.logs]
+        chosen = [each for each in known if not each.topic.startswith("__")]
+        if topic is not None:
+            topics = ", ".join(sorted({each.topic for each in chosen})) or "none"
+            chosen = [each for each in known if each.topic == topic]
+            if not chosen:
+                raise ValueError(f"this run has no topic {topic!r}; it has {topics}")
+        if index is not None and chosen:
+            index = whole_number("partition", index, max(each.index for each in chosen))
+            chosen = [each for each in chosen if each.index == index]
+        return chosen
+
+
+def _time(name: str, ms: object, latest: int) -> int:
+    if not isinstance(ms, Real) or not float(ms) >= 0:
+        raise ValueError(f"{name} must be a number of milliseconds from 0 on, not {ms!r}")
+    return round(min(float(ms) * MS, latest))
+
+
+def text_of(data: bytes | None) -> str | None:
+    """A key or a value as short text. Bytes that are not text look like `0x00ff`."""
+    if data is None:
+        return None
+    try:
+        text = normalize("NFC", bytes(data).decode())
+    except UnicodeDecodeError:
+        text = "\0"
+    ends = text[:MOST_CHARACTERS] + text[-MOST_CHARACTERS:]
+    if any(category(each) == "Cc" and each not in "\t\r\n" for each in ends):
+        text = f"0x{data.hex()}"
+    if len(text) > MOST_CHARACTERS:
+        text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
+    return escaped(text)

@@ -1,0 +1,208 @@
+// A view: one picture, one sentence, and at most four controls. "more" shows an instrument instead.
+//
+// A view's module has two pure functions, and a subclass of FirstView. `state` holds the view's traits.
+//
+//     filmOf(state)                           its steps, each with a sentence; see view.motion.js
+//     pictureOf(state, width, moment, film)   one frame. Every frame of a film has the same height
+//
+// view.shapes.js and view.controls.js have the parts that the views share.
+
+import {
+  actOn,
+  chrome,
+  element,
+  enlarged,
+  flat,
+  hasModifier,
+  patch,
+  Picture,
+  pointIn,
+  sizeTo,
+  SVG,
+  wrapped,
+} from "../widgets/drawing.js";
+import { momentOf, Motion } from "./view.motion.js";
+import { renderer } from "../widgets/frame.js";
+
+export const NO_KERNEL = "This is a recording. Run this cell to make it live.";
+
+const FRAME = ["settings", "note", "missing", "is_built_in"];
+const NOTHING = {
+  filmOf: ({ missing }) => ({ steps: [{ sentence: missing }] }),
+  pictureOf: (_, width) => new Picture(width),
+};
+const drawingOf = (view, state) => (state.missing ? NOTHING : view);
+const smallPrint = ({ settings, note }) => [settings, note].filter(Boolean).join(" · ");
+
+export const lastSentence = (view, state) => momentOf(drawingOf(view, state).filmOf(state)).sentence;
+
+// The picture with its sentence, for viz/engine.py. `state` also has the `width`, and may have a `position`.
+export function stillOf(view, state) {
+  const { filmOf, pictureOf } = drawingOf(view, state);
+  const { width, position } = state;
+  const film = filmOf(state);
+  const moment = momentOf(film, position);
+  const { height, shapes } = pictureOf(state, width, moment, film);
+  const p = new Picture(width);
+  let y = height + 2;
+  for (const line of wrapped(moment.sentence, width, 14)) p.text(0, (y += 20), line, "ink", 14);
+  for (const line of wrapped(smallPrint(state), width, 12)) if (line) p.text(0, (y += 18), line, "ink-2", 12);
+  return { width, height: y + 6, shapes: [...flat(shapes), ...p.shapes], anchors: {}, label: moment.sentence };
+}
+
+// A subclass has `buildControls()`, and may have `showControls()`, `onPointer(x, y, event)` and `onMotionEnd()`. These
+// serve only the built-in story. A change of one of the `traits` paints it again. `view` holds the two functions.
+export class FirstView {
+  constructor(model, el, traits, view) {
+    this.model = model;
+    this.traits = [...traits, ...FRAME];
+    this.view = view;
+    this.isBuiltIn = model.get("is_built_in") && !model.get("missing");
+    this.motion = new Motion(
+      moment => this.draw(moment),
+      () => this.isBuiltIn && this.onMotionEnd?.(),
+    );
+    this.svg = document.createElementNS(SVG, "svg");
+    this.svg.setAttribute("role", "img");
+    if (this.isBuiltIn)
+      this.svg.addEventListener("pointerdown", event => this.onPointer?.(...this.pointOf(event), event));
+    const figure = element("figure", { class: "mk-picture" }, this.svg);
+    this.now = element("p", { class: "mk-now", "aria-live": "polite" });
+    this.note = element("p", { class: "mk-small" });
+    this.controls = this.isBuiltIn ? this.buildControls() : [];
+    this.root = chrome(
+      model,
+      "mk-first",
+      [],
+      figure,
+      this.now,
+      this.note,
+      element("div", { class: "mk-controls" }, ...this.controls),
+    );
+    this.root.querySelector(".mk-more").before(this.motion.buttons);
+    this.root.addEventListener("keydown", event => this.onKey(event));
+    this.listeners = Object.fromEntries([...this.traits, "title"].map(name => [name, () => this.paint()]));
+    this.listeners.more = this.listeners.behind = () => this.explainMore();
+    this.listeners.greeted = () => {
+      this.isLive = true;
+    };
+    for (const name in this.listeners) model.on(`change:${name}`, this.listeners[name]);
+    this.watch = new ResizeObserver(([entry]) => {
+      this.room = entry.contentRect.width;
+      this.paint();
+    });
+    this.watch.observe(figure);
+    el.append(this.root);
+    this.save({ greeting: `${Math.random()}` });
+  }
+
+  remove() {
+    this.motion.pause();
+    this.watch.disconnect();
+    for (const name in this.listeners) this.model.off(`change:${name}`, this.listeners[name]);
+  }
+
+  get state() {
+    return Object.fromEntries(this.traits.map(name => [name, this.model.get(name)]));
+  }
+
+  get width() {
+    return Math.min(900, Math.floor(this.room / enlarged(this.root)));
+  }
+
+  pointOf(event) {
+    return pointIn(this.svg, enlarged(this.root), event);
+  }
+
+  onKernelEnd() {
+    this.isLive = false;
+  }
+
+  onKey(event) {
+    if (hasModifier(event)) return;
+    if (event.key === ".") actOn(event, () => this.motion.step());
+    if (event.key === " " && !event.target.matches("button")) actOn(event, () => this.motion.toggle());
+  }
+
+  say(words) {
+    if (this.now.textContent !== words) this.now.replaceChildren(element("span", {}, words));
+  }
+
+  save(values) {
+    for (const name in values) this.model.set(name, values[name]);
+    this.model.save_changes();
+  }
+
+  // Ask the kernel to act. A busy kernel has not answered the greeting yet, so the request is sent anyway.
+  ask(act) {
+    if (!this.isLive) this.say(NO_KERNEL);
+    this.save({ click: { id: Math.random(), act } });
+  }
+
+  // "more" has been pressed, but there is no instrument yet.
+  explainMore() {
+    const waiting = this.isLive ? "Preparing the details …" : NO_KERNEL;
+    this.say(this.model.get("more") ? (this.model.get("behind").error ?? waiting) : this.motion.said);
+  }
+
+  // Show the current state: its controls at once, and its picture in motion.
+  paint() {
+    if (!this.room) return;
+    const { state } = this;
+    this.painted = { state, width: this.width, scale: enlarged(this.root) };
+    this.motion.follow(drawingOf(this.view, state).filmOf(state));
+    this.root.querySelector("h2").textContent = this.model.get("title");
+    this.note.textContent = smallPrint(state);
+    for (const control of this.controls) control.show?.();
+    if (this.isBuiltIn) this.showControls?.();
+  }
+
+  // Draw one frame.
+  draw(moment) {
+    const { state, width, scale } = this.painted;
+    const { film, position, end } = this.motion;
+    const picture = drawingOf(this.view, state).pictureOf(state, width, moment, film);
+    const size = `${picture.width} ${picture.height} ${scale}`;
+    if (size !== this.size) sizeTo(this.svg, picture.width, picture.height, scale); // this makes the page lay out again
+    this.size = size;
+    patch(this.svg, picture.shapes);
+    this.svg.setAttribute("aria-label", moment.sentence);
+    this.say(moment.sentence);
+    this.root.dataset.progress = end ? position / end : 1;
+  }
+}
+
+// Shift+Enter scrolls to the next cell, which pushes a picture off the screen. If that has happened, scroll back.
+function showAfterRun(el) {
+  const indexOf = cell => Number(cell?.dataset.windowedListIndex);
+  const active = el.closest(".jp-Notebook")?.querySelector(".jp-Cell.jp-mod-active");
+  if (indexOf(active) === indexOf(el.closest(".jp-Cell")) + 1) el.scrollIntoView({ block: "nearest" });
+}
+
+// A view's default export. `First` is its subclass of FirstView, and `instruments` holds the default export of each
+// instrument under the name of its files.
+export function firstOrMore(First, instruments) {
+  const first = renderer((model, el) => new First(model, el));
+
+  function render({ model, el }) {
+    let shown, remove;
+    function swap() {
+      const wanted = (model.get("more") && instruments[model.get("behind").files]) || first;
+      if (wanted === shown) return;
+      shown = wanted;
+      const hadFocus = el.contains(document.activeElement);
+      remove?.();
+      el.replaceChildren();
+      remove = shown.render({ model, el });
+      if (hadFocus) el.querySelector(".mk-more").focus({ preventScroll: true });
+    }
+    swap();
+    requestAnimationFrame(() => requestAnimationFrame(() => showAfterRun(el))); // it has its height by then
+    for (const name of ["more", "behind"]) model.on(`change:${name}`, swap);
+    return () => {
+      for (const name of ["more", "behind"]) model.off(`change:${name}`, swap);
+      remove();
+    };
+  }
+  return { render };
+}

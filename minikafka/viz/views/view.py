@@ -1,0 +1,154 @@
+"""The base class of the eight views. A view draws any run, with one sentence for each step.
+
+    Simulator ─► Run (run.py) ─► a view's `_read` ─► its traits ─► its drawing (view.js)
+
+Without a simulator, a view plays a built-in story, and reads that run in the same way.
+
+**more** opens an instrument, which is made only then. The view shares the instrument's traits, so
+the browser has one model for both. The view also has the instrument's attributes and methods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, ClassVar
+
+import traitlets
+
+from minikafka.viz import engine
+from minikafka.viz.static import still_svg
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.widgets.base import Widget, unopened
+from minikafka.viz.widgets.sharing import share
+
+FRAME = ("settings", "note", "missing", "is_built_in")
+"""The traits that every drawing gets."""
+
+
+class FirstView(Widget):
+    """A simple picture in front of an instrument. `shown` names the traits that it draws.
+
+    A subclass names the class of its built-in story's instrument (`instrument=LogStrip`), and has
+    `_read` and `_make_instrument`.
+    """
+
+    shown: ClassVar[tuple[str, ...]]
+    is_built_in = traitlets.Bool().tag(sync=True)
+    """Only a built-in story has buttons that change the run."""
+    note = traitlets.Unicode().tag(sync=True)
+    """What the picture leaves out."""
+    missing = traitlets.Unicode().tag(sync=True)
+    """Why there is nothing to draw, if so."""
+    behind: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
+    """After **more**: the "files" of the instrument, or the "error" that has prevented it."""
+    click: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """A button that needs the kernel: `ask` in view.js calls `act`."""
+    greeting = traitlets.Unicode().tag(sync=True)
+    greeted = traitlets.Unicode().tag(sync=True)
+    _made: Any = None  # the instrument
+    _stop_sharing: Callable[[], None]
+
+    if TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any: ...
+
+    def __init_subclass__(cls, *, instrument: type[Widget] = Widget, **more: Any) -> None:
+        for name in {*dir(instrument)} - {*dir(cls)}:
+            if not name.startswith("_"):
+                setattr(cls, name, of_instrument(name))
+        super().__init_subclass__(**more)
+
+    def __init__(self, **traits: Any) -> None:
+        with unopened():
+            super().__init__(**traits)
+
+    def svg(self, width: int = 720) -> str:
+        return still_svg(self.files, width=width, **self._shown)
+
+    def text(self) -> str:
+        if self.missing:
+            return self.missing
+        return f"{engine.run(self.files, 'sentenceOf', **self._shown)} {self.note}".rstrip()
+
+    def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
+        """A built-in story is saved with its instrument, so that **more** needs no kernel."""
+        if key is None and self.is_built_in:
+            self._store()
+        return super().get_state(key, drop_defaults)
+
+    @property
+    def _shown(self) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in (*self.shown, *FRAME)}
+
+    def _draw(self, run: Run) -> None:
+        """Read a run, and show it."""
+        self._drawn = run
+        try:
+            traits = {"missing": "", **self._read(run)}
+        except Missing as why:
+            traits = {"missing": str(why)}
+        with self.hold_sync():
+            for name, value in traits.items():
+                setattr(self, name, value)
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        """The traits that show a run. Raises Missing."""
+        raise NotImplementedError
+
+    def _make_instrument(self) -> Widget:
+        raise NotImplementedError
+
+    def _store(self) -> None:
+        """Prepare everything that a built-in story offers without a kernel."""
+        self._open_instrument()
+
+    def _open_instrument(self) -> Any:
+        """The instrument, which is made on first use."""
+        if self._made is None:
+            self._renew_instrument()
+        return self._made
+
+    def _renew_instrument(self) -> None:
+        with unopened():
+            made = self._make_instrument()
+        with self.hold_sync():
+            if self._made is not None:
+                self._stop_sharing()
+            self._made = made
+            made.title, made.settings, made.more = self.title, self.settings, self.more
+            self._stop_sharing = share(made, self)
+            self.behind = {"files": made.files}
+
+    @traitlets.observe("more")
+    def _on_more(self, _: object = None) -> None:
+        try:
+            self._open_instrument()
+        except Exception as error:  # JupyterLab would show it only in its log console
+            self.behind = {"error": f"The details cannot be shown: {error}"}
+
+    @traitlets.observe("click")
+    def _on_click(self, _: object = None) -> None:
+        self.act(self.click["act"])
+
+    @traitlets.observe("greeting")
+    def _confirm_kernel(self, _: object = None) -> None:
+        self.greeted = self.greeting
+
+
+def of_instrument(name: str) -> Any:
+    """An attribute of a view that reads and writes its instrument's."""
+    return property(
+        lambda view: getattr(view._open_instrument(), name),
+        lambda view, value: setattr(view._open_instrument(), name, value),
+    )
+
+
+def refuse(why: str, **given: object) -> None:
+    """Raise a TypeError for the first of these arguments that is not None."""
+    for name, value in given.items():
+        if value is not None:
+            raise TypeError(f"{name}= {why}")
+
+
+ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"
+ONLY_OWN = "chooses a part of your own run, so pass its simulator first"

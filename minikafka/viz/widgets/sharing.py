@@ -1,0 +1,53 @@
+"""Shows one widget through the browser's model of another.
+
+A view shows its instrument in this way, and a `LiveChart` each new view. The browser keeps its
+model and its elements, so nothing flickers, and the hidden widget needs no connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import traitlets
+from anywidget import AnyWidget
+
+from minikafka.viz.widgets.base import Widget
+
+
+def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
+    """Give `shown` the traits of `hidden`, and keep both equal. The result ends that."""
+
+    def names() -> list[str]:  # a view gets more when it makes its instrument
+        return [name for name in hidden.keys if name[0] != "_" and not hasattr(AnyWidget, name)]
+
+    def show(changed: list[str]) -> None:
+        with shown.hold_sync(), shown.hold_trait_notifications():
+            if new := [name for name in names() if not shown.has_trait(name)]:
+                shown.add_traits(**{name: traitlets.Any().tag(sync=True) for name in new})
+            for name in (*new, *changed):
+                shown.set_trait(name, getattr(hidden, name))
+
+    def on_hidden(change: Any) -> None:
+        if change.name in names():
+            show([change.name])
+
+    def on_shown(change: Any) -> None:
+        name = change.name
+        if name in names() and getattr(hidden, name) is not getattr(shown, name):
+            with shown.hold_sync():
+                try:
+                    setattr(hidden, name, getattr(shown, name))
+                finally:  # it may have refused the value
+                    show([name])
+
+    def stop() -> None:
+        hidden.unobserve(on_hidden)
+        shown.unobserve(on_shown)
+        del hidden.hold_sync
+
+    hidden.hold_sync = lambda: shown.hold_sync()  # what changes together is sent together
+    hidden.observe(on_hidden)
+    shown.observe(on_shown)
+    show(names())
+    return stop
