@@ -11,6 +11,9 @@ that moment. For example, a message is delivered because it was sent, and a resp
 the request was delivered. The arrows of a space-time diagram, and the reasons for a state change,
 follow from this one field.
 
+A program's own calls, such as `send` and `poll`, are in a second list, `calls` (calls.py). They are
+not events, because acts and tokens name a message by its event id.
+
 Recording has to be fast, so an event is a tuple with the message or the fields themselves, and
 becomes text only when it is read (`to_json`, `__str__`). The message and the fields must not be
 modified afterwards.
@@ -58,6 +61,16 @@ class Event(NamedTuple):
     what: Any
 
 
+class Call(NamedTuple):
+    """A program's call to a client. `after` is the id of the last event before it."""
+
+    time: int
+    node: str
+    kind: str
+    after: int
+    what: dict[str, Any]
+
+
 # Calling tuple's constructor directly avoids the cost of Event(...).
 _new_event: Callable[[type[Event], tuple[Any, ...]], Event] = tuple.__new__
 
@@ -73,10 +86,11 @@ class Trace:
     The driver sets `now` and `cause` before it calls into a node; nodes only `add`.
     """
 
-    __slots__ = ("cause", "events", "expected", "listeners", "now")
+    __slots__ = ("calls", "cause", "events", "expected", "listeners", "now")
 
     def __init__(self) -> None:
         self.events: list[Event] = []
+        self.calls: list[Call] = []
         self.now = 0
         self.cause = NO_CAUSE
         self.expected: tuple[str, str] | None = None
@@ -95,6 +109,13 @@ class Trace:
             for listener in self.listeners:
                 listener(len(events) - 1, event)
         return len(events) - 1
+
+    def add_call(
+        self, node: str, kind: str, what: dict[str, Any], after: int | None = None
+    ) -> None:
+        """Record a call at `self.now`. By default, it follows the latest event."""
+        after = len(self.events) - 1 if after is None else after
+        self.calls.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
 
     def __len__(self) -> int:
         return len(self.events)

@@ -1,7 +1,7 @@
 """A copy of a running simulation, from which any number of forks can continue.
 
       copied    nodes, disks, the heap, and the variables that scheduled functions have captured
-      shared    code, constants, rules, and the past events in the trace, because they never change
+      shared    code, constants, rules, and the past events and calls, because they never change
 
 `pickle` does the copying, because it is much faster than `copy.deepcopy`. Its bytes never leave
 this object. Some state cannot be copied: a generator, such as a cleaner run in progress, or a
@@ -46,6 +46,7 @@ class Checkpoint(Generic[T]):
     def __init__(self, state: T, trace: Trace) -> None:
         self.time = trace.now
         self._events, self._count = trace.events, len(trace)
+        self._calls, self._call_count = trace.calls, len(trace.calls)
         file = io.BytesIO()
         pickler = _Pickler(file, trace)
         try:
@@ -59,6 +60,7 @@ class Checkpoint(Generic[T]):
         state: T
         state, trace, traced = _Unpickler(self._data, self._shared).load()
         copies = dict(zip(self._traced, traced, strict=True))
+        trace.calls = self._calls[: self._call_count]
         trace.events = events = self._events[: self._count]
         # Trace readers match a response to its request by the identity of their channel.
         for number, (time, node, kind, cause, what) in enumerate(events):
@@ -81,7 +83,7 @@ def _on_channel(message: Any, channel: Channel) -> Any:
 class _Pickler(pickle.Pickler):
     def __init__(self, file: io.BytesIO, trace: Trace) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
-        self._unchanging = {id(trace.events), *map(id, _constants())}
+        self._unchanging = {id(trace.events), id(trace.calls), *map(id, _constants())}
         self.used: dict[int, object] = {}  # the shared objects, by id
         self.traced: list[object] = []  # the copied channels and messages
 

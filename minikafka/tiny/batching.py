@@ -23,6 +23,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TypedDict
 
+from minikafka.calls import record_calls
 from minikafka.node import MS, NEVER, World, duration_us
 from minikafka.record.builder import BatchBuilder
 from minikafka.tiny.segments import MEGABYTE
@@ -66,6 +67,7 @@ class Client:
         self.error: KafkaError | None = None  # one that no retry can mend; it ends the client
         self.node.spawn(self.repeat(self.find_leaders))
         self.host = self.world.host(self.node)  # from now on, the tasks run
+        record_calls(self)  # for the pictures: the trace gets each `send` and `poll`
 
     async def repeat(self, step: Callable[[], Awaitable[None]]) -> None:
         """Run a step again and again. If it fails, the likely cause is that a leader has moved."""

@@ -36,6 +36,7 @@ from minikafka.engine.client.config import REBOOTSTRAP, ClientConfig
 from minikafka.engine.client.connections import Connection, Connections
 from minikafka.engine.client.metadata import Backoff, Metadata
 from minikafka.engine.client.trouble import Trouble
+from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import Node
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -113,6 +114,13 @@ class ClientNode(Node):
     def topics_to_ask(self, now: int) -> list[str] | None:
         """The topics for the next Metadata request, or None for all topics."""
         return list(self.metadata.wanted)
+
+    def record_settings(self, config: ClientConfig) -> None:
+        """Add the configs to the trace's calls, except for those about security."""
+        if self.trace is not None:
+            names = [name for name in vars(config) if name not in SecurityConfig.DEFAULTS]
+            settings = {name: getattr(config, name) for name in names}
+            self.trace.add_call(self.name, "configure", settings)
 
     # --- the node interface --------------------------------------------------------
     def poll(self, now: int) -> int:

@@ -26,9 +26,12 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import groupby
 from math import inf
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from minikafka.calls import record_poll
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
@@ -489,6 +492,9 @@ class Consumer(Lookups):
                     self._failure = record, error
                     records = records[: len(done)]
                     break
+        if self._node.trace is not None:
+            for (topic, index), part in groupby(records, attrgetter("topic", "partition")):
+                record_poll(self._node, topic, index, list(part))
         count = len(records)
         if not count or unread[: -count - 1 : -1] != records:  # a signal handler called `seek`
             return []
@@ -593,6 +599,7 @@ class Consumer(Lookups):
         cannot be deserialized, is neither committed nor lost.
         """
         unread, left_ms = self._node.unread, self._iteration_ms
+        is_traced = self._node.trace is not None
         while left_ms > 0:
             wait_ms = min(left_ms, ITERATION_POLL_MS)
             self._may_yield = finish(self._poll(wait_ms)) > 0
@@ -601,6 +608,8 @@ class Consumer(Lookups):
                 self._in_progress = []
                 record = unread[-1]
                 done = self._deserialized(record)
+                if is_traced:
+                    record_poll(self._node, record.topic, record.partition, [record])
                 if unread and unread[-1] is record:  # unless a signal handler called `seek`
                     self._in_progress = [record]
                     del unread[-1]

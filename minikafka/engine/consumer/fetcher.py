@@ -109,6 +109,7 @@ class FetcherNode(ClientNode):
 
     def start(self, now: int) -> None:
         self.counters.since = now
+        self.record_settings(self.config)
 
     def statistics(self, now: int) -> ConsumerStatistics:
         partitions = tuple(self._statistics(self.partitions[tp]) for tp in sorted(self.partitions))

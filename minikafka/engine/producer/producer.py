@@ -23,6 +23,7 @@ from sys import gettrace
 from typing import TYPE_CHECKING, Any, cast
 from weakref import ref
 
+from minikafka.calls import send_fields
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
@@ -74,9 +75,10 @@ _SKIPPED = "a {0} of type bytes is sent unchanged: {0}_serializer is called only
 class _Waiting:
     """A record that could not be added to a batch immediately, and its outcome."""
 
-    __slots__ = ("error", "future", "partition", "record", "since", "topic")
+    __slots__ = ("began", "error", "future", "partition", "record", "since", "topic")
 
-    def __init__(self, topic: str, partition: int | None, record: Record) -> None:
+    def __init__(self, topic: str, partition: int | None, record: Record, began: int) -> None:
+        self.began = began  # when `send` was called
         self.topic = topic
         self.partition = partition
         self.record = record
@@ -201,6 +203,9 @@ class Producer(Facade):
                 partition = self._choose(topic, record)
             # Under a debugger, a signal handler can run between any two bytecodes.
             placed = None if gettrace() else node.append(now, topic, partition, record, False)
+        except KafkaError as error:
+            self._record_unsent("send_failed", topic, record, now, error=error.code.name)
+            raise
         finally:
             self._unlock()
         if placed is None or node.turn_wanted:
@@ -209,11 +214,16 @@ class Producer(Facade):
                     self._require_open()
                     if partition is None:  # the topic may have become known
                         partition = self._choose(topic, record)
-                    placed = node.append(now, topic, partition, record)
+                    try:
+                        placed = node.append(now, topic, partition, record)
+                    except KafkaError as error:
+                        code = error.code.name
+                        self._record_unsent("send_failed", topic, record, now, error=code)
+                        raise
                 if placed is not None and node.turn_wanted:
                     self._host.turn()
             if placed is None:
-                return self._send_later(topic, partition, record)
+                return self._send_later(topic, partition, record, now)
         future = _new(DeliveryFuture)  # calling `__init__` would take twice as long
         future._batch, future._index = placed
         return future
@@ -227,13 +237,15 @@ class Producer(Facade):
 
     @waits
     async def _send_later(
-        self, topic: str, partition: int | None, record: Record
+        self, topic: str, partition: int | None, record: Record, began: int
     ) -> DeliveryFuture:
         """Block until the record can be added to a batch. Retries after every turn."""
-        pending = _Waiting(topic, partition, record)
+        pending = _Waiting(topic, partition, record, began)
         self._require_may_wait()
-        with self._entered():
-            pass  # the turn requests metadata, or sends batches to free memory
+        with self._entered():  # the turn requests metadata, or sends batches to free memory
+            info = self._topics.get(topic)
+            if info is None or info.error or (partition or 0) not in info.partitions:
+                self._record_unsent("send_blocked", topic, record, began, reason="metadata")
         try:
             await self._wait(lambda: self._try_to_place(pending), self.config.max_block_ms)
         finally:
@@ -242,7 +254,15 @@ class Producer(Facade):
                 self._set_queued(now, pending, False)
         if pending.future is not None:
             return pending.future
-        raise pending.error or self._timeout_error(topic, pending.partition, record)
+        error = pending.error or self._timeout_error(topic, pending.partition, record)
+        if isinstance(error, KafkaError):
+            self._record_unsent("send_failed", topic, record, began, error=error.code.name)
+        raise error
+
+    def _record_unsent(self, kind: str, topic: str, record: Record, began: int, **why: str) -> None:
+        if (trace := self._node.trace) is not None:
+            what = send_fields(topic, None, record[1], record[2], began)
+            trace.add_call(self._node.name, kind, what | why)
 
     def _try_to_place(self, pending: _Waiting) -> bool:
         """Retry a waiting record. If it is queued, serve the whole queue in order.
@@ -272,6 +292,8 @@ class Producer(Facade):
             placed = node.append(now, topic, waiting.partition, record)
             if placed is not None:
                 waiting.future = DeliveryFuture(*placed)
+                if node.trace is not None:
+                    node.trace.calls[-1].what["began"] = waiting.began
             else:
                 needs_memory = node.knows(topic, waiting.partition)
         except Exception as error:  # raised by the record's own `send`, not by this caller
@@ -283,6 +305,8 @@ class Producer(Facade):
         if needs_memory and waiting not in accumulator.line:
             waiting.since = now
             accumulator.line.append(waiting)
+            topic, record = waiting.topic, waiting.record
+            self._record_unsent("send_blocked", topic, record, waiting.began, reason="memory")
         elif not needs_memory and waiting in accumulator.line:
             accumulator.line.remove(waiting)
             accumulator.meters.total.at(now).waited_us += now - waiting.since

@@ -25,6 +25,7 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
+from minikafka.calls import send_fields
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import NO_LEADER, TopicInfo
 from minikafka.engine.client.node import ClientNode
@@ -87,6 +88,7 @@ class SenderNode(ClientNode):
         compress(Compression.by_name(config.compression_type), b"")  # fails if not installed
 
     def start(self, now: int) -> None:
+        self.record_settings(self.config)
         if self.trace is not None:
             self.accumulator.emit = self.emit
 
@@ -156,6 +158,8 @@ class SenderNode(ClientNode):
             sticky.count((len(batch.body) - before) * batch.expected_ratio)
         if index < 0:
             return None
+        if self.trace is not None:
+            self.trace.add_call(self.name, "send", send_fields(*batch.key, key, value, now))
         if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")
             self.turn_wanted = True
