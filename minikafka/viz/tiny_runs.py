@@ -58,42 +58,45 @@ def noting_expulsions(kafka: Any, sim: Simulator, group: str) -> Callable[[], bo
     return look
 
 
-def with_group_events(trace: Trace) -> Iterator[Event]:
-    """The events of a run with one tiny group, and those that the engine would have added.
+def group_events(trace: Trace) -> Iterator[tuple[int, Event]]:
+    """A run's events with their moments, and those that the engine would add for a tiny group.
 
     No message says when the coordinator expels a member. Unless `noting_expulsions` has recorded
     that, a member leaves here when the next generation begins, which is up to one heartbeat later.
     """
     expelled = {event.what["member"] for event in trace.of("member_left")}
-    asked: dict[Any, Any] = {}  # the latest request on each connection
+    reporters = {event.node for event in trace.of("member_state", "group_state", "committed")}
+    asked: dict[Any, Any] = {}  # the requests, by connection and correlation id
     owned: dict[str, list[str]] = {}
-    members: list[str] = []
-    for event in trace:
-        yield event
+    members: dict[str, list[str]] = {}  # by group
+    for moment, event in enumerate(trace):
+        yield moment, event
         if event.kind != "sent":
             continue
         body, channel = event.what.body, event.what.channel
-        if event.node == channel.client:
-            asked[channel] = body
-        request, name = asked[channel], channel.client
+        request = asked.setdefault((channel, event.what.correlation_id), body)
+        name = channel.client
         added: list[tuple[str, str, dict[str, Any]]] = []
         match body:
             case JoinGroupRequest():
                 added.append((name, "partitions_revoked", {"partitions": owned.pop(name, [])}))
             case JoinGroupResponse() if body.members:
-                before, members = members, [each.member_id for each in body.members]
-                for missing in (each for each in before if each not in {*members, *expelled}):
+                before = members.get(request.group_id, [])
+                members[request.group_id] = now = [each.member_id for each in body.members]
+                for missing in (each for each in before if each not in {*now, *expelled}):
                     fields = {"member": missing, "why": "by this time at the latest"}
                     added.append((event.node, "member_left", fields))
-            case SyncGroupResponse() if not body.error_code:
+            case SyncGroupResponse() if not body.error_code and name not in reporters:
                 assignment = protocol.unpack(protocol.ConsumerProtocolAssignment, body.assignment)
                 owned[name] = [f"{topic}-{index}" for topic, index in partitions_of(assignment)]
                 added.append((name, "partitions_assigned", {"partitions": owned[name]}))
-            case OffsetCommitResponse():
+            case OffsetCommitResponse() if event.node not in reporters:
                 for (topic, index), result in partitions_of(body).items():
                     offset = partitions_of(request)[topic, index].committed_offset
                     if not result.error_code:
                         place = {"topic": topic, "partition": index}
                         added.append((event.node, "committed", {**place, "offset": offset}))
         for node, kind, what in added:
-            yield event._replace(node=node, kind=kind, what={"group": request.group_id, **what})
+            if node not in reporters:
+                fields = {"group": request.group_id, **what}
+                yield moment, event._replace(node=node, kind=kind, what=fields)

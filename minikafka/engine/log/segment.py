@@ -13,6 +13,8 @@ the batch at that position. If they disagree, both indexes are rebuilt and the l
 damaged index therefore delays a reader but causes no error. See Kafka's LogSegment.
 
 Not done: Kafka checks an index only when it opens an unclean log.
+Differs: a segment remembers where its newest batch is, and finds that batch without a search. Kafka
+asks the index and then walks, for every offset.
 """
 
 from __future__ import annotations

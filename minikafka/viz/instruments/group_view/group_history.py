@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from minikafka.node import MS, Request, Response
 from minikafka.trace import Event, Trace
-from minikafka.viz.tiny_runs import with_group_events
+from minikafka.viz.tiny_runs import group_events
 
 HEARTBEATS = ("Heartbeat", "ConsumerGroupHeartbeat")
 LONG_POLL_GAP_MS = 500
@@ -85,7 +85,7 @@ class GroupHistory:
     """
 
     def __init__(self, trace: Trace, group: str | None = None, begin_ms: int = 0) -> None:
-        events = trace.events if trace.of("member_state") else [*with_group_events(trace)]
+        events = [event for _, event in group_events(trace)]
         assigned = [event.what for event in events if event.kind == "partitions_assigned"]
         self.group = group or next((each["group"] for each in assigned), "")
         names = {

@@ -106,14 +106,16 @@ class GroupView(Played, files="group_view"):
         if len(self._runs) > 1:
             self._play(self._runs[:-1])
 
-    def _play(self, runs: list[GroupRun]) -> None:
+    def _play(self, runs: list[GroupRun]) -> list[Simulator]:
         run = runs[-1]
+        sims = {protocol: run.play(protocol) for protocol in self._protocols}
         histories = {
-            protocol: GroupHistory(_trace_of(run.play(protocol)), begin_ms=WARM_UP_MS)
-            for protocol in self._protocols
+            protocol: GroupHistory(_trace_of(sim), begin_ms=WARM_UP_MS)
+            for protocol, sim in sims.items()
         }
         self._runs = runs
         self._show(histories, run.acts, run.seconds * 1_000)
+        return [*sims.values()]
 
     def _show(
         self, histories: Mapping[str, GroupHistory], acts: Sequence[GroupAct], end_ms: int

@@ -97,6 +97,15 @@ class SegmentBrowser(Played, files="segment_browser"):
         """A description of each search step."""
         return [step["words"] for step in self.answer["steps"]]
 
+    def _use_indexes(self, indexes: dict[int, list[tuple[int, int]]]) -> None:
+        """Show indexes that a broker keeps only in memory: offsets and positions, by file."""
+        for segment in self._directory.segments:
+            base = segment.base_offset
+            segment.entries = [(offset - base, byte) for offset, byte in indexes.get(base, ())]
+        self.story = self._directory.to_json()
+        self._answered = None, {}
+        self._asked(None)
+
     @traitlets.observe("by", "value")
     def _asked(self, _: object) -> None:
         if not self.story:  # empty while the widget is being created

@@ -1,242 +1,141 @@
-// The first view of the group view: who reads each partition, and how many records wait meanwhile.
+// The first view of the group view: a group's members, and the logs whose positions and commits they hand over.
 
-import { button, fitting, Picture, textWidth } from "../../widgets/drawing.js";
-import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, pointAlong, READ, straightArrow } from "../view.shapes.js";
-import { cross, DEAD, GROUNDS, notched, ruler } from "../../widgets/glyphs.js";
+import { button, fitting, Picture, plural, shortened, wrapped } from "../../widgets/drawing.js";
+import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { between, CENTRED, clipped, duration, smooth, straightArrow } from "../view.shapes.js";
+import { axesOf, commitPost, drawLog } from "../offsets/offsets.logs.js";
+import { cross, notched } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/group_view/group_view.js";
-import { inSeconds, longestUnread, stepAt, totalLag } from "../../instruments/group_view/group_view.picture.js";
 
 const NAMES = "ABCD";
-const LEFT = 92;
-const CHART_TOP = 292;
-const CHART_BOTTOM = 340;
-const TRAVEL_MS = 300;
-const partitionY = index => 58 + index * 58;
-const memberY = name => 46 + NAMES.indexOf(name) * 47;
+const LEFT = 104;
+const TOP = 62;
+const TALL = 28;
+const STATES = {
+  joining: ["wants to join", "joins"],
+  killed: ["killed"],
+  left: ["left the group", "left"],
+  silent: ["stopped"],
+  slow: ["polled too late", "too slow", "slow"],
+  removed: ["removed", "out"],
+};
 
-// What has happened in a scene, and when. A time is undefined if that has not happened.
-function factsOf({ scenes, scene }) {
-  const [what, name] = scene.split(" ");
-  const { lanes, end } = scenes[scene];
-  const [lane] = lanes;
-  const states = lane.members.find(member => member.name === name)?.states.filter(([at]) => at > 0) ?? [];
-  const changes = lane.partitions.flatMap(({ owners }) => owners.filter(([at]) => at > 0));
-  const last = state =>
-    changes
-      .filter(step => step[2] === state)
-      .map(([at]) => at)
-      .sort((a, b) => b - a)[0];
-  const acted = states[0]?.[0] ?? 0;
-  const isSilent = states[0]?.[1] === "dead";
-  const expelled = isSilent ? states.find(([, state]) => state === "gone")?.[0] : undefined;
-  const deed = {
-    join: "joins",
-    kill: "is killed",
-    leave: isSilent ? "stops, and tells nobody" : "stops, and tells the group",
-  }[what];
-  const lags = lane.partitions.flatMap(({ lag }) => lag.map(([at]) => at)).sort((a, b) => a - b);
-  const curve = lags.map(at => [at, totalLag(lane, at)]);
-  return {
-    what,
-    name,
-    lane,
-    end,
-    acted,
-    isSilent,
-    expelled,
-    deed,
-    curve,
-    revoked: last("revoked"),
-    assigned: last("read"),
-  };
+export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film), key: scene });
+
+// Only a killed member is red. One that has gone in any other way is grey.
+function drawMember(p, [name, state, count], x, wide) {
+  const isKilled = state === "killed";
+  const isGrey = !isKilled && state !== "member" && state !== "joining";
+  const wordings = STATES[state] ?? (count ? [plural(count, "partition"), `has ${count}`] : ["no partition", "has 0"]);
+  const words =
+    fitting(name.length > 1 ? [] : [`consumer ${name}`], wide - 12, 13, true) || clipped(name, wide - 8, 13, true);
+  if (isGrey) p.rect(x + 1, 2, wide - 2, 22, { rx: 4, fill: "raised", stroke: "line" });
+  else notched(p, x, 1, wide, { h: 24, isDead: isKilled });
+  if (isKilled) cross(p, x + wide - 1, 6, 4);
+  p.text(x + wide / 2 + 2, 18, words, isGrey ? "ink-3" : "ink", 13, { bold: 1, ...CENTRED });
+  p.text(x + wide / 2, 38, fitting(wordings, wide + 6), isKilled ? "lost-text" : "ink-2", 12, CENTRED);
 }
 
-export function sentenceOf(state) {
-  const { what, name, lane, end, acted, isSilent, expelled, curve } = factsOf(state);
-  const cause = {
-    join: `${name} has joined.`,
-    kill: `${name} was killed.`,
-    leave: isSilent ? `${name} has stopped, but told nobody.` : `${name} has stopped, and told the group.`,
-  }[what];
-  const wait = expelled
-    ? `The group went on without it after ${inSeconds(expelled - acted)}.`
-    : "The group still waits for it.";
-  const moves = lane.partitions.flatMap(({ owners }, index) => {
-    const [, owner] = owners.at(-1);
-    return owner === stepAt(owners, 0)[1] ? [] : [`partition ${index} to ${owner || "nobody"}`];
+// Below the records before `limit`: who has read them. Neighbours with the same readers share a line.
+function drawReaders(p, { cells }, { columns, wide, x }, y, limit) {
+  const bands = [];
+  columns.forEach((offset, i) => {
+    const by = columns[i + 1] === offset + 1 && offset < limit ? (cells[offset]?.by ?? []) : [];
+    if (`${bands.at(-1)?.by}` === `${by}`) bands.at(-1).room += wide;
+    else bands.push({ by, left: x(offset), room: wide });
   });
-  const unread = longestUnread(lane, end);
-  const most = Math.max(...curve.map(([, lag]) => lag));
-  return [
-    cause,
-    isSilent && wait,
-    moves.length ? `The rebalance gave ${moves.join(", and ")}.` : "No partition changed hands.",
-    `A partition had no reader for ${unread < 100 ? `${unread} ms` : inSeconds(unread)}, and the lag reached ${most}.`,
-  ]
-    .filter(Boolean)
-    .join(" ");
-}
-
-// The moments of a scene, as [progress, ms]. A rebalance takes milliseconds, so the motion slows down for it.
-function momentsOf({ acted, expelled, revoked, assigned, end }) {
-  const times = [...new Set([acted - 1, acted, expelled, revoked, assigned, end])]
-    .filter(Boolean)
-    .sort((a, b) => a - b);
-  let sum = 0;
-  const lengths = times.map((ms, i) => (sum += i < 2 ? i * 200 : 900 + (ms - times[i - 1]) / 4));
-  return { ms: sum, moments: times.map((ms, i) => [lengths[i] / sum, ms]) };
-}
-
-function motionOf(state) {
-  const { ms, moments } = momentsOf(factsOf(state));
-  return { key: state.scene, ms, steps: moments.slice(0, -1).map(([progress]) => progress) };
-}
-
-function timeAt(facts, progress) {
-  const { moments } = momentsOf(facts);
-  const i = moments.findLastIndex(([from]) => from <= progress);
-  const [[from, since], [to, until] = [2, since]] = moments.slice(i);
-  return between(since, until, (progress - from) / (to - from));
-}
-
-// What the group is doing at the time `now`: wordings, the longest first.
-function phaseOf({ what, name, lane, acted, isSilent, expelled }, now) {
-  const owners = lane.partitions.map(({ owners }) => stepAt(owners, now));
-  const isGivenUp = lane.members.some(member => member.name !== name && stepAt(member.states, now)?.[1] === "joining");
-  if (now < acted) return [];
-  if (isGivenUp)
-    return ["Rebalance: all give up their partitions, and get new ones", "Rebalance: all give up their partitions"];
-  if (isSilent && !(now >= expelled))
-    return [
-      `The group does not know that ${name} is gone. It waits for a heartbeat`,
-      `The group waits for ${name}’s heartbeat`,
-    ];
-  const isOver = owners.every(([at, , state]) => at > 0 && state === "read");
-  if (isOver) return ["Each partition has one reader again"];
-  return [`${name} ${what === "join" ? "has asked to join" : "is out of the group"}, so a rebalance begins`];
-}
-
-// A partition with its waiting records, and the arrow to its reader.
-function drawPartition(p, { owners, lag }, index, now, isMoving) {
-  const y = partitionY(index);
-  const right = p.width * 0.5;
-  const waiting = stepAt(lag, now)[1];
-  const most = Math.max(...lag.filter(([at]) => at <= now).map(([, count]) => count));
-  const wide = (right - LEFT - 8) / Math.max(15, most);
-  p.text(0, y - 1, `partition ${index}`, "ink", 14, { bold: 1 });
-  p.text(0, y + 16, `lag ${waiting}`, "ink-2", 13);
-  p.rect(LEFT, y - 18, right - LEFT, 36, { rx: 6, fill: "raised", stroke: "edge" });
-  if (most > 2 && waiting < 2)
-    p.text(LEFT + 10, y + 5, fitting([`up to ${most} have waited here`], right - LEFT - 30, 13), "ink-2", 13);
-  for (let i = 1; i <= waiting; i++) p.rect(right - 3 - i * wide, y - 12, wide - 3, 24, { rx: 3, ...GROUNDS.landing });
-
-  const [, owner, state] = stepAt(owners, now);
-  const [, first] = stepAt(owners, 0);
-  const path = [
-    [right + 4, y],
-    [p.width * 0.68 - 4, memberY(owner)],
-  ];
-  if (state === "dead") p.line(...path.flat(), DEAD);
-  if (state === "read") straightArrow(p, ...path.flat(), "read", { stroke_width: owner === first ? 2 : 3.5 });
-  const note = { bold: 1, halo: "surface" };
-  if (state !== "read") p.text(right + 8, y + 19, "no reader", state === "dead" ? "lost-text" : "ink", 13, note);
-  else if (owner !== first) p.text(right + 8, y + 19, `was ${first}’s`, "read-text", 13, note);
-  lag.forEach(([at, count], i) => {
-    const part = (now - at) / TRAVEL_MS;
-    if (!isMoving || state !== "read" || !(count < lag[i - 1]?.[1]) || part <= 0 || part >= 1) return;
-    const [x, y] = pointAlong(path, part);
-    p.rect(x - 7, y - 9, 14, 18, { rx: 3, ...READ });
-  });
-}
-
-function drawMember(p, { name, states }, { what, lane, acted }, now) {
-  const state = stepAt(states, now)?.[1];
-  if (!state) return;
-  const x = p.width * 0.68;
-  const y = memberY(name);
-  const wide = p.width < 640 ? 40 : 112;
-  const isOut = state !== "member" && state !== "joining";
-  const hasPartition = lane.partitions.some(({ owners }) => stepAt(owners, now)[1] === name);
-  const gone = what === "kill" ? "killed" : "stopped";
-  const wordings = {
-    member: hasPartition ? [] : ["idle: no partition", "idle"],
-    joining: ["waits for partitions", "waits"],
-    dead: [`${gone} ${inSeconds(now - acted)} ago`, gone],
-  }[state] ?? [gone];
-  notched(p, x, y - 17, wide, { h: 34, isDead: isOut });
-  p.text(x + wide / 2 + 2, y + 5, fitting([`consumer ${name}`, name], wide, 14), "ink", 14, { bold: 1, ...CENTRED });
-  if (isOut) cross(p, x + wide, y - 15, 5);
-  p.text(x + wide + 8, y + 5, fitting(wordings, p.width - x - wide - 8, 13), isOut ? "lost-text" : "ink-2", 13);
-}
-
-// The lag of all partitions until the time `now`, with the events that explain it.
-function drawChart(p, { name, end, acted, isSilent, expelled, assigned, deed, curve }, now) {
-  const x = ms => between(LEFT, p.width - 16, ms / end);
-  const top = Math.max(15, ...curve.map(([, lag]) => lag));
-  const y = lag => between(CHART_BOTTOM, CHART_TOP, lag / top);
-  const past = curve.filter(([at]) => at <= now);
-  const outline = past.flatMap(([at, lag]) => ["H", x(at), "V", y(lag)]);
-  p.text(0, CHART_BOTTOM - 24, "total lag", "ink", 14, { bold: 1 });
-  p.path(["M", x(0), y(0), ...outline, "H", x(now), "V", y(0)], { fill: "write-soft", stroke: "write" });
-  const marks = [
-    [acted, `${name} ${deed}`],
-    [expelled, `the group goes on without ${name}`],
-    [assigned, "partitions shared out"],
-  ];
-  marks
-    .filter(([at]) => at <= now)
-    .forEach(([at, words], row) => {
-      const labelY = CHART_TOP - 44 + row * 15;
-      const isLeft = x(at) + textWidth(words, 13) > p.width || at === expelled;
-      p.line(x(at), labelY - 10, x(at), CHART_BOTTOM, { stroke: "ink-2", stroke_dasharray: "2 3" });
-      p.text(x(at) + (isLeft ? -5 : 5), labelY, words, "ink", 13, {
-        halo: "surface",
-        text_anchor: isLeft ? "end" : "start",
-      });
+  for (const { by, left, room } of bands.filter(({ by }) => by.length)) {
+    const isAgain = by.length > 1;
+    const twice =
+      by.length === 2 ? [`read by ${by[0]}, and again by ${by[1]}`, "read twice", "twice"] : ["read again", "again"];
+    const wordings = isAgain ? twice : [`read by ${by}`, `by ${by}`, clipped(by[0], room - 4, 11)];
+    p.path(["M", left + 3, y + 1, "V", y + 4, "H", left + room - 3, "V", y + 1], { stroke: "read" });
+    p.text(left + room / 2, y + 15, fitting(wordings, room, 11, isAgain), isAgain ? "ink" : "read-text", 11, {
+      bold: isAgain,
+      ...CENTRED,
     });
-  if (isSilent && now > acted) {
-    const wordings = [`the group waits for ${name}’s heartbeats`, "waits for heartbeats"];
-    const words = fitting(wordings, x(expelled ?? end) - x(acted) - 10, 13, true);
-    ruler(p, x(acted), x(Math.min(now, expelled ?? end)), CHART_TOP - 8);
-    p.text(x(acted) + 5, CHART_TOP + 8, words, "ink", 13, { bold: 1, halo: "surface" });
   }
-  const [peakAt, peak] = past.reduce((most, step) => (step[1] > most[1] ? step : most));
-  if (peak > 2) p.text(x(peakAt) + 14, y(peak) + 10, `peak ${peak}`, "write-text", 14, { bold: 1, halo: "surface" });
-  p.line(x(0), CHART_BOTTOM, x(end), CHART_BOTTOM, { stroke: "edge" });
-  for (let ms = 0; ms <= end; ms += 2000) p.text(x(ms), CHART_BOTTOM + 16, `${ms / 1000} s`, "ink-2", 12, CENTRED);
 }
 
-function pictureOf(state, width, progress = 1) {
+// The position of a partition's latest owner.
+function drawOwner(p, { owner, hold, next }, x, y, isKilled) {
+  const [stroke, colour] =
+    hold === "read" ? ["read", "read-text"] : isKilled ? ["lost", "lost-text"] : ["edge", "ink-2"];
+  const room = p.width - x - 8;
+  const doing = hold === "read" ? `reads ${next} next` : `${isKilled ? "died" : "stopped"} at ${next}`;
+  const words = fitting(next < 0 ? [] : [`${owner} ${doing}`], room, 12, true) || clipped(owner, room, 12, true);
+  if (next >= 0) straightArrow(p, x, y + 17, x, y + 2, stroke);
+  p.text(x + 8, y + 15, words, colour, 12, { bold: 1 });
+}
+
+// Beside a log: whether it has changed hands, and how long nobody has read it.
+function drawHandOver(p, { owner, former, hold, pause }, x, top, hasPauses) {
+  const room = p.width - x;
+  const from = former && former !== owner ? fitting([`was ${former}’s`, `from ${former}`, "moved"], room) : "";
+  const paused = pause
+    ? [`no reader for ${duration(pause)}`, `${duration(pause)} pause`, "paused"]
+    : hasPauses
+      ? ["did not pause", "no pause"]
+      : [];
+  p.text(x, top + 10, from, "read-text", 12);
+  if (hold === "read") p.text(x, top + 25, fitting(paused, room), "ink-2", 12);
+  else p.text(x, top + 25, "no reader", "ink", 12, { bold: 1 });
+}
+
+function pictureOf(_, width, { step, next, part }, film) {
   const p = new Picture(width);
-  const facts = factsOf(state);
-  const now = timeAt(facts, progress);
-  p.text(
-    LEFT,
-    16,
-    fitting(["records that wait for the group", "waiting records"], width * 0.55 - LEFT, 13),
-    "ink-2",
-    13,
-  );
-  p.text(width * 0.68, 16, "one group", "ink-2", 13);
-  facts.lane.partitions.forEach((partition, index) => drawPartition(p, partition, index, now, progress < 1));
-  for (const member of facts.lane.members) drawMember(p, member, facts, now);
-  p.text(LEFT, 226, fitting(phaseOf(facts, now), width - LEFT, 14, true), "ink", 14, { bold: 1 });
-  drawChart(p, facts, now);
-  p.height = CHART_BOTTOM + 22;
+  const axes = axesOf(film, LEFT, width - (width < 600 ? 70 : 146));
+  const right = Math.max(...axes.map(({ x, wide }) => x(Infinity) + wide)) + 4;
+  const pitch = film.lanes.length > 5 ? 57 : film.lanes.length > 4 ? 70 : 74;
+  const slot = Math.min(128, (width - LEFT) / step.members.length);
+  p.text(0, 13, "group", "ink-2", 12);
+  p.text(0, 29, shortened(film.group, LEFT - 6, 14, true), "ink", 14, { bold: 1 });
+  step.members.forEach((member, i) => member[1] && drawMember(p, member, LEFT + i * slot, slot - 8));
+  step.rows.forEach((row, at) => {
+    if (row.end < 0) return;
+    const [axis, coming] = [axes[at], next.rows[at]];
+    const top = TOP + at * pitch;
+    const glided = (place, name) => between(place(row[name]), place(coming[name]), smooth(part));
+    const isKilled = step.members.some(([name, state]) => name === row.owner && state === "killed");
+    // Records arrive while the picture moves, so that no position passes the log's end.
+    const end = Math.ceil(between(row.end, coming.end, smooth(part)));
+    drawLog(p, { ...row, end, cells: { ...coming.cells, ...row.cells } }, axis, top, TALL);
+    drawReaders(p, row, axis, top + TALL, row.next);
+    drawHandOver(
+      p,
+      row,
+      right,
+      top,
+      step.rows.some(({ pause }) => pause),
+    );
+    if (row.owner) drawOwner(p, row, glided(axis.middle, "next"), top + TALL, isKilled);
+    p.text(0, top + 8, shortened(film.lanes[at].name, LEFT - 6, 14, true), "ink", 14, { bold: 1 });
+    if (row.committed < 0) return p.text(0, top + 24, "no commit yet", "ink-2", 12);
+    commitPost(p, glided(axis.edge, "committed"), top + TALL, top - 12);
+    commitPost(p, 9, top + 26, top + 13);
+    p.text(
+      14,
+      top + 24,
+      fitting([`committed ${row.committed}`, `commit ${row.committed}`, `${row.committed}`], LEFT - 14),
+      "commit-text",
+      12,
+    );
+    p.text(0, top + 39, `lag ${Math.max(0, row.readable - row.committed)}`, "ink-2", 12);
+  });
+  const lines = wrapped(step.why ?? "", width, 13);
+  p.height = TOP + (film.lanes.length - 1) * pitch + TALL + 28;
+  lines.forEach((line, i) => p.text(0, p.height + 14 + i * 16, line, "ink", 13));
+  p.height += width < 600 ? 34 : 18;
   return p;
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf };
+const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Groups extends FirstView {
   constructor(model, el) {
-    super(model, el, ["scene"], VIEW);
-  }
-
-  get state() {
-    return { scenes: this.model.get("scenes"), scene: this.model.get("scene") };
+    super(model, el, ["film", "films", "scene", "scenes"], VIEW);
   }
 
   // The scene in which a button acts on the group as it is now. It need not exist.
@@ -261,4 +160,4 @@ class Groups extends FirstView {
   }
 }
 
-export default firstOrMore(Groups, detailed);
+export default firstOrMore(Groups, { group_view: detailed });

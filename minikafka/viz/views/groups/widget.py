@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import traitlets
 
-from minikafka.viz.instruments.group_view.group_run import NAMES, GroupRun
+from minikafka.escaping import escaped
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.instruments.group_view.group_run import NAMES, WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
-from minikafka.viz.views.first import FirstView
+from minikafka.viz.views.groups.story import Story
+from minikafka.viz.views.run import Run
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, of_instrument, refuse
 
 MOST_MEMBERS = 4
-ACT_MS = 1_000
+ACT_MS = 2_000
 SCENES = {
     **{f"join {NAMES[count]}": count for count in range(1, MOST_MEMBERS)},
     **{f"leave {NAMES[count - 1]}": count for count in range(2, MOST_MEMBERS + 1)},
@@ -20,39 +26,96 @@ SCENES = {
 """What a button can do, and how many members the group has before that."""
 
 
-class Groups(FirstView, GroupView, files="groups"):
-    """Up to four consumers share three partitions. Add one, stop one, or kill one.
+class Groups(FirstView, instrument=GroupView, files="groups"):
+    """A consumer group on its logs: who reads each partition, and where the next owner begins.
 
         view = Groups()
         view.scene = "leave C"
 
-    A `scene` is a run of ten seconds, in which the newest consumer joins, leaves or is killed. All
-    scenes are stored, so the buttons need no kernel. `kafka` is a package such as `minikafka.tiny`,
-    whose broker and clients then make the runs.
+    `Groups(sim)` draws the group with the most changes in your own run, and explains its latest
+    rebalance. `topic`, `partition`, `since_ms` and `until_ms` choose another part of the run.
+
+    In the built-in story, a `scene` is a run of ten seconds, in which the newest consumer joins,
+    leaves or is killed. All scenes are stored, so the buttons need no kernel. `kafka` is a package
+    such as `minikafka.tiny`, whose broker and clients then make the runs.
     """
 
-    shown = ("scenes", "scene")
+    shown = ("film", "scene")
+    film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The group's name, its lanes and its steps."""
+    films: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The `film` of each scene. `scenes` has their stories for **more**."""
     scenes: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     scene = traitlets.Enum([*SCENES], "join C").tag(sync=True)
+    costs = of_instrument("costs")
 
-    def __init__(self, *, kafka: Any = None, title: str = "Who takes over a partition?") -> None:
-        self._options = {"partitions": 3, "seconds": 10, "records_per_s": 6, "kafka": kafka}
-        super().__init__([], protocols=["eager"], title=title, **self._options)
-        scenes = {}
+    def __init__(
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        kafka: Any = None,
+        title: str = "Who takes over a partition?",
+    ) -> None:
+        super().__init__(title=title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, kafka=kafka)
+            self.sim = sim
+            self._draw(Run(sim, topic, partition, since_ms, until_ms))
+            return
+        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
+        scenes, films = {}, {}
         for scene in SCENES:
             self._play_scene(scene)
             scenes[scene] = self.story
+            films[scene] = self.film
         self.scenes = scenes
+        self.films = films
         self._on_scene()
 
     def __repr__(self) -> str:
-        return f"Groups({self.scene})"
+        return f"Groups({self.scene if self.is_built_in else escaped(self.film.get('group', ''))})"
+
+    @traitlets.validate("scene")
+    def _check_scene(self, proposal: Any) -> Any:
+        if not self.is_built_in:
+            raise traitlets.TraitError(f"scene {ONLY_BUILT_IN}")
+        return proposal.value
 
     @traitlets.observe("scene")
     def _on_scene(self, _: object = None) -> None:
-        """The larger widget follows, so that **more** shows the same run."""
         self._play_scene(self.scene)
 
     def _play_scene(self, scene: str) -> None:
-        what, member = scene.split()
-        self._play([GroupRun(((ACT_MS, what, member),), SCENES[scene], **self._options)])
+        """The instrument plays it, so that **more** shows the same run."""
+        with self.hold_sync():
+            (self.sim,) = self._open_instrument()._play([self._scripts[scene]])
+            self._draw(Run(self.sim, since_ms=WARM_UP_MS))
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        traits = Story(run).traits()
+        return {"film": traits["film"]} if self.is_built_in else traits
+
+    def _make_instrument(self) -> GroupView:
+        if self.is_built_in:
+            return GroupView(
+                [], protocols=["eager"], seconds=1, kafka=self._scripts[self.scene].kafka
+            )
+        at_ms = self._drawn.until // MS if self._drawn.has_span else None
+        return GroupView(self.sim, group=self.film.get("group"), at_ms=at_ms)
+
+
+def _script(scene: str, kafka: Any) -> GroupRun:
+    """A member is killed while it works on a record, which it has therefore not committed."""
+    what, member = scene.split()
+    run = GroupRun((), SCENES[scene], partitions=3, seconds=10, records_per_s=3, kafka=kafka)
+    at_ms = ACT_MS
+    if what == "kill":
+        rehearsal = replace(run, seconds=ACT_MS // 1_000).play("eager").trace or ()
+        done = [it.time for it in rehearsal if it.kind == "processed" and it.node == member]
+        at_ms = done[-1] // MS - WARM_UP_MS - WORK_MS // 2 if done else ACT_MS
+    return replace(run, acts=((at_ms, what, member),))

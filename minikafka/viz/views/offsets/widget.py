@@ -1,21 +1,30 @@
-"""The first view of the log strip: one log and two readers. Send, read and rewind."""
+"""The first view of the log strip: logs, and the position of each reader."""
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable
 from typing import Any
 
 import traitlets
 
 from minikafka.engine.admin import NewTopic
+from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
-from minikafka.viz.views.first import ClickedView
+from minikafka.viz.views.offsets.story import Story
+from minikafka.viz.views.run import Run
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
 LOG = ("orders", 0)
 READERS = ("billing", "audit")
 READING: dict[str, Any] = {"auto_offset_reset": "earliest", "max_poll_records": 1}
+NOTHING_DONE = {
+    "send": "The picture has no room for more orders. Run the cell again to start over.",
+    "rewind": "audit is already at offset 0.",
+    **{name: f"{name} has read every record. It waits for the next order." for name in READERS},
+}
 
 
 class _Clients:
@@ -62,69 +71,100 @@ class _TinyClients:
             reader.move(0, 0)
 
 
-class Offsets(ClickedView, LogStrip, files="offsets"):
-    """A shop writes orders to one log. Billing and audit read it, each at its own pace.
+class Offsets(FirstView, instrument=LogStrip, files="offsets"):
+    """Logs with their records, the position of each reader, and each group's committed offset.
 
-        view = Offsets()
-        view.act("send")
-        view
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        Offsets(sim)
 
-    `act` does what a button does: "send", "billing", "audit" or "rewind". `sim` is the run.
-    `kafka` is `minikafka.tiny` or your own Kafka, whose broker and clients then make the run.
+    It draws the most eventful partitions that fit, and the records around each position. `topic`,
+    `partition`, `since_ms` and `until_ms` choose another part of the run.
+
+    `Offsets()` has a built-in story: a shop writes orders, which billing and audit read. `act` does
+    what a button does: "send", "billing", "audit" or "rewind". `kafka` is `minikafka.tiny` or your
+    own Kafka, whose broker and clients then make that run.
     """
 
     shown = ("log",)
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The orders, each reader's position, what the last act did, and the count of acts."""
+    """The lanes and the steps. The built-in story adds the orders, each reader's position, what the
+    last act did, and the count of acts."""
 
-    def __init__(self, *, kafka: Any = None, title: str = "Where is each reader?") -> None:
+    def __init__(
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        kafka: Any = None,
+        title: str = "Where is each reader?",
+    ) -> None:
+        super().__init__(title=title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, kafka=kafka)
+            self.sim = sim
+            self._draw(Run(sim, topic, partition, since_ms, until_ms))
+            return
+        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         self.sim = sim = Simulator(seed=7)
         self._clients = _Clients(sim) if kafka is None else _TinyClients(sim, kafka)
-        assert sim.trace is not None
-        self._trace = sim.trace
-        *_, last = map(self._do, ["send"] * 6 + ["billing"] * 5 + ["audit"] * 2)
-        super().__init__(self._trace, title=title)
-        self._show(last)
+        self._sent = 0
+        for what in ["send"] * 6 + ["billing"] * 5 + ["audit"]:
+            self._do(what)
+        self.act("audit")
 
     def act(self, what: str) -> None:
         """Send an order, let a reader read one, or rewind audit. Raises ValueError."""
-        self._show(self._do(what))
+        if not self.is_built_in:
+            raise ValueError("a view never changes your run; use its clients, and draw it again")
+        if what not in NOTHING_DONE:
+            raise ValueError(f"cannot do {what!r}; choose send, billing, audit or rewind")
+        self.sim.run(1)  # so that a span of time has only this act
+        since_ms = self.sim.now / MS
+        self._last: list[Any] = [what, self._do(what)]
+        with self.hold_sync():
+            self._draw(Run(self.sim, since_ms=since_ms))
+            if self._made is not None:
+                self._renew_instrument()
 
     def __repr__(self) -> str:
-        return f"Offsets({len(self.log['orders'])} records; positions {self.log['positions']})"
+        if "orders" in self.log:
+            return f"Offsets({len(self.log['orders'])} records; positions {self.log['positions']})"
+        names = (f"{lane['topic']}-{lane['index']}" for lane in self.log.get("lanes", ()))
+        return f"Offsets({', '.join(names)})"
 
-    def _do(self, what: str) -> list[Any]:
-        """Returns the act, and the offset that it has written, read or left, if any."""
+    def _do(self, what: str) -> int | None:
+        """Returns the offset that the act has written, read or left, if any."""
         if what == "send":
-            if self._end == len(ORDERS):
-                return [what, None]
-            self._clients.send(ORDERS[self._end].encode())
-            return [what, self._end - 1]
+            if self._sent == len(ORDERS):
+                return None
+            self._clients.send(ORDERS[self._sent].encode())
+            self._sent += 1
+            return self._sent - 1
         if what == "rewind":
-            before = self._positions["audit"]
             self._clients.rewind("audit")
-            return [what, before]
-        if what not in READERS:
-            raise ValueError(f"cannot do {what!r}; choose send, billing, audit or rewind")
-        return [what, next((record.offset for record in self._clients.poll(what)), None)]
+            return int(self.log["positions"]["audit"])
+        return next((record.offset for record in self._clients.poll(what)), None)
 
-    @property
-    def _end(self) -> int:
-        appends = [each.what for each in self._trace.of("append") if each.what["topic"] == LOG[0]]
-        return max((each["last_offset"] + 1 for each in appends), default=0)
+    def _read(self, run: Run) -> dict[str, Any]:
+        traits = Story(run).traits()
+        if self.is_built_in:
+            log = traits["log"]
+            step = log["steps"][-1]
+            (row,) = step["rows"]
+            if self._last[1] is None or self._last == ["rewind", 0]:
+                step["sentence"] = NOTHING_DONE[self._last[0]]
+            log["orders"] = [row["cells"][it]["record"][1] for it in sorted(row["cells"], key=int)]
+            log["positions"] = {name: offset for name, offset, _ in row["readers"]}
+            log |= {"last": self._last, "count": self.log.get("count", 0) + 1}
+        return traits
 
-    @property
-    def _positions(self) -> dict[str, int]:
-        return {each.node: each.what["offset"] for each in self._trace.of("position")}
-
-    def _show(self, last: list[Any]) -> None:
-        with self.hold_sync():
-            for name, value in self._read(self._trace).items():
-                setattr(self, name, value)
-            batches = self.story["lanes"][0]["batches"]["records"]
-            self.log = {
-                "orders": [value for records in batches for _, value in records],
-                "positions": self._positions,
-                "last": last,
-                "count": self.log.get("count", 0) + 1,
-            }
+    def _make_instrument(self) -> LogStrip:
+        run = self._drawn
+        strip = LogStrip(run.trace, topics=sorted({each.topic for each in run.partitions}))
+        strip.moment = max(0, bisect_right(strip._story.moments.time_us, run.until) - 1)
+        return strip

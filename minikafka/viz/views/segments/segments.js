@@ -1,210 +1,274 @@
 // The first view of the segment browser: files fill and roll, and a search jumps by the index and then walks.
 
-import { button, element, fileName, fitting, Picture, plural, thousands } from "../../widgets/drawing.js";
-import { slider } from "../view.controls.js";
-import { firstOrMore, FirstView, stillOf } from "../first.js";
 import {
-  between,
-  partOf,
-  pointAlong,
-  READ,
-  recordAt,
-  smooth,
-  straightArrow,
-  travellingRecord,
-} from "../view.shapes.js";
-import { arrowHead, callOut, GROUNDS, pin } from "../../widgets/glyphs.js";
+  button,
+  element,
+  fileName,
+  fitting,
+  Picture,
+  plural,
+  shortened,
+  sizeText,
+  textWidth,
+  thousands,
+} from "../../widgets/drawing.js";
+import { slider } from "../view.controls.js";
+import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { between, CENTRED, partOf, READ, smooth, straightArrow } from "../view.shapes.js";
+import { arrowHead, bracket, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/segment_browser/segment_browser.js";
 
-const LEFT = 112;
-const ROWS = 3;
-const TALL = 34;
-// A search has picked its file, and then has jumped, at these parts of its motion.
-const PICKED = 0.25;
-const JUMPED = 0.55;
-// An append has found its file at this part.
-const ROLLED = 0.45;
-// The three steps of a search share the top line in these parts.
-const COLUMNS = [0, 0.29, 0.78, 1];
-const middleOf = row => 92 + row * 108;
-const xOf = (byte, { limit }, width) => between(LEFT, width - 8, byte / limit);
-const endOf = ({ base, places }) => base + places.length - 1;
+const LEFT = 104;
+const TALL = 28;
+// The three stages of a search share the top line in these parts.
+const COLUMNS = [0, 0.33, 0.7, 1];
+// Why a file was closed or deleted: in full, and for a narrow picture.
+const CLOSED = {
+  size: ["closed: the next batch did not fit", "full"],
+  time: ["closed: older than segment.ms", "closed by age"],
+  other: ["closed"],
+};
+const DELETED = {
+  "retention.ms": ["deleted: its newest record was older than retention.ms", "deleted by age"],
+  "retention.bytes": ["deleted: the log was larger than retention.bytes", "deleted by size"],
+};
+const middleOf = row => 64 + row * 82;
+const range = (first, end) => (end - first > 1 ? `${first}–${end - 1}` : `${first}`);
+const offsetsText = (first, end) => `offset${end - first > 1 ? "s" : ""} ${range(first, end)}`;
+const heldIn = ({ base, offsets }) => (offsets.length > 1 ? offsetsText(base, offsets.at(-1)) : "no records");
+const cutText = ({ cause, offsets }) => `${cause} cut off ${offsetsText(...offsets)}`;
 
-// The search for an offset: its file, where the broker began to read, and over how many records it then walked.
-function searchOf({ log, offset }) {
-  const { error, base, start, found, isKnown, whyNotDrawn } = log.searches[offset];
-  if (error) return { error };
-  const row = log.files.findIndex(file => file.base === base);
-  const file = log.files[row];
-  if (whyNotDrawn) return { file, found, whyNotDrawn };
-  const first = base + file.places.indexOf(start);
-  const entry = isKnown ? undefined : file.index.find(([, byte]) => byte === start);
-  return { row, file, start, first, found, isKnown, entry, walked: found - first };
+// ---- sentences ---------------------------------------------------------------------------------
+
+function stepSentence(log, { kind, row, files, start, end, count, expired, cut, isOff }) {
+  const file = files[row];
+  const holds = `${log.name} has ${end > start ? offsetsText(start, end) : "no records"} in ${plural(count, "file")}.`;
+  if (kind === "begin") return holds;
+  if (kind === "crash") return `${log.broker} loses power.`;
+  if (kind === "cut") return `${cutText(cut)}.`;
+  if (kind === "delete")
+    return `${DELETED[file.deleted] ? "Retention" : "The broker"} deletes the whole file ${fileName(file.base)}.`;
+  if (kind === "open") {
+    const closed = files[row - 1]?.offsets.at(-1) === file.base && files[row - 1].closed;
+    const why = { size: "The next batch does not fit. ", time: "The file is older than segment.ms. " }[closed];
+    return `${why ?? ""}The broker begins ${fileName(file.base)}.`;
+  }
+  if (isOff) return `${holds} But ${log.broker} has lost power. Restart it to see which records have survived.`;
+  const limits = Object.entries({ size: "full", time: "older than segment.ms" })
+    .filter(([why]) => files.some(({ closed }) => closed === why))
+    .map(([, words]) => words);
+  const facts = [
+    cut && `${cutText(cut)}${end > cut.offsets[0] ? ", and new records took their place" : ""}.`,
+    expired && `Retention has deleted ${plural(expired, "whole file")}.`,
+    limits.length && `A new file began when the last one was ${limits.join(", or ")}.`,
+  ];
+  return [holds, ...facts.filter(Boolean).slice(0, 2)].join(" ");
 }
 
-export function sentenceOf(state) {
-  const { log, offset, last } = state;
-  const active = log.files.at(-1);
-  const end = endOf(active);
-  const name = fileName(active.base);
-  if (last === "no room") return "The picture has no room for more records. Run the cell again to start over.";
-  if (last === "append" && active.base === end - 1)
-    return `Record ${end - 1} did not fit into the last file. So the broker began a new one, and named it after that offset: ${name}.`;
-  if (last === "append") {
-    const note = active.index.at(-1)?.[0] === end - 1 ? " The index notes where this record begins." : "";
-    return `Record ${end - 1} went to the end of ${name}, which now has ${thousands(active.places.at(-1))} of ${thousands(log.limit)} bytes.${note}`;
+function appendSentence({ files, limit }) {
+  const { base, offsets, places, index } = files.at(-1);
+  const offset = offsets.at(-1) - 1;
+  if (base === offset)
+    return `Record ${offset} did not fit into the last file. So the broker began a new one, and named it after that offset: ${fileName(base)}.`;
+  const note = index.at(-1)?.[0] === offset ? " The index notes where this record begins." : "";
+  return `Record ${offset} went to the end of ${fileName(base)}, which now has ${thousands(places.at(-1))} of ${thousands(limit)} bytes.${note}`;
+}
+
+function searchSentences(log, offset) {
+  const { error, base, start, entry, first, walked, found, end, whyNotDrawn } = log.searches[offset];
+  const now = log.steps.at(-1);
+  const name = fileName(base);
+  if (error) {
+    const hasLast = offset >= now.start && now.end > now.start;
+    const edge = hasLast ? `The last record has offset ${now.end - 1}` : `The log starts at offset ${now.start}`;
+    return [
+      `${edge}. For offset ${offset}, the broker returns ${error === "NONE" ? "no record yet" : `the error ${error}`}.`,
+    ];
   }
-  const { error, file, start, first, found, isKnown, entry, walked, whyNotDrawn } = searchOf(state);
   if (whyNotDrawn)
-    return `For offset ${offset}, the broker finds record ${found} in ${fileName(file.base)}. The picture cannot draw this search, because ${whyNotDrawn}.`;
-  if (error)
-    return `The last record has offset ${end - 1}. For offset ${offset}, the broker returns ${error === "NONE" ? "no record yet" : `the error ${error}`}.`;
-  if (isKnown)
-    return `Record ${found} is the newest in ${fileName(file.base)}. The broker remembers where it is, and needs no search.`;
-  const jump = entry ? `jumps by its index to record ${first}` : `starts at byte ${thousands(start)}`;
-  const walk = walked ? `walks past ${plural(walked, "record")} to record ${found}` : `finds record ${found} there`;
-  return `For offset ${offset}, the broker picks ${fileName(file.base)} by its name, ${jump}, and ${walk}.`;
+    return [
+      `For offset ${offset}, the broker finds record ${found} in ${name}. The picture cannot draw this search, because ${whyNotDrawn}.`,
+    ];
+  const isSingle = end - first === walked + 1; // each batch on the way has one record
+  const goal = end - found > 1 ? `the batch ${range(found, end)}` : `record ${found}`;
+  const passed = isSingle ? plural(walked, "record") : `${walked} batch${walked > 1 ? "es" : ""}`;
+  const place = isSingle && entry !== null ? `record ${first}` : `byte ${thousands(start)}`;
+  const jump = entry === null ? `starts at ${place}` : `jumps by its index to ${place}`;
+  const walk = walked ? `walks past ${passed} to ${goal}` : `finds ${goal} there`;
+  return [
+    `Where is offset ${offset}?`,
+    `The broker picks ${name} by its name.`,
+    `It ${jump}.`,
+    `For offset ${offset}, the broker picks ${name} by its name, ${jump}, and ${walk}.`,
+  ];
 }
 
-function motionOf(state) {
-  const { log, offset, last } = state;
-  if (last === "append") return { key: `append ${endOf(log.files.at(-1))}`, ms: 1800, steps: [0, ROLLED] };
-  const { error, whyNotDrawn } = searchOf(state);
-  if (last !== "find" || error || whyNotDrawn) return null;
-  return { key: `find ${offset}`, ms: 2700, steps: [0, PICKED, JUMPED] };
-}
-
-// A file with its first `count` records, and below it its index. `lookOf(offset)` may give a record another look.
-function drawFile(p, log, row, count, lookOf) {
-  const { base, places, index } = log.files[row];
-  const x = byte => xOf(byte, log, p.width);
-  const y = middleOf(row);
-  const isFull = places[count] + (places[1] ?? 0) > log.limit;
-  p.text(14, y - 1, fileName(base), "ink", 14, { bold: 1 });
-  p.text(14, y + 16, isFull ? "full" : `${places[count] / 1000} of ${log.limit / 1000} kB`, "ink-2", 12);
-  p.text(14, y + 44, "its index", "ink-2", 12);
-  p.rect(x(0) - 3, y - TALL / 2 - 4, x(log.limit) - x(0) + 6, TALL + 8, { rx: 6, fill: "raised", stroke: "edge" });
-  for (let i = 0; i < count; i++) {
-    const [from, to] = [x(places[i]), x(places[i + 1])];
-    recordAt(p, [(from + to) / 2, y], `${base + i}`, {
-      wide: to - from - 3,
-      tall: TALL,
-      look: lookOf(base + i) ?? GROUNDS.committed,
-    });
+export function filmOf({ log, offset, last, is_built_in }) {
+  const now = log.steps.at(-1);
+  if (last === "no room")
+    return {
+      steps: [{ ...now, sentence: "The picture has no room for more records. Run the cell again to start over." }],
+    };
+  if (last === "find" && log.searches[offset]) {
+    const steps = searchSentences(log, offset).map((sentence, stage) => ({
+      ...now,
+      sentence,
+      stage,
+      isEarly: stage < 3,
+    }));
+    return { key: is_built_in && `find ${offset}`, steps };
   }
-  for (const [offset, byte] of index.filter(([offset]) => offset < base + count)) {
-    const wordings = [`${offset}: byte ${thousands(byte)}`, `${offset}`];
-    pin(p, x(byte), y + TALL / 2 + 4, y + 40);
-    p.text(x(byte) + 7, y + 44, fitting(wordings, x(2000) - x(0), 12), "ink-2", 12);
-  }
+  const steps = log.steps.map(step => ({ ...step, sentence: stepSentence(log, step) }));
+  if (!is_built_in) return { key: false, steps };
+  const arrival = { ...steps[0], sentence: `Record ${now.end - 1} arrives.` };
+  return { key: `append ${now.end}`, steps: [arrival, { ...now, sentence: appendSentence(log), ms: 1500 }] };
 }
 
-function drawAppend(p, { log }, progress) {
-  const row = log.files.length - 1;
-  const { base, places } = log.files[row];
-  const offset = endOf(log.files[row]) - 1;
-  const isRoll = offset === base;
-  const x = byte => xOf(byte, log, p.width);
-  const shown = isRoll && progress < ROLLED ? row : row + 1;
-  const lookOf = at => (at === offset ? GROUNDS.landing : null);
-  log.files
-    .slice(0, shown)
-    .forEach((file, i) => drawFile(p, log, i, file.places.length - (i === row && progress < 1 ? 2 : 1), lookOf));
+// ---- the picture -------------------------------------------------------------------------------
 
-  const wide = x(places.at(-1)) - x(places.at(-2));
-  const start = [p.width / 2, 20];
-  const goal = [x(places.at(-2)) + wide / 2, middleOf(row)];
-  const refused = [p.width - wide, middleOf(row - 1) - TALL - 8];
-  const look = { wide: wide - 3, tall: TALL };
-  p.text(0, 20, `Append record ${offset}`, "write-text", 14, { bold: 1 });
-  if (!isRoll) return travellingRecord(p, [start, goal], Math.max(0.01, progress), `${offset}`, look);
-  const words = fitting(
-    ["the file above has no room, so a new file begins", "no room above: a new file"],
-    p.width - LEFT,
-    13,
-    true,
-  );
-  if (progress >= ROLLED) p.text(LEFT, middleOf(row) - 29, words, "write-text", 13, { bold: 1 });
-  if (progress <= ROLLED) recordAt(p, pointAlong([start, refused], smooth(progress / ROLLED)), `${offset}`, look);
-  travellingRecord(p, [refused, goal], partOf(progress, ROLLED, 1), `${offset}`, look);
+// A row is as wide as a full file, unless all files are much smaller.
+function scaleOf({ steps, limit }, width) {
+  const most = Math.max(1, ...steps.flatMap(({ files }) => files.map(({ places }) => places.at(-1))));
+  const bytes = most * 3 > limit ? Math.max(most, limit) : most * 1.3;
+  return { x: byte => between(LEFT, width - 8, Math.min(1, byte / bytes)), room: Math.min(bytes, limit) };
 }
 
-function drawSearch(p, state, progress) {
-  const { log, offset } = state;
-  const { error, row, file, start, first, found, isKnown, entry, walked, whyNotDrawn } = searchOf(state);
-  const hops = Math.floor(partOf(progress, JUMPED, 0.95) * walked);
-  const isFound = whyNotDrawn || (progress >= JUMPED && hops === walked);
-  const lookOf = at => (isFound && at === found ? { ...READ, stroke_width: 3.5 } : null);
-  log.files.forEach(({ places }, i) => drawFile(p, log, i, places.length - 1, lookOf));
-  p.text(0, 20, `Find offset ${offset}${error ? ": the log has no such record" : ""}`, "read-text", 14, { bold: 1 });
-  if (error || whyNotDrawn) return;
+function drawBatch(p, [left, right], y, words, look) {
+  const wide = right - left;
+  const gap = Math.min(1.5, wide / 8);
+  const size = [14, 11].find(each => textWidth(words, each) <= wide - 3);
+  p.rect(left + gap, y - TALL / 2, Math.max(1, wide - 2 * gap), TALL, { rx: Math.min(7, wide / 5), ...look });
+  if (size) p.text(left + wide / 2, y + 5, words, "ink", size, CENTRED);
+}
 
-  const x = byte => xOf(byte, log, p.width);
-  const centreOf = at => x((file.places[at - file.base] + file.places[at - file.base + 1]) / 2);
-  const y = middleOf(row);
-  const line = { stroke: "read", stroke_width: 2 };
-  p.line(3, 30, 3, between(30, y - 6, smooth(partOf(progress, 0, PICKED))), line);
-  if (progress >= PICKED) arrowHead(p, 0, y - 6, 12, y - 6, "read", 7);
-  const jumped = smooth(partOf(progress, PICKED, JUMPED));
-  if (jumped && entry)
-    straightArrow(p, 70, y + 40, between(80, x(start) - 4, jumped), y + 40, "read", { stroke_width: 2.5 });
-  for (let at = first; at < first + hops; at++) {
-    const [from, to, top] = [centreOf(at), centreOf(at + 1), y - TALL / 2 - 2];
-    p.path(["M", from + 2, top, "Q", (from + to) / 2, top - 26, to - 2, top], line);
-    arrowHead(p, (from + to) / 2, top - 26, to - 2, top, "read");
-  }
+const batchesOf = ({ offsets, places }, x) =>
+  offsets
+    .slice(1)
+    .map((end, i) => ({ first: offsets[i], words: range(offsets[i], end), sides: places.slice(i, i + 2).map(x) }));
 
-  if (isFound)
-    p.text(
-      centreOf(found) + 6,
-      y - TALL / 2 - 9,
-      fitting(["found"], p.width - centreOf(found) - 6, 13),
-      "read-text",
-      13,
-      { bold: 1 },
-    );
-
-  const isNearest = entry === file.index.findLast(([at]) => at <= offset);
-  const exact = [`jump to the last index entry at or before ${offset}`, `jump to the last entry up to ${offset}`];
-  const middle = entry
-    ? [...(isNearest ? exact : []), "jump by its index", "jump"]
-    : isKnown
-      ? ["its place is known", "known"]
-      : ["start at its beginning", "start"];
-  const steps = [
-    [0, ["pick the file by its name", "pick the file", "file"], [12, y - 28]],
-    [PICKED + 0.01, middle, entry ? [between(80, x(start), 0.5), y + 40] : [x(start), y + TALL / 2 + 8]],
-    walked && [JUMPED + 0.01, [`walk to record ${found}`, "walk"], [centreOf(first) - 14, y - 33]],
-  ].filter(Boolean);
-  steps.forEach(([from, wordings, place], i) => {
-    if (progress < from) return;
-    const [left, right] = COLUMNS.slice(i).map(part => between(130, p.width, part));
-    callOut(p, `${i + 1}`, ...place);
-    callOut(p, `${i + 1}`, left + 10, 15);
-    p.text(left + 24, 20, fitting(wordings, right - left - 24, 13), "ink", 13);
+// The pins of an index. Each has a label if there is room before the next one.
+function drawIndex(p, entries, x, y) {
+  if (entries.length) p.text(14, y + 35, "its index", "ink-2", 12);
+  entries.forEach(([offset, byte], i) => {
+    const room = (entries[i + 1] ? x(entries[i + 1][1]) : p.width) - x(byte) - 10;
+    pin(p, x(byte), y + TALL / 2 + 4, y + 31);
+    p.text(x(byte) + 6, y + 35, fitting([`${offset}: byte ${thousands(byte)}`, `${offset}`], room, 12), "ink-2", 12);
   });
 }
 
-function pictureOf(state, width, progress = 1) {
+function drawFile(p, file, y, { x, room }, { start }, lookOf) {
+  const { base, places, deleted } = file;
+  const frame = deleted ? GROUNDS.gone : { fill: "raised", stroke: "edge" };
+  p.text(14, y - 1, fileName(base), deleted ? "ink-3" : "ink", 14, { bold: 1 });
+  p.text(14, y + 15, deleted ? "deleted" : sizeText(places.at(-1)), "ink-2", 12);
+  p.rect(LEFT - 3, y - TALL / 2 - 4, x(Math.max(room, places.at(-1))) - LEFT + 6, TALL + 8, { rx: 6, ...frame });
+  for (const { first, words, sides } of batchesOf(file, x)) {
+    drawBatch(p, sides, y, words, deleted ? GROUNDS.gone : lookOf(first));
+    if (start && first === start && !deleted) bracket(p, sides[0] - 2, y - 18, y + 18);
+  }
+}
+
+// What a file holds, and what has happened to it.
+function drawFate(p, file, y, { x }, { cut, end }) {
+  const { base, offsets, places, closed, deleted } = file;
+  const at = cut?.offsets[0];
+  const isCut = !deleted && base <= at && (at < offsets.at(-1) || !closed);
+  const fates = deleted
+    ? (DELETED[deleted] ?? ["deleted"])
+    : (CLOSED[closed] ?? ["active: new records go here", "active"]);
+  const wordings = isCut
+    ? [cutText(cut), `lost: ${range(...cut.offsets)}`]
+    : [...fates.map(fate => `${heldIn(file)} · ${fate}`), ...fates];
+  p.text(LEFT, y - 23, fitting(wordings, p.width - LEFT, 12), isCut ? "lost-text" : "ink-2", 12);
+  if (!isCut || end > at || !cut.bytes) return;
+  const sides = [places.at(-1), places.at(-1) + cut.bytes].map(x);
+  drawBatch(p, sides, y, `${range(...cut.offsets)} lost`, { fill: "lost-soft", ...DEAD });
+}
+
+// `stage` is 1 when the file is picked, 2 after the jump, and 3 after the walk.
+function drawSearch(p, file, y, { x }, { start, entry, walked, found, end, bytes }, stage) {
+  const line = { stroke: "read", stroke_width: 2 };
+  const top = y - TALL / 2 - 2;
+  const goal = x((bytes[0] + bytes[1]) / 2);
+  p.line(3, 24, 3, between(24, y - 6, smooth(partOf(stage, 0, 1))), line);
+  if (stage >= 1) arrowHead(p, 0, y - 6, 12, y - 6, "read", 7);
+  if (stage > 1 && entry !== null)
+    straightArrow(p, 70, y + 31, between(80, x(start) - 4, smooth(partOf(stage, 1, 2))), y + 31, "read");
+
+  const centres = batchesOf(file, x).map(({ sides }) => between(...sides, 0.5));
+  const hasRoom = goal - x(start) > 12 * walked; // otherwise one arc stands for all hops
+  const stops = [...(hasRoom ? centres.filter(at => x(start) < at && at < x(bytes[0])) : [x(start)]), goal];
+  for (let i = 1; i <= partOf(stage, 2, 2.9) * (stops.length - 1); i++) {
+    const middle = (stops[i - 1] + stops[i]) / 2;
+    p.path(["M", stops[i - 1] + 2, top, "Q", middle, top - 24, stops[i] - 2, top], line);
+    arrowHead(p, middle, top - 24, stops[i] - 2, top, "read");
+  }
+  if (stage === 3) {
+    const words = `found ${range(found, end)}`;
+    const wide = textWidth(words, 13, true) + 8;
+    drawBatch(p, bytes.map(x), y, "", { ...READ, fill: "none", stroke_width: 3.5 });
+    p.text(goal + wide < p.width ? goal + 8 : stops[0] - wide, top - 7, words, "read-text", 13, { bold: 1 });
+  }
+
+  const stages = [
+    ["pick the file by its name", "pick the file", "file"],
+    entry === null ? [`start at byte ${thousands(start)}`, "start"] : [`jump to the index entry ${entry}`, "jump"],
+    ...(walked ? [[`walk to ${range(found, end)}`, "walk"]] : []),
+  ];
+  stages.slice(0, Math.ceil(stage)).forEach((wordings, i) => {
+    const [left, right] = COLUMNS.slice(i).map(part => between(150, p.width, part));
+    callOut(p, `${i + 1}`, left + 10, 11);
+    p.text(left + 24, 16, fitting(wordings, right - left - 24, 13), "ink", 13);
+  });
+}
+
+function pictureOf({ log, offset, settings, is_built_in }, width, { step, next, part, index }, { steps }) {
   const p = new Picture(width);
-  const { log, last } = state;
-  if (last === "find") drawSearch(p, state, progress);
-  else drawAppend(p, state, last === "append" ? progress : 1);
-  if (log.files.length < ROWS) p.text(LEFT, middleOf(ROWS - 1), "Append records to get a third file.", "ink-3", 13);
-  p.height = middleOf(ROWS - 1) + 54;
+  const scale = scaleOf(log, width);
+  const search = "stage" in step ? log.searches[offset] : null;
+  const isLast = index === steps.length - 1;
+  const isNew = first => (is_built_in || !isLast) && first >= steps[index - 1]?.end;
+  const lookOf = first =>
+    isLast && first === search?.found ? READ : isNew(first) ? GROUNDS.landing : GROUNDS.committed;
+  const heading = search ? `Find offset ${offset}` : `${log.name} on ${log.broker}${step.isOff ? ": no power" : ""}`;
+  p.text(0, 16, shortened(heading, width, 14, true), search ? "read-text" : "ink", 14, { bold: 1 });
+  step.files.forEach((file, row) => {
+    const y = middleOf(row);
+    const isSearched = file.base === search?.base && !file.deleted && !search.whyNotDrawn;
+    const used = isSearched && search.entry !== null ? [[search.entry, search.start]] : [];
+    const others = file.index.filter(([at]) => at !== used[0]?.[0]);
+    // The arrow of a jump passes the earlier entries, so they lose their labels.
+    const passed = step.stage + part > 1 ? others.filter(([at]) => at < used[0]?.[0]) : [];
+    drawFile(p, file, y, scale, step, lookOf);
+    for (const [, byte] of passed) pin(p, scale.x(byte), y + TALL / 2 + 4, y + 25);
+    if (!file.deleted)
+      drawIndex(
+        p,
+        [...used, ...others.slice(passed.length)].sort(([a], [b]) => a - b),
+        scale.x,
+        y,
+      );
+    if (isSearched) drawSearch(p, file, y, scale, search, step.stage + part);
+    else drawFate(p, file, y, scale, step);
+  });
+  next.files.forEach((file, row) => {
+    for (const { first, words, sides } of part && !file.deleted ? batchesOf(file, scale.x) : [])
+      if (first >= step.end) drawBatch(p, sides, between(16, middleOf(row), smooth(part)), words, GROUNDS.landing);
+  });
+  if (is_built_in && log.files.length < 3) p.text(LEFT, middleOf(2), "Append records for a third file.", "ink-3", 13);
+  // A slider for a segment's limits changes the number of files, but must not change the height.
+  const rows = Math.max(log.files.length, is_built_in ? 3 : settings.includes("segment") ? 4 : 1);
+  p.height = middleOf(rows - 1) + 40;
   return p;
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf };
+const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Segments extends FirstView {
   constructor(model, el) {
     super(model, el, ["log", "offset", "last"], VIEW);
-  }
-
-  get state() {
-    return { log: this.model.get("log"), offset: this.model.get("offset"), last: this.model.get("last") };
   }
 
   // All searches are stored, so this needs no kernel. `by` and `value` are for "more".
@@ -215,7 +279,7 @@ class Segments extends FirstView {
   onPointer(x, y) {
     const { log } = this.state;
     const file = log.files.find((_, row) => Math.abs(y - middleOf(row)) < TALL);
-    const after = file?.places.findIndex(byte => x < xOf(byte, log, this.width));
+    const after = file?.places.findIndex(byte => x < scaleOf(log, this.width).x(byte));
     if (after > 0) this.find(file.base + after - 1);
   }
 
@@ -233,4 +297,4 @@ class Segments extends FirstView {
   }
 }
 
-export default firstOrMore(Segments, detailed);
+export default firstOrMore(Segments, { segment_browser: detailed });

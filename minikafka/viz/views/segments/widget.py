@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from functools import partial
-from itertools import accumulate
 from typing import Any
 
 import traitlets
 
 from minikafka.engine.admin import NewTopic
+from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.simulator.disk import MemoryFiles
+from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
-from minikafka.viz.instruments.segment_browser.directory import read
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
-from minikafka.viz.views.first import ClickedView
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.segments.files import MOST_BOXES, MOST_ENTRIES, Files, Json, walk
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions
@@ -27,27 +29,130 @@ SEGMENT_BYTES = 12_000
 FIRST_RECORDS, MOST_RECORDS = 23, 36
 
 
-class Segments(ClickedView, SegmentBrowser, files="segments"):
-    """A log in files of twelve records. Append a record, or ask for an offset.
+class Segments(FirstView, instrument=SegmentBrowser, files="segments"):
+    """A log's files: how they fill, roll and are deleted, and how the broker finds an offset.
 
-        view = Segments()
-        view.act("append")
-        view.offset = 9
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        view = Segments(sim)
+        view.offset = 0  # adds the search for this offset
 
-    `sim` is the run. `kafka` is a package such as `minikafka.tiny`, whose broker and producer then
-    make it. Each search is a real fetch, and the picture shows where the broker has begun to read.
+    It draws the leader's copy of the partition with the most removed batches, or else the most
+    files. `topic`, `partition`, `since_ms` and `until_ms` choose another part of the run.
+
+    `Segments()` has a built-in story, to which `act("append")` adds a record. `kafka` is a package
+    such as `minikafka.tiny`, whose broker and producer then make that run. Each search is then a
+    real fetch, and the picture shows where that broker has begun to read.
     """
 
     shown = ("log", "offset", "last")
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The files, and the search for each offset that the slider can ask for."""
-    offset = traitlets.Int(20, min=0, max=MOST_RECORDS - 1).tag(sync=True)
+    """The files at each step and at the end, and the search for each offset that can be asked."""
+    offset = traitlets.Int(None, min=0, allow_none=True).tag(sync=True)
     last = traitlets.Enum(["find", "append", "no room"], "find").tag(sync=True)
     """What the reader has done last."""
 
-    def __init__(self, *, kafka: Any = None, title: str = "Where is a record on the disk?") -> None:
-        self.sim = sim = Simulator(seed=7)
+    def __init__(
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        kafka: Any = None,
+        title: str = "Where is a record on the disk?",
+    ) -> None:
+        super().__init__(title=title, is_built_in=sim is None)
         self._is_tiny = kafka is not None
+        if sim is None:
+            refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+            sim = self._begin_story(kafka)
+            self.offset = 20
+        else:
+            refuse(ONLY_BUILT_IN, kafka=kafka)
+        self.sim = sim
+        self._draw(Run(sim, topic, partition, since_ms, until_ms))
+
+    def act(self, what: str) -> None:
+        """Append a record to the built-in story, if the picture has room. Raises ValueError."""
+        if not self.is_built_in:
+            raise ValueError("a view never changes your run; send a record, and draw it again")
+        if what != "append":
+            raise ValueError(f"cannot do {what!r}; choose append, or set `offset`")
+        if self._count == MOST_RECORDS:
+            self.last = "no room"
+            return
+        since_ms = self.sim.now / MS
+        self._append()
+        with self.hold_sync():
+            self._draw(Run(self.sim, since_ms=since_ms))
+            self.last = "append"
+            if self._made is not None:
+                self._renew_instrument()
+
+    def __repr__(self) -> str:
+        if not self.log:
+            return "Segments(no records)"
+        last = self.log["steps"][-1]
+        return f"Segments({last['end'] - last['start']} records in {last['count']} files)"
+
+    @traitlets.validate("offset")
+    def _check_offset(self, proposal: Any) -> Any:
+        if self.is_built_in and proposal.value not in range(MOST_RECORDS):
+            raise traitlets.TraitError(f"offset must be from 0 to {MOST_RECORDS - 1}")
+        return proposal.value
+
+    @traitlets.observe("offset")
+    def _on_offset(self, _: object = None) -> None:
+        self.last = "find"
+        if not self.is_built_in:
+            self._draw(self._drawn)
+        if self._made is not None and self.offset is not None:
+            self._made.by = "offset"
+            self._made.value = self.offset
+
+    def _read(self, run: Run) -> Json:
+        self._files = files = Files(run, _most_eventful(run))
+        segments = files.choose(self.offset)
+        steps = files.steps(segments)
+        drawn = steps[-1]["files"]
+        if self.is_built_in:
+            searches: Any = [
+                *map(self._fetch if self._is_tiny else files.search, range(MOST_RECORDS))
+            ]
+        else:
+            searches = {} if self.offset is None else {str(self.offset): files.search(self.offset)}
+        log = {"files": drawn, "steps": steps, "searches": searches}
+        log |= {"name": files.partition.name, "broker": files.broker}
+        notes = {
+            f"{len(drawn)} of {len(files.segments)} files are drawn.": files.segments != segments,
+            f"1 of {len(run.partitions)} partitions is drawn.": len(run.partitions) > 1,
+            "The followers’ files are left out.": len(files.partition.logs) > 1,
+            "A box may hold several batches.": any(it["batches"] >= MOST_BOXES for it in drawn),
+            "Some index entries are left out.": any(it["entries"] >= MOST_ENTRIES for it in drawn),
+            "The picture ends before compaction rewrites the files.": files.last < run.last,
+        }
+        return {
+            "log": {**log, "limit": files.config.roll_bytes},
+            "settings": "" if self.is_built_in else files.settings,
+            "note": " ".join(words for words, applies in notes.items() if applies),
+        }
+
+    def _make_instrument(self) -> SegmentBrowser:
+        if not self.log:
+            raise ValueError(self.missing)
+        partition, host = self._files.partition, self._files.host
+        browser = SegmentBrowser(partition.name, files=host.files.copy(), offset=self.offset)
+        if hasattr(host.node, "parts"):  # a tiny broker's index has an extra entry for byte 0
+            segments = host.node.partitions[partition.topic, partition.index].log.segments
+            browser._use_indexes({each.base_offset: each.index[1:] for each in segments})
+        return browser
+
+    # --- the built-in story ---
+    def _begin_story(self, kafka: Any) -> Simulator:
+        sim = Simulator(seed=7)
         if kafka is None:
             self._broker: Any = sim.broker()
             configs = {"internal.segment.bytes": str(SEGMENT_BYTES)}
@@ -64,29 +169,7 @@ class Segments(ClickedView, SegmentBrowser, files="segments"):
         self._sought = 0  # the offset of the current search
         for _ in range(FIRST_RECORDS):
             self._append()
-        super().__init__(FOLDER, files=self._disk, offset=self.offset, title=title)
-        self._show()
-
-    def act(self, what: str) -> None:
-        """Append a record, if the picture has room for it. Raises ValueError."""
-        if what != "append":
-            raise ValueError(f"cannot do {what!r}; choose append, or set `offset`")
-        if self._count == MOST_RECORDS:
-            self.last = "no room"
-            return
-        self._append()
-        with self.hold_sync():
-            self._show()
-            self.last = "append"
-
-    def __repr__(self) -> str:
-        return f"Segments({self._count} records in {len(self.log['files'])} files)"
-
-    @traitlets.observe("offset")
-    def _on_offset(self, _: object = None) -> None:
-        self.last = "find"
-        self.by = "offset"
-        self.value = self.offset
+        return sim
 
     def _append(self) -> None:
         if self._is_tiny:
@@ -95,24 +178,6 @@ class Segments(ClickedView, SegmentBrowser, files="segments"):
             self._shop.send(LOG[0], VALUE)
         self._shop.flush()
         self._count += 1
-
-    def _show(self) -> None:
-        self._directory = read(FOLDER, self._disk)
-        files = []
-        for at, segment in enumerate(self._directory.segments):
-            if self._is_tiny:  # it keeps its index in memory, with an extra entry for byte 0
-                own = self._broker.node.partitions[LOG].log.segments[at]
-                own.position_of = partial(self._position_of, own)
-                index = own.index[1:]
-                segment.entries = [(offset - segment.base_offset, to) for offset, to in index]
-            places = [*accumulate((each.size_bytes for each in segment.batches), initial=0)]
-            entries = [[segment.base_offset + relative, to] for relative, to in segment.entries]
-            files.append({"base": segment.base_offset, "places": places, "index": entries})
-        searches = [self._search(offset, files) for offset in range(MOST_RECORDS)]
-        self.log = {"files": files, "searches": searches, "limit": SEGMENT_BYTES}
-        self.story = self._directory.to_json()
-        self._answered = None, {}
-        self._asked(None)
 
     def _position_of(self, segment: Any, offset: int) -> Any:
         """A tiny broker also looks for the end of its response. Do not note those reads."""
@@ -124,8 +189,8 @@ class Segments(ClickedView, SegmentBrowser, files="segments"):
         finally:
             self._disk.reads = reads
 
-    def _search(self, offset: int, files: list[dict[str, Any]]) -> dict[str, Any]:
-        """Fetch one batch, and note where the broker has read its disk."""
+    def _fetch(self, offset: int) -> Json:
+        """Fetch one batch, and note where a tiny broker has read its disk."""
         wanted = {LOG: {"fetch_offset": offset, "partition_max_bytes": 1}}
         request = with_partitions(FetchRequest, wanted, max_wait_ms=0)
         results = []
@@ -134,6 +199,8 @@ class Segments(ClickedView, SegmentBrowser, files="segments"):
             response = await self._reader.ask(self.sim.address(), request)
             results.append(partitions_of(response)[LOG])
 
+        for segment in self._broker.node.partitions[LOG].log.segments:
+            segment.position_of = partial(self._position_of, segment)
         self._sought = offset
         self._disk.reads = []
         with self._host.entered():
@@ -144,12 +211,10 @@ class Segments(ClickedView, SegmentBrowser, files="segments"):
         found = [header.base_offset for _, header in batches(results[0].records or b"")]
         if not found:
             return {"error": ErrorCode(results[0].error_code).name}
-        file = [each for each in files if each["base"] <= found[0]][-1]
-        search = {"base": file["base"], "found": found[0]}
-        if self._is_tiny and (why := _why_no_walk(reads, file, found[0])):
-            return {**search, "whyNotDrawn": why}
-        _, start = reads[0]
-        return {**search, "start": start, "isKnown": len(reads) == 1 and not self._is_tiny}
+        file = self._files.file(self._files.segment_with(found[0]), self._files.last)
+        if why := _why_no_walk(reads, file, found[0]):
+            return {**walk(file, 0, found[0]), "whyNotDrawn": why}
+        return walk(file, reads[0][1], found[0])
 
 
 def _why_no_walk(reads: list[tuple[str, int]], file: dict[str, Any], offset: int) -> str:
@@ -163,3 +228,15 @@ def _why_no_walk(reads: list[tuple[str, int]], file: dict[str, Any], offset: int
         if positions[: len(walk)] == walk:
             return ""
     return "it does not walk from one record to the next"
+
+
+def _most_eventful(run: Run) -> Partition:
+    ranks = {}
+    for partition in run.partitions:
+        log = partition.logs.get(partition.leader.at(run.last))
+        if log and (copies := [each for each in log.copies if each.appended <= run.last]):
+            removed = sum(run.before < each.removed <= run.last for each in copies)
+            ranks[partition] = removed, len(log.segments), len(copies)
+    if not ranks:
+        raise Missing("No log has a record yet. Send one, and call the producer’s flush().")
+    return max(ranks, key=lambda each: ranks[each])

@@ -1,0 +1,134 @@
+"""The members of one consumer group, and the owner of each partition, at every moment of a run.
+
+      C is killed ─► the group removes C ─► A and B give up ─► A and B get      one *episode*
+
+An episode begins with a cause, when the group is at rest. Its last assignment ends it. A dead
+member still owns its partitions until the group removes it, but nobody reads them.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from minikafka.node import Request
+from minikafka.simulator.history import Timeline
+from minikafka.trace import Event
+
+HEARTBEAT = "ConsumerGroupHeartbeat"  # KIP-848: its epoch also says "join" or "leave"
+CAUSES = ("killed", "silent", "slow", "removed", "left", "join")
+"""Why a group changes, the most surprising first. All but the last are also a member's states."""
+
+
+class Change(NamedTuple):
+    moment: int
+    kind: str  # one of CAUSES, "revoke", "assign" or "again"
+    who: str
+    partitions: tuple[str, ...] = ()
+    why: str = ""
+
+
+class Owner(NamedTuple):
+    """A partition's latest owner. `hold` is "read", "dead", or "" when it has no owner any more."""
+
+    name: str = ""
+    hold: str = ""
+
+
+class Members:
+    """Reads the events of `group_events`."""
+
+    def __init__(self, group: str, events: list[tuple[int, Event]]) -> None:
+        self.group = group
+        self.states: dict[str, Timeline[str]] = defaultdict(lambda: Timeline(""))
+        self.owners: dict[str, Timeline[Owner]] = defaultdict(lambda: Timeline(Owner()))
+        self.changes: list[Change] = []
+        self.assignor = ""  # of the classic protocol
+        self._names: dict[str, str] = {}  # by member id
+        self._ids: dict[str, str] = {}  # the current one, by name
+        self._phases: dict[str, str] = {}  # the state of each of the engine's consumers
+        self._leavers = {it.node for _, it in events if it.kind == "sent" and _leaves(it.what)}
+        for moment, (_, node, kind, _, what) in events:
+            if kind == "sent":
+                self._on_message(moment, what)
+            elif isinstance(what, dict) and what.get("group", group) == group:
+                self._on_event(moment, node, kind, what)
+
+    def episodes(self) -> list[list[Change]]:
+        found: list[list[Change]] = []
+        for change in self.changes:
+            is_at_rest = not found or found[-1][-1].kind == "assign"
+            is_late = (
+                change.kind == "removed" and self.states[change.who].at(change.moment) != "removed"
+            )
+            if not found or (is_at_rest and change.kind in CAUSES and not is_late):
+                found.append([])
+            found[-1].append(change)
+        return found
+
+    def owned_by(self, name: str, moment: int) -> list[str]:
+        return [it for it, owner in self.owners.items() if owner.at(moment) == (name, "read")]
+
+    def _on_message(self, moment: int, message: Any) -> None:
+        body, name = message.body, message.channel.client
+        if isinstance(message, Request) and getattr(body, "group_id", "") == self.group:
+            joins = body.NAME == "JoinGroup" or (body.NAME == HEARTBEAT and body.member_epoch == 0)
+            if joins and self.states[name].last not in ("joining", "member"):
+                self.changes.append(Change(moment, "join", name))
+                self.states[name].set(moment, "joining")
+            elif _leaves(message) and self._phases.get(name) == "LOST":
+                self._end(moment, name, "slow")
+        if name in self.states and getattr(body, "member_id", None):
+            self._names[body.member_id] = name
+            self._ids[name] = body.member_id
+            self.assignor = getattr(body, "protocol_name", "") or self.assignor
+
+    def _on_event(self, moment: int, name: str, kind: str, what: dict[str, Any]) -> None:
+        leaving = "left" if name in self._leavers else "silent"
+        match kind:
+            case "member_state":
+                self._phases[name] = what["state"]
+                if what["event"] == "left":
+                    self._end(moment, name, leaving)
+            case "partitions_assigned":
+                self.states[name].set(moment, "member")
+                self._set(moment, what["partitions"], Owner(name, "read"))
+                self.changes.append(Change(moment, "assign", name, (*what["partitions"],)))
+            case "partitions_revoked" if self._phases.get(name, "REVOKING") != "REVOKING":
+                self._end(moment, name, leaving)  # no rebalance has asked for that
+            case "partitions_revoked" | "partitions_lost":
+                if owned := [it for it in self.owned_by(name, moment) if it in what["partitions"]]:
+                    self._set(moment, owned, Owner(name))
+                    self.changes.append(Change(moment, "revoke", name, (*owned,)))
+            case "killed" | "crashed" | "stopped":
+                self._end(moment, name, "silent" if kind == "stopped" else "killed")
+            case "member_left" if what["why"] != "left" and what["member"] in self._names:
+                self._remove(moment, what["member"], what["why"])
+
+    def _remove(self, moment: int, member_id: str, why: str) -> None:
+        """A process that has restarted has its old name, but a new member id."""
+        name = self._names[member_id]
+        if dead := [it for it, owner in self.owners.items() if owner.last == (name, "dead")]:
+            self._set(moment, dead, Owner(name))
+        causes = [it.kind for it in self.changes if it.who == name and it.kind in CAUSES[:-1]]
+        if causes[-1:] in (["killed"], ["silent"]):
+            self.changes.append(Change(moment, "removed", name, why=why))
+        elif self._ids[name] == member_id:
+            self._end(moment, name, "removed", why)
+
+    def _end(self, moment: int, name: str, how: str, why: str = "") -> None:
+        if name in self.states and self.states[name].last in ("joining", "member"):
+            hold = "dead" if how in ("killed", "silent") else ""
+            self._set(moment, self.owned_by(name, moment), Owner(name, hold))
+            self.states[name].set(moment, how)
+            self.changes.append(Change(moment, how, name, why=why))
+
+    def _set(self, moment: int, partitions: Iterable[str], owner: Owner) -> None:
+        for name in partitions:
+            self.owners[name].set(moment, owner)
+
+
+def _leaves(message: Any) -> bool:
+    name = message.body.NAME if isinstance(message, Request) else ""
+    return name == "LeaveGroup" or (name == HEARTBEAT and message.body.member_epoch == -1)

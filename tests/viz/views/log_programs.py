@@ -1,0 +1,105 @@
+"""Programs such as a reader writes, for the tests of Segments, Offsets and Groups."""
+
+import minikafka as mk
+
+WORDS = [b"tea", b"cake", b"soup", b"pie", b"bun", b"rice"]
+ODD = [None, b"", b"\0\xff", "김치찌개".encode(), b"<b>x</b>", b"a long value " * 9, b"tea", b"tea"]
+CLASSIC = {"session_timeout_ms": 6_000, "heartbeat_interval_ms": 1_000}
+PROTOCOLS = {
+    "eager": {**CLASSIC, "partition_assignment_strategy": "range"},
+    "cooperative": {**CLASSIC, "partition_assignment_strategy": "cooperative-sticky"},
+    "KIP-848": {"group_protocol": "consumer"},
+}
+
+
+def shop(records=6, partitions=1, pause_ms=0, value=None, **configs):
+    """A simulator and its producer, which has written to each partition of "meals" in turn."""
+    sim = mk.Simulator(seed=3)
+    sim.broker(log_retention_check_interval_ms=1_000)
+    configs = {name.replace("_", "."): str(each) for name, each in configs.items()}
+    sim.admin().create_topics([mk.NewTopic("meals", partitions, configs=configs)])
+    producer = sim.producer(client_id="till")
+    for n in range(records):
+        producer.send("meals", value or WORDS[n % 6], partition=n % partitions).result()
+        sim.run(pause_ms)
+    return sim, producer
+
+
+def reader(sim, name, count, **configs):
+    """A consumer that has read this many records from partition 0."""
+    consumer = sim.consumer(
+        client_id=name, auto_offset_reset="earliest", max_poll_records=1, **configs
+    )
+    consumer.assign([("meals", 0)])
+    for _ in range(count):
+        assert consumer.poll(1_000)
+    return consumer
+
+
+def large():
+    sim, producer = shop(0, 12, internal_segment_bytes=8_000, index_interval_bytes=1_000)
+    for n in range(10_000):
+        producer.send("meals", b"order %d" % n, key=b"k%d" % (n % 97))
+        if n % 50 == 0:
+            producer.flush()
+    producer.flush()
+    return sim
+
+
+class Cook:
+    """A group member in a process. The test may stop it, slow it down, or end its commits."""
+
+    def __init__(self, sim, name, protocol="eager", **configs):
+        self.configs = {**PROTOCOLS[protocol], **configs}
+        self.runs = self.commits = True
+        self.sleep_ms = 0
+        self.read = []
+        self.process = sim.process(self.program, name)
+
+    async def program(self, app):
+        self.consumer = consumer = app.consumer(
+            group_id="kitchen",
+            auto_offset_reset="earliest",
+            enable_auto_commit=False,
+            **self.configs,
+        )
+        consumer.subscribe("meals")
+        while self.runs:
+            records = await consumer.poll(300)
+            self.read += [(each.partition, each.offset) for each in records]
+            if self.sleep_ms:
+                await app.sleep(self.sleep_ms)
+            if records and self.commits:
+                consumer.commit_async()
+        await consumer.close()
+
+
+def kitchen(what, protocol="eager", partitions=3):
+    """Ann and Bob share "meals". Then Cy joins, or Bob leaves, is killed or becomes slow."""
+    sim, producer = shop(2 * partitions, partitions)
+
+    def serve(ms):
+        for n in range(2 * partitions):
+            producer.send("meals", WORDS[n % 6], partition=n % partitions)
+        sim.run(ms)
+
+    Cook(sim, "Ann", protocol)
+    bob = Cook(sim, "Bob", protocol, max_poll_interval_ms=8_000)
+    sim.run(15_000)
+    bob.commits = what in ("join", "leave")
+    serve(1_000)
+    if what == "join":
+        Cook(sim, "Cy", protocol)
+    elif what == "kill":
+        bob.process.kill()
+    bob.runs = what != "leave"
+    bob.sleep_ms = 100_000 * (what == "slow")
+    sim.run(55_000 if (what, protocol) == ("kill", "KIP-848") else 15_000)
+    serve(1_000)
+    return sim
+
+
+def state_of(sim):
+    """Everything that a view must leave as it is."""
+    disks = [(it.files.busy_us, it.files.reads, it.files.list()) for it in sim.broker_hosts()]
+    return sim.now, len(sim.trace), len(sim.trace.calls), disks

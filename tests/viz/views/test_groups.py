@@ -1,0 +1,197 @@
+"""Groups draws how the members of any group hand over their partitions."""
+
+import re
+from collections import Counter
+from functools import cache
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.viz import Groups, GroupView
+from minikafka.viz.views.groups.widget import SCENES
+from minikafka.wire.messages import consumer_protocol as protocol
+from minikafka.wire.topics import partitions_of
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from .log_programs import ODD, PROTOCOLS, Cook, kitchen, shop, state_of
+
+on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+def labels_of(view):
+    """The labels of the last picture. Every step must fit a narrow picture too."""
+    steps_of(view, 370)
+    return steps_of(view)[-1]["labels"]
+
+
+groups_of = cache(lambda kafka: Groups(kafka=kafka))
+each_protocol = pytest.mark.parametrize("name", PROTOCOLS)
+
+
+def messages(trace, kind, name):
+    return [event for event in trace.of(kind) if type(event.what.body).__name__ == name]
+
+
+@pytest.mark.slow
+@on_both
+def test_groups_tells_what_the_members_have_sent_and_received(kafka):
+    view = groups_of(kafka)
+    for scene in Random(1).sample([*SCENES], len(SCENES)):
+        view.scene = scene
+        what, name = scene.split()
+        trace, said = view.run.play("eager").trace, view.text()
+        before, after = {}, {}
+        for event in messages(trace, "delivered", "SyncGroupResponse"):
+            data = protocol.unpack(protocol.ConsumerProtocolAssignment, event.what.body.assignment)
+            owners = before if event.time < 5_000_000 else after
+            owners |= {index: event.node for _, index in partitions_of(data)}
+        moved = {str(index): after[index] for index in range(3) if after[index] != before[index]}
+        assert dict(re.findall(r"partition (\d) to (\w)", said)) == moved
+        has_told = bool(messages(trace, "sent", "LeaveGroupRequest"))
+        assert ("told the group" in said) == has_told == (what == "leave" and kafka is None)
+        assert ("went on without it" in said) == (what != "join" and not has_told)
+
+        for step in view.film["steps"]:
+            written, committed = 0, Counter()
+            for event in trace.events[: step["moment"] + 1]:
+                if event.kind == "high_watermark" and event.what["topic"] == "orders":
+                    written += 1
+                elif (
+                    event.kind == "delivered"
+                    and type(event.what.body).__name__ == "OffsetCommitRequest"
+                ):
+                    for (_, index), entry in partitions_of(event.what.body).items():
+                        committed[index] = entry.committed_offset
+            assert sum(row["readable"] for row in step["rows"]) == written
+            assert [max(0, row["committed"]) for row in step["rows"]] == [
+                committed[n] for n in range(3)
+            ]
+        labels = labels_of(view)
+        assert labels.count("tea") == written, "reading removes nothing"
+        assert ("killed" in labels) == (what == "kill")
+        assert ("1 record again" in said) == (what == "kill" and name in before.values())
+        assert ("was healthy" in str(labels)) == any(before[int(it)] != name for it in moved)
+        if "went on without it" in said and name in before.values():
+            (died,) = [e.time for e in trace.of("killed", "stopped") if e.node == name]
+            taken = messages(trace, "delivered", "SyncGroupResponse")[-1].time
+            pause_s = float(re.search(r"no reader for ([\d.]+) s", str(labels[::-1]))[1])
+            expelled_s = float(re.search(r"after ([\d.]+) s", said)[1])
+            assert pause_s == pytest.approx((taken - died) / 1e6, abs=0.15)
+            assert 5 <= expelled_s <= pause_s
+        assert view.story == view.scenes[scene]
+
+
+@pytest.mark.slow
+@on_both
+def test_each_scene_begins_as_the_one_before_it_has_ended(kafka):
+    owners = {}
+    for scene, story in groups_of(kafka).scenes.items():
+        steps = [each["owners"] for each in story["lanes"][0]["partitions"]]
+        first = [[name for at, name, _ in each if at == 0][-1] for each in steps]
+        last = [each[-1][1] for each in steps]
+        count = SCENES[scene]
+        assert owners.setdefault(count, first) == first
+        assert owners.setdefault(count + (1 if "join" in scene else -1), last) == last
+
+
+def test_a_pause_is_that_of_one_partition():
+    view = GroupView([(500, "kill", "B")], protocols=["eager"], seconds=8)
+    pause_s = float(re.search(r"of 6 pause, up to ([\d.]+) s", view.svg())[1])
+    assert 5 < pause_s < 7 and view.costs["eager"].unread_s > 2 * pause_s
+    assert "pause," not in GroupView([], protocols=["eager"], seconds=1).svg()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_live", [True, False])
+def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
+    page = show(Groups(), is_live)
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "kill a consumer")
+    page.locator(".mk-picture").get_by_text("killed").first.wait_for()
+    click(page, "add a consumer")
+    says(page, "C joined")
+    page.get_by_role("button", name="stop a consumer").press("Enter")
+    says(page, "C left, and told the group")
+    page.keyboard.press("Tab")
+    page.keyboard.press("Space")
+    says(page, "B was killed")
+    page.keyboard.press("Space")
+    says(page, "Add a consumer first")
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first)").get_by_text("B is killed").first.wait_for()
+
+
+@each_protocol
+def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
+    view = Groups(kitchen("join", name, 6))
+    paused = 6 if name == "eager" else 2
+    assert (
+        view.text().startswith("Cy joined.") and f"{paused} of 6 partitions paused" in view.text()
+    )
+    assert labels_of(view).count("did not pause") == 6 - paused
+
+
+@each_protocol
+@pytest.mark.parametrize(
+    ("what", "words"),
+    [("kill", "was killed"), ("slow", "did not poll"), ("leave", "left, and told")],
+)
+def test_the_records_after_a_commit_are_read_again(name, what, words):
+    view = Groups(kitchen(what, name, 2))
+    assert view.text().startswith(f"Bob {words}")
+    assert (
+        ("2 records again" in view.text()) == ("read twice" in labels_of(view)) == (what != "leave")
+    )
+
+
+def test_it_says_what_is_missing():
+    assert "Give a consumer a group_id" in Groups(shop()[0]).text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [*PROTOCOLS, "tiny broker"])
+@pytest.mark.parametrize("seed", range(2))
+def test_random_groups_are_drawn_as_their_members_see_them(name, seed):
+    random, sim = Random(seed), mk.Simulator(seed)
+    count = random.choice([1, 2, 3, 6, 12])
+    if name in PROTOCOLS:
+        sim.broker(num_partitions=count)
+    else:
+        tiny.cluster(sim, brokers=1, num_partitions=count)
+    producer, cooks, living = sim.producer(), {}, []
+    for n, act in enumerate(
+        ["join", *random.choices(["join", "join", "kill", "leave"], k=random.randint(0, 6))]
+    ):
+        for _ in range(random.randint(1, 20)):
+            producer.send("meals", random.choice(ODD), partition=random.randrange(count))
+        sim.run(500)
+        if act == "join" or not living:
+            who = random.choice(["c", "요리사", "a-cook-with-a-long-name-"]) + str(n)
+            cooks[who] = Cook(sim, who, name if name in PROTOCOLS else "eager")
+            cooks[who].commits = random.random() < 0.7
+            living.append(who)
+        else:
+            cook = cooks[living.pop(random.randrange(len(living)))]
+            cook.runs = False
+            if act == "kill":
+                cook.process.kill()
+        sim.run(random.choice([700, 12_000]) if n else 8_000)
+    before, view = state_of(sim), Groups(sim)
+    reads = Counter(each for cook in cooks.values() for each in cook.read)
+    again = re.search(r"read (\d+) records? again", view.text())
+    assert int(again[1] if again else 0) == sum(each > 1 for each in reads.values())
+    owners = {it.partition: who for who in living for it in cooks[who].consumer.assignment()}
+    for lane, row in zip(view.film["lanes"], view.film["steps"][-1]["rows"], strict=True):
+        assert owners.get(lane["index"]) == (row["owner"] if row["hold"] == "read" else None)
+        assert all(
+            len(it["by"]) == min(3, reads[lane["index"], int(at)])
+            for at, it in row["cells"].items()
+        )
+    view.more = True
+    assert labels_of(view) and view.behind == {"files": "group_view"}
+    assert state_of(sim) == before

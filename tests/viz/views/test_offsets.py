@@ -1,0 +1,274 @@
+"""Offsets draws the logs, positions and commits of any run."""
+
+import json
+import re
+from collections import Counter
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+from playwright.sync_api import expect
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.record.records import records_in
+from minikafka.simulator.losses import Tally, total
+from minikafka.viz import Offsets, Segments
+from minikafka.wire.messages.produce import ProduceRequest
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from ..opened import ADVANCE, STOP_CLOCK
+from .log_programs import ODD, large, reader, shop, state_of
+
+on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+def labels_of(view):
+    """The labels of the last picture. Every step must fit a narrow picture too."""
+    steps_of(view, 370)
+    return steps_of(view)[-1]["labels"]
+
+
+def test_offsets_are_those_of_the_broker_and_the_consumers():
+    view = Offsets()
+    for act in ["send"] * 9 + ["billing"] * 9 + ["rewind", "audit"]:
+        view.act(act)
+    (log,) = view.sim.broker_hosts()[0].statistics().partitions
+    assert log.log_end_offset == len(view.log["orders"]) == 12
+    stored = view.story["lanes"][0]["batches"]["records"]
+    assert [value for ((_, value),) in stored] == view.log["orders"]
+    assert view.log["positions"] == {"billing": 12, "audit": 1}
+    assert view.text().startswith("audit has read “tea” at offset 0.")
+    with pytest.raises(ValueError, match="choose send"):
+        view.act("delete")
+
+
+@pytest.mark.slow
+def test_a_reader_sends_reads_and_rewinds(show):
+    page = show(Offsets())
+    click(page, "send an order")
+    says(page, "It gets the next offset, 6.")
+    page.get_by_role("button", name="rewind audit").press("Enter")
+    says(page, "back to offset 0")
+    page.keyboard.press("Shift+Tab")
+    page.keyboard.press("Space")
+    says(page, "audit has read “tea” at offset 0.")
+    expect(page.get_by_text("lag 6: 6 records to read").last).to_be_visible(timeout=30_000)
+
+
+def log_in(trace):
+    """The orders that the shop has sent, and the position of each reader."""
+    requests = [each.what.body for each in trace.of("sent") if each.node == "shop"]
+    produced = [body for body in requests if isinstance(body, ProduceRequest)]
+    data = b"".join(bytes(body.topic_data[0].partition_data[0].records) for body in produced)
+    positions = {each.node: each.what["offset"] for each in trace.of("position")}
+    return [record.value.decode() for record in records_in(data)], positions
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_random_clicks(kafka, seed):
+    view, random = Offsets(kafka=kafka), Random(seed)
+    for act in random.choices(["send", "billing", "audit", "rewind"], [3, 3, 2, 2], k=35):
+        old_orders, old = log_in(view.sim.trace)
+        view.act(act)
+        orders, positions = log_in(view.sim.trace)
+        if orders != old_orders:
+            said = (
+                f"“{orders[-1]}” at the end of the log. It gets the next offset, {len(old_orders)}."
+            )
+        elif act == "send":
+            said = "no room"
+        elif act == "rewind":
+            assert positions["audit"] == 0
+            said = "back to offset 0" if old["audit"] else "already at offset 0"
+        elif positions == old:
+            assert positions[act] == len(orders)
+            said = f"{act} has read every record."
+        else:
+            assert positions == {**old, act: old[act] + 1}
+            said = f"{act} has read “{orders[old[act]]}” at offset {old[act]}."
+        assert said in view.text()
+        labels = steps_of(view)[-1]["labels"]
+        assert [each for each in labels if each in orders] == orders
+        lags = [int(found[1]) for each in labels if (found := re.match(r"lag (\d+)", each))]
+        assert lags == [len(orders) - positions[name] for name in ("billing", "audit")]
+        assert {f"reads {offset} next" for offset in positions.values()} <= {*labels}
+
+
+def progress_of(page):
+    return float(page.locator(".mk-first").get_attribute("data-progress"))
+
+
+@pytest.mark.slow
+def test_a_motion_plays_pauses_and_steps_and_ends_in_the_still_picture(show):
+    page = show(Offsets())
+    root, picture = page.locator(".mk-first"), page.locator(".mk-picture svg")
+    page.evaluate(STOP_CLOCK)
+    click(page, "send an order")
+    says(page, "shop sends.")
+    assert progress_of(page) < 0.001
+    page.evaluate(ADVANCE, 200)
+    page.keyboard.press("Space")
+    paused = progress_of(page)
+    page.evaluate(ADVANCE, 200)
+    assert 0 < paused == progress_of(page) < 0.3
+    stops = []
+    for _ in range(4):
+        page.keyboard.press(".")
+        stops.append(progress_of(page))
+        if stops[-1] == 1:
+            still = picture.text_content()
+    assert stops == [1, 0, 1, 0] and picture.text_content() != still
+    click(page, "play")
+    page.evaluate(ADVANCE, 1_400)
+    expect(root).to_have_attribute("data-progress", "1")
+    assert picture.text_content() == still
+    says(page, "It gets the next offset, 6.")
+
+
+@pytest.mark.slow
+def test_with_reduced_motion_an_action_shows_its_result_at_once(show):
+    page = show(Offsets())
+    page.emulate_media(reduced_motion="reduce")
+    page.evaluate(STOP_CLOCK)
+    click(page, "billing reads")
+    says(page, "billing has read")
+    assert progress_of(page) == 1
+    click(page, "replay")
+    page.evaluate(ADVANCE, 600)
+    assert progress_of(page) == 0
+    page.evaluate(ADVANCE, 1_000)
+    assert progress_of(page) == 1
+
+
+def test_a_second_reader_a_commit_and_a_seek():
+    sim, _ = shop()
+    cook = reader(sim, "cook", 4, group_id="kitchen")
+    cook.commit()
+    cook.seek(("meals", 0), 1)
+    cook.poll(1_000)
+    reader(sim, "audit", 6)
+    view = Offsets(sim)
+    assert view.text().endswith("committed offset 4. cook moved back from offset 4 to 1.")
+    assert {"reads 2 next", "reads 6 next", "read again", "group kitchen committed 4"} <= {
+        *labels_of(view)
+    }
+    assert not {"cook", "audit", "tea"} & {*steps_of(view)[0]["labels"]}
+
+
+def test_a_partition_is_added_and_a_key_moves():
+    sim, producer = shop(0, 2)
+    old = producer.send("meals", b"tea", key=b"ann").result().partition
+    sim.admin().create_partitions({"meals": 3})
+    new = sim.producer().send("meals", b"pie", key=b"ann").result().partition
+    view = Offsets(sim)
+    assert f"key “ann” went to partition {new} instead of {old}." in view.text()
+    assert labels_of(view).count("ann:") == 2 and "partition 2" not in steps_of(view)[1]["labels"]
+
+
+def test_retention_leaves_the_offsets_as_they_are():
+    view = Offsets(shop(6, pause_ms=600, segment_ms=1_000, retention_ms=2_000)[0])
+    assert "Retention deleted the records before offset 2." in view.text()
+    assert labels_of(view).count("deleted") == 2
+
+
+def test_only_a_retry_makes_a_copy():
+    sim, _ = shop(0)
+    producer = sim.producer(client_id="p", enable_idempotence=False, request_timeout_ms=1_000)
+    producer.send("meals", b"tea").result()
+    sim.cut("broker-1", "p", both_ways=False)
+    sim.call_later(1_050, sim.heal)
+    producer.send("meals", b"tea").result()
+    view = Offsets(sim)
+    assert total(Tally(sim.trace).duplicates) == labels_of(view).count("copy of 1") == 1
+    assert view.text() == "p wrote 2 records. A retry of p wrote “tea” again."
+
+
+def test_a_loop_that_ends_early_has_read_only_its_records():
+    sim, _ = shop(6, 2)
+    consumer = sim.consumer(client_id="cook", auto_offset_reset="earliest")
+    consumer.assign([("meals", 0), ("meals", 1)])
+    next(iter(consumer))
+    assert {"cook reads 1 next · lag 2", "cook reads 0 next · lag 3"} <= {*labels_of(Offsets(sim))}
+
+
+def test_markers_and_aborted_records_are_not_read():
+    sim = mk.Simulator(seed=1)
+    sim.cluster(3, controllers=1, default_replication_factor=3)
+    producer = sim.producer(client_id="p", transactional_id="t")
+    producer.init_transactions()
+    for end in producer.abort_transaction, producer.commit_transaction:
+        producer.begin_transaction()
+        producer.send("meals", b"tea").result()
+        end()
+    reader(sim, "cook", 1, isolation_level="read_committed").poll(1_000)
+    view = Offsets(sim)
+    assert view.text() == "p wrote 2 records. cook read 1 record."
+    assert {"aborted", "abort", "commit", "reads 4 next", "lag 0"} <= {*labels_of(view)}
+    assert "offsets 0–3 in 1 file" in Segments(sim).text()
+
+
+def test_it_says_what_is_missing():
+    assert "no log yet" in Offsets(mk.Simulator()).text()
+    assert "No record has reached" in Offsets(shop(0)[0]).text()
+
+
+@pytest.mark.slow
+def test_a_large_run_has_a_small_picture():
+    view = Offsets(large())
+    assert view.text() == "till wrote 10000 records to 12 partitions. Left out: 6 partitions."
+    assert len(json.dumps(view.log)) < 30_000 and "more" in labels_of(view)
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", range(4))
+def test_random_programs_are_counted_as_they_count_themselves(kafka, seed):
+    random, sim = Random(seed), mk.Simulator(seed)
+    count, topic = random.randint(1, 4), random.choice(["t", "a-topic-with-a-very-long-name"])
+    names = ["요리사", "a-consumer-with-a-very-long-name"]
+    configs = {"auto_offset_reset": "earliest", "max_poll_records": 3}
+    if kafka:
+        kafka.cluster(sim, brokers=1, num_partitions=count)
+        producer = kafka.Producer(sim, sim.address(), topic)
+        consumers = {it: kafka.Consumer(sim, sim.address(), topic, it, **configs) for it in names}
+    else:
+        sim.broker(num_partitions=count)
+        producer = sim.producer()
+        consumers = {it: sim.consumer(client_id=it, group_id=it, **configs) for it in names}
+        for each in consumers.values():
+            each.assign([(topic, index) for index in range(count)])
+    sent, reads, positions = 0, Counter(), {}
+    for act in ["send", "send", *random.choices(["send", "poll", "poll", "seek", "commit"], k=25)]:
+        name = random.choice(names)
+        if act == "send":
+            for _ in range(random.choice([1, 1, 9])):
+                producer.send(*[topic] * (not kafka), random.choice(ODD), key=random.choice(ODD))
+                sent += 1
+            producer.flush()
+        elif act == "poll":
+            got = consumers[name].poll(600)
+            for index, record in (
+                [(i, it) for i in got for it in got[i]]
+                if kafka
+                else [(it.partition, it) for it in got]
+            ):
+                reads[name] += 1
+                positions[name, index] = record.offset + 1
+        elif act == "seek" and not kafka:
+            consumers[name].seek((topic, 0), 0)
+            positions[name, 0] = 0
+        elif not kafka:
+            consumers[name].commit()
+    before, view = state_of(sim), Offsets(sim)
+    assert f"wrote {sent} records" in view.text() and "moved on" not in str(view.log)
+    assert all(f"{name} read {n} record" in view.text() for name, n in reads.items())
+    for lane, row in zip(view.log["lanes"], view.log["steps"][-1]["rows"], strict=True):
+        assert all(at == positions.get((name, lane["index"]), 0) for name, at, _ in row["readers"])
+    view.more = True
+    assert labels_of(view) and view.behind == {"files": "log_strip"} and state_of(sim) == before

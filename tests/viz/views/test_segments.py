@@ -1,0 +1,185 @@
+"""Segments draws the files of any run, and Apache Kafka's search in them."""
+
+import json
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.lab.course.scratch.kafka import Kafka, our_code, texts_with
+from minikafka.viz import Segments
+from minikafka.viz.instruments.segment_browser.directory import read
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from .log_programs import large, shop, state_of
+
+on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+def labels_of(view):
+    """The labels of the last picture. Every step must fit a narrow picture too."""
+    steps_of(view, 370)
+    return steps_of(view)[-1]["labels"]
+
+
+@pytest.mark.slow
+@on_both
+def test_segments_tells_the_appends_and_rolls_of_the_trace(kafka):
+    view, random = Segments(kafka=kafka), Random(1)
+    for _ in range(60):
+        if is_append := random.random() < 0.45:
+            view.act("append")
+        else:
+            view.offset = random.choice([each for each in range(36) if each != view.offset])
+        events = [e for e in view.sim.trace.of("append", "roll") if e.what["topic"] == "orders"]
+        sizes = [e.what["size_bytes"] for e in events if e.kind == "append"]
+        bases = sorted({0, *(e.what["base_offset"] for e in events if e.kind == "roll")})
+        offset, last, said = view.offset, len(sizes) - 1, view.text()
+        assert [file["base"] for file in view.log["files"]] == bases
+        if is_append and "no room" in said:
+            assert last == 35
+        elif is_append and last in bases:
+            assert said.startswith(f"Record {last} did not fit") and f"{last:04}.log" in said
+        elif is_append:
+            assert f"{bases[-1]:04}.log, which now has {sum(sizes[bases[-1] :]):,} of" in said
+        elif offset > last:
+            assert f"offset {last}." in said and ("OUT_OF_RANGE" in said) == (offset > last + 1)
+        else:
+            base = max(each for each in bases if each <= offset)
+            walked = (offset - base) % 5  # an entry follows every 4,096 bytes
+            assert f"{base:04}.log" in said and f"record {offset}" in said
+            assert (f"index to record {offset - walked}," in said) == (offset - base >= 5)
+            assert (f"past {walked} record" in said) == (walked > 0)
+        labels_of(view)
+    assert last == 35
+
+
+def test_segments_draws_no_jump_for_a_broker_that_ignores_its_index():
+    walking = """def position_of(self, offset):
+    found = (at for at, header in self.headers(0) if header.last_offset >= offset)
+    return next(found, self.size_bytes)"""
+    view = Segments(kafka=Kafka(texts_with({"Segment.position_of": walking})))
+    assert "starts at byte 0, and walks past 8 records" in view.text()
+    with pytest.raises(ValueError, match="choose append"):
+        view.act("delete")
+
+
+@pytest.mark.slow
+def test_a_reader_appends_and_asks_for_offsets(show):
+    page = show(Segments())
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "append a record")
+    says(page, "Record 23 went to the end")
+    page.get_by_role("button", name="append a record").press("Enter")
+    says(page, "Record 24 did not fit")
+    page.locator(".mk-picture").get_by_text("7", exact=True).click()
+    says(page, "to record 5, and walks past 2 records to record 7")
+    page.get_by_role("slider").press("ArrowRight")
+    says(page, "For offset 8")
+
+
+@pytest.mark.slow
+def test_a_reader_goes_from_a_search_that_cannot_be_drawn_to_one_that_can(show):
+    pick = "self.segments[after - 1]"
+    tries = "next(it for it in self.segments if it.position_of(offset) < it.size_bytes)"
+    kafka = Kafka(texts_with({"Log.read": our_code("Log.read").replace(pick, tries)}))
+    page = show(Segments(kafka=kafka))
+    page.emulate_media(reduced_motion="reduce")
+    says(page, "cannot draw this search, because it reads other files too")
+    page.locator(".mk-picture").get_by_text("7", exact=True).click()
+    says(page, "walks past 2 records to record 7")
+    page.locator(".mk-picture").get_by_text("14", exact=True).click()
+    says(page, "finds record 14 in")
+
+
+def test_a_roll_has_its_reason():
+    full = Segments(shop(8, value=b"x" * 200, internal_segment_bytes=1_500)[0])
+    assert "offsets 0–4 · closed: the next batch did not fit" in labels_of(full)
+    old = Segments(shop(5, pause_ms=400, segment_ms=1_000)[0])
+    assert "offsets 0–2 · closed: older than segment.ms" in labels_of(old)
+    assert old.settings == "segment.ms = 1000"
+
+
+def test_retention_deletes_a_whole_file():
+    sim, _ = shop(6, pause_ms=600, segment_ms=1_000, retention_ms=2_000)
+    view = Segments(sim)
+    assert "offsets 2–5 in 2 files. Retention has deleted 1 whole file." in view.text()
+    assert "deleted" in labels_of(view) and "deleted" not in labels_of(
+        Segments(sim, until_ms=2_000)
+    )
+    view.offset = 0
+    assert "starts at offset 2" in view.text() and "OFFSET_OUT_OF_RANGE" in view.text()
+
+
+def test_a_power_failure_cuts_the_end():
+    sim, _ = shop(8)
+    (broker,) = sim.broker_hosts()
+    broker.crash(torn=True)
+    assert "has lost power. Restart it" in Segments(sim).text()
+    broker.restart()
+    end = broker.statistics().partitions[0].log_end_offset
+    assert f"A power failure cut off offsets {end}–7" in labels_of(Segments(sim))
+
+
+def test_it_says_what_is_missing_or_refused():
+    assert "No log has a record" in Segments(mk.Simulator()).text()
+    with pytest.raises(ValueError, match="never changes your run"):
+        Segments(shop()[0]).act("append")
+    with pytest.raises(TypeError, match="topic="):
+        Segments(topic="meals")
+
+
+@pytest.mark.slow
+def test_a_large_run_has_a_small_picture():
+    view = Segments(large())
+    assert "1 of 12 partitions" in view.note and len(json.dumps(view.log)) < 30_000
+    assert labels_of(view)
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", range(4))
+def test_random_files_and_searches_are_those_on_the_disk(kafka, seed):
+    random, sim = Random(seed), mk.Simulator(seed)
+    limit = random.choice([7_000, 20_000, 10**6])
+    if kafka:
+        (broker,) = kafka.cluster(sim, brokers=1, log_segment_bytes=limit)
+        producer, topic = kafka.Producer(sim, sim.address(), "meals"), []
+    else:
+        sim, producer = shop(
+            0,
+            internal_segment_bytes=limit,
+            segment_ms=random.choice([2_000, 10**6]),
+            retention_bytes=random.choice([-1, 9_000]),
+        )
+        (broker,), topic = sim.broker_hosts(), ["meals"]
+    for _ in range(random.randint(1, 60)):
+        for _ in range(random.choice([1, 1, 6])):
+            producer.send(*topic, b"x" * random.choice([3, 200, 900]))
+        producer.flush()
+        sim.run(random.choice([0, 500]))
+        if random.random() < 0.06:
+            broker.crash(torn=True) if random.random() < 0.6 else broker.close()
+            broker.restart()
+            sim.run(3_000)
+    before, disk = state_of(sim), read("meals-0", broker.files.copy())
+    view = Segments(sim)
+    assert f" in {len(disk.segments)} file" in view.text() and labels_of(view)
+    view.more = True
+    offsets = range(disk.log_start_offset, disk.log_end_offset)
+    for view.offset in random.sample(offsets, min(4, len(offsets))):
+        search = view.log["searches"][str(view.offset)]
+        file = [it for it in view._made._directory.segments if it.base_offset <= view.offset][-1]
+        assert (search["base"], search["start"]) == (
+            file.base_offset,
+            file.position_of(view.offset),
+        )
+        earlier = [it.size_bytes for it in file.batches if it.last_offset < view.offset]
+        assert search["bytes"][0] == sum(earlier)
+        assert search["start"] == sum(earlier[: len(earlier) - search["walked"]])
+        assert labels_of(view)
+    assert state_of(sim) == before
