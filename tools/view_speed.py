@@ -1,7 +1,9 @@
 """Measure the first views in JupyterLab: `python tools/view_speed.py [Offsets …]`.
 
 Each control is used five times. The answer is the time from that to the frame after the sentence
-or the picture has changed. The frames are those that the picture draws during **replay**.
+or the picture has changed. The frames are those that the picture draws while it moves.
+
+Then a view of a run with one broker is measured under a slider, from a key to the new picture.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from statistics import median
 from minikafka import viz
 from minikafka.bench.lab import in_jupyterlab
 from minikafka.viz.chromium import chromium
-from minikafka.viz.views.first import FirstView
+from minikafka.viz.views.view import FirstView
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"
@@ -40,12 +42,37 @@ ANSWER = """control => new Promise(done => {
   requestAnimationFrame(look);
 })"""
 FRAMES = """root => new Promise(done => {
-  const times = [];
-  new MutationObserver(() => {
-    times.push(performance.now());
-    if (root.dataset.progress === "1") done(1000 * (times.length - 1) / (times.at(-1) - times[0]));
-  }).observe(root, { attributeFilter: ["data-progress"] });
+  const gaps = [];
+  let [time, progress] = [performance.now(), "0"];
   root.querySelector(".mk-motion button").click();
+  requestAnimationFrame(function look(now) {
+    if (root.dataset.progress !== progress) gaps.push(now - time);
+    [time, progress] = [now, root.dataset.progress];
+    if (progress !== "1") requestAnimationFrame(look);
+    else done(1000 * gaps.length / gaps.reduce((sum, gap) => sum + gap));
+  });
+})"""
+SHOP = """import minikafka as mk
+from ipywidgets import IntSlider, interact
+from minikafka.lab import LiveChart
+from minikafka.viz import Batching
+def shop(linger_ms):
+    sim = mk.Simulator(seed=4)
+    sim.broker()
+    producer = sim.producer(linger_ms=linger_ms)
+    for number in range(12):
+        producer.send("orders", b"order %d" % number)
+        sim.run(3)
+    producer.flush()
+    return Batching(sim)
+"""
+SLIDE = """slider => new Promise(done => {
+  const shown = () => [...document.querySelectorAll(".mk-first")].at(-1).textContent;
+  const before = shown();
+  const began = performance.now();
+  slider.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight" }));
+  const look = () => shown() !== before ? done(performance.now() - began) : setTimeout(look, 2);
+  look();
 })"""
 
 
@@ -58,6 +85,7 @@ def main(names: list[str]) -> None:
     with chromium() as browser:
         for name in names or filter(is_first_view, viz.__all__):
             with in_jupyterlab(browser, f"from minikafka.viz import {name}\n{name}()") as tab:
+                tab.set_default_timeout(120_000)  # a film waits for its reader
                 tab.wait_for_timeout(3_000)  # JupyterLab is still starting
                 if tab.locator(REPLAY).get_attribute("aria-disabled") == "true":
                     tab.locator(".mk-controls button").last.click()  # now it has a motion
@@ -68,12 +96,20 @@ def main(names: list[str]) -> None:
                 controls = tab.locator(CONTROLS).all()
                 for _ in range(ROUNDS):
                     for number, control in enumerate(controls):
-                        tab.locator(".mk-first[data-progress='1']").wait_for()
+                        if tab.locator(REPLAY).inner_text() == "pause":
+                            tab.locator(REPLAY).click()
                         if (ms := control.evaluate(ANSWER)) is not None:
                             answers.setdefault(number, []).append(ms)
                 for number, times in sorted(answers.items()):
                     label = controls[number].evaluate(LABEL)
                     print(f"  {label:30} median {median(times):4.0f} ms, worst {max(times):4.0f}")
+        for way in "LiveChart", "interact":
+            with in_jupyterlab(browser, f"{SHOP}{way}(shop, linger_ms=IntSlider(5))") as tab:
+                times = []
+                for _ in range(3 * ROUNDS):
+                    tab.wait_for_timeout(1_000)
+                    times.append(tab.get_by_role("slider").evaluate(SLIDE))
+                print(f"{way}: median {median(times):.0f} ms, worst {max(times):.0f}")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 from minikafka.lab import check, predict, reveal      what a chapter needs
 from minikafka.lab import show_rule, show_tiny        source code of the rules and the tiny Kafka
+from minikafka.lab import LiveChart                   a view or a plotly figure under sliders
 from minikafka.lab import Progress, contents          what the contents page needs
 from minikafka.lab import search, sweep, museum       experiments with your own story and rules
 from minikafka.lab import count_work                  what a story's programs have lost or repeated
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from minikafka.lab.course.chapters import Progress, contents
     from minikafka.lab.course.exercises import check
     from minikafka.lab.course.incidents import Incident
+    from minikafka.lab.course.live import LiveChart
     from minikafka.lab.course.predictions import predict, reveal
     from minikafka.lab.course.scratch.folder import export_kafka
     from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Incident",
+    "LiveChart",
     "Progress",
     "check",
     "contents",
@@ -56,6 +59,7 @@ __all__ = [
 
 _WHERE = {
     "check": "course.exercises",
+    "LiveChart": "course.live",
     "predict": "course.predictions",
     "reveal": "course.predictions",
     "show_rule": "course.source",

@@ -35,6 +35,7 @@ class _Batch(NamedTuple):
     channel: Channel
     partition: Partition
     records: int
+    sent: int  # the moment at which its request left
 
 
 class Tally:
@@ -47,6 +48,8 @@ class Tally:
         self.lost: list[Row] = []
         self.lost_despite_response: list[Row] = []  # without acks=0, which promises nothing
         self.lost_records: list[tuple[Any, ...]] = []  # a time and a Place, if a log had the record
+        self.lost_requests: dict[tuple[str, int], int] = {}
+        """When a batch was lost before any log had it, by its partition and `_Batch.sent`."""
         self.has_acks_0 = False
         self.duplicates: list[Row] = []
         self.repeats: list[tuple[int, str, int]] = []  # a duplicate's time, partition and records
@@ -116,6 +119,7 @@ class Tally:
             leader = batch.partition.leader.at(self._moment) or broker
             if batch.channel in self._broken or leader != broker:
                 _add(self.lost, batch.records, time)
+                self.lost_requests[batch.partition.name, batch.sent] = time
             else:
                 waiting.append(batch)
         return waiting
@@ -166,7 +170,7 @@ class Tally:
         if isinstance(sent.what, Request):  # acks=0: the cause is that the request has left
             self.has_acks_0 = True
             if partition.logs and (sent_id, partition.name) not in self._written:
-                astray = _Batch(sent.what.channel, partition, what["records"])
+                astray = _Batch(sent.what.channel, partition, what["records"], sent_id)
                 self._astray += self._count_astray([astray], event.time)
         elif base >= 0 and isinstance(sent.what, Response) and sent.node in partition.logs:
             # While its response was on the way, the broker may have restarted or lost the lead.

@@ -30,6 +30,8 @@ from minikafka.lab.course.chapters import CHAPTERS, LESSONS
 from minikafka.ruleset import NAMES
 from minikafka.trace import KINDS
 
+from .test_sliders import SHOP, UNDER_SLIDERS, assert_side_by_side
+
 ROOT = Path(__file__).parent.parent.parent
 SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS + LESSONS)]
@@ -291,6 +293,15 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     sliders = "from ipywidgets import IntSlider\nfrom minikafka.lab.course.live import LiveChart\n"
     draw = "lambda n: {'layout': {'title': {'text': f'{n} partitions'}}}"
     assert "3 partitions" in run(f"{sliders}LiveChart({draw}, n=IntSlider(3))")
+    cell.get_by_role("slider").press("ArrowRight")
+    cell.get_by_text("4 partitions").wait_for()
+    for code in UNDER_SLIDERS.values():
+        run(SHOP + code)
+        cell.get_by_text("order 2").first.wait_for()
+        cell.get_by_role("slider").press("ArrowRight")
+        cell.get_by_text("order 3").first.wait_for()
+    assert_side_by_side(cell)
+    assert_accessible(page)
     printed = run('print("<b>text</b>")\n1 / 0')
     assert "<b>text</b>" in printed and "ZeroDivisionError" in printed
     assert run("from minikafka.viz import Pipelines\nPipelines().svg()").startswith("'<svg")

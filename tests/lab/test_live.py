@@ -1,13 +1,20 @@
 """LiveChart without a browser. tests/browser/test_lab.py moves a slider in JupyterLab."""
 
+import gc
+import weakref
+from xml.etree import ElementTree
+
 import pytest
 
 pytest.importorskip("plotly", reason="needs the lab extra")
 
 import plotly.graph_objects as go
-from ipywidgets import Checkbox, Dropdown, IntSlider
+from ipywidgets import Checkbox, Dropdown, HBox, IntSlider, Label, VBox
+from ipywidgets.widgets.widget import _instances as open_widgets
 
-from minikafka.lab.course.live import LiveChart
+import minikafka as mk
+from minikafka.lab import LiveChart
+from minikafka.viz import Offsets
 
 
 def bars(count, kind=go.Bar, is_large=False):
@@ -36,3 +43,47 @@ def test_without_jupyter_it_is_the_figure_for_the_values():
 def test_a_number_is_not_a_control():
     with pytest.raises(TypeError, match="count must be a control"):
         LiveChart(bars, count=3)
+
+
+def orders(count):
+    sim = mk.Simulator(seed=7)
+    sim.broker()
+    shop = sim.producer()
+    for number in range(count):
+        shop.send("orders", b"order %d" % number).result()
+    return Offsets(sim, title=f"<{count}> orders")
+
+
+def compared(count):
+    return VBox([HBox([orders(1), orders(count)]), Label(f"{count} of 5")])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("draw", [orders, compared])
+def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
+    count = IntSlider(2)
+    before = {*open_widgets}
+    stage = LiveChart(draw, count=count)._box()
+    shown, first, opened = stage.children[2], weakref.ref(stage.picture), len(open_widgets)
+    for count.value in (0, 3, 4):
+        assert stage.children[1].value == "" and stage.children[2] is shown
+    gc.collect()
+    assert first() is None and len(open_widgets) == opened
+    screen = shown if draw is orders else shown.children[0].children[1]
+    assert screen.title == "<4> orders"
+    screen.set_state({"more": True})
+    assert screen.story["lanes"][0]["log_end"]["value"][-1] == 4
+    stage.close()
+    assert {*open_widgets} == before
+
+
+def test_views_are_saved_as_one_picture():
+    forms = LiveChart(compared, count=IntSlider(2))._repr_mimebundle_()
+    texts = [*ElementTree.fromstring(forms["image/svg+xml"]).itertext()]
+    assert {"<1> orders", "<2> orders", "order 1"} <= {*texts}
+    assert orders(2).text() in forms["text/plain"]
+
+
+def test_a_function_that_returns_no_picture_is_refused():
+    with pytest.raises(TypeError, match="must return a view or a plotly figure, not None"):
+        LiveChart(lambda: None)._box()

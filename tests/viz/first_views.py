@@ -30,7 +30,7 @@ def show(browser):
             return {
                 name: value
                 for name, value in after.items()
-                if name not in changes and value != before[name]
+                if name not in changes and (name not in before or value != before[name])
             }
 
         page.set_content(f"<style>{widget._css}</style><main style='width:840px'></main>")

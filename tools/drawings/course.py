@@ -11,7 +11,7 @@ from __future__ import annotations
 from minikafka.viz import Batching, Election, Offsets
 from minikafka.viz.engine import still
 from minikafka.viz.shapes import Picture, Shape
-from minikafka.viz.views.first import FirstView
+from minikafka.viz.views.view import FirstView
 
 GAP, TOP, HEIGHT = 32, 44, 406
 SMALLEST_KEPT, LABEL_SIZE = 12, 14
@@ -43,7 +43,7 @@ def first_views() -> Picture:
 
 def drawing(view: FirstView, width: int) -> list[Shape]:
     """The shapes of a view, without its smallest labels and without the sentence below it."""
-    drawn = still(view.files, width=width, **{name: getattr(view, name) for name in view.shown})
+    drawn = still(view.files, width=width, **view._shown)
     sentence = drawn.label
     while sentence:  # its lines are the last shapes
         sentence = sentence.removesuffix(drawn.shapes.pop().text).rstrip()

@@ -18,7 +18,7 @@ import symtable
 import sys
 import traceback
 from collections.abc import Callable
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import ExitStack, redirect_stderr, redirect_stdout
 from types import ModuleType
 from typing import Any
 
@@ -54,10 +54,16 @@ class Kernel:
         self._run_count = 0
         vars(sys.modules["IPython.display"]).update(display=self._display, clear_output=self._clear)
         widgets = self._widgets
+        capture_outputs = self._capture_outputs
 
         class Comm(BaseComm):
             def publish_msg(self, msg_type: str, data: Any = None, *_: Any, **__: Any) -> None:
-                if self.comm_id in widgets and data and data.get("method") == "update":
+                if msg_type == "comm_open":  # so ipywidgets has been loaded
+                    capture_outputs()
+                elif msg_type == "comm_close":
+                    if widgets.pop(self.comm_id, None) is not None:
+                        send(json.dumps({"closed": self.comm_id}))
+                elif hasattr(widgets.get(self.comm_id), "_esm") and data.get("method") == "update":
                     send(json.dumps({"model": self.comm_id, "changes": data["state"]}))
 
         comm.create_comm = Comm
@@ -73,9 +79,48 @@ class Kernel:
             self._send(json.dumps({"result": result}))
             return
         try:
-            self._widgets[message["model"]].set_state(message["changes"])
+            if "control" in message:
+                from kernel.controls import choose
+
+                choose(self._widgets[message["control"]], message["value"])
+            else:
+                self._widgets[message["model"]].set_state(message["changes"])
         except (Exception, NeedsSockets):  # a reader's observer must not crash the kernel
             traceback.print_exc()
+        if "control" in message:
+            box = self._format(self._widgets.get(message["box"]))
+            self._send(json.dumps({"box": {"children": [], **self._with_state(box)}}))
+
+    def _capture_outputs(self) -> None:
+        """Let `with output:` collect what is displayed, as `ipywidgets.interact` expects."""
+        from ipywidgets import Output
+
+        def enter(output: Any) -> None:
+            self._display()
+            output.stack = ExitStack()
+            output.stack.enter_context(redirect_stdout(self._printed))
+            output.stack.callback(setattr, self, "_outputs", self._outputs)
+            self._outputs = getattr(output, "drawn", [])
+            output.msg_id = "running"
+
+        def leave(output: Any, _: object, error: BaseException | None, __: object) -> bool:
+            self._display()
+            output.drawn = self._outputs + ([{"error": _traceback(error)}] if error else [])
+            output.stack.close()
+            output.msg_id = ""
+            return isinstance(error, Exception)
+
+        Output.__enter__, Output.__exit__ = enter, leave
+
+    def _with_state(self, output: Output) -> Output:
+        """Add each widget's state. This comes last, because a cell may change what it has shown."""
+        if "children" in output:
+            return output | {"children": [*map(self._with_state, output["children"])]}
+        if "model" not in output:
+            return output
+        if output["model"] not in self._widgets:  # it has been closed
+            return {"text": ""}
+        return output | {"state": own_state(self._widgets[output["model"]].get_state())}
 
     def _run(self, code: str) -> dict[str, Any]:
         self._clear()
@@ -94,10 +139,8 @@ class Kernel:
             else:
                 status = "error"
                 self._outputs.append({"error": _cut(_traceback(error))})
-        for output in self._outputs:
-            if "model" in output:  # done last, because a cell may change a widget after showing it
-                output["state"] = own_state(self._widgets[output["model"]].get_state())
-        return {"status": status, "outputs": self._outputs, "accepted": progress.done().exercises}
+        outputs = [*map(self._with_state, self._outputs)]
+        return {"status": status, "outputs": outputs, "accepted": progress.done().exercises}
 
     def _evaluate(self, code: str) -> object:
         """Run the code. Returns the value of its last statement, if that is an expression."""
@@ -122,7 +165,11 @@ class Kernel:
             self._outputs.append({"text": _cut(text)})
         for value in values:
             parts = value.outputs() if isinstance(value, Verdict) else [value]
-            self._outputs += map(self._format, parts)
+            for part in parts:
+                output = self._format(part)
+                if "control" in output:  # the page draws a control as a part of a box
+                    output = self._format(sys.modules["ipywidgets"].VBox([part]))
+                self._outputs.append(output)
 
     def _format(self, value: Any) -> Output:
         """The richest form of a value that the page can show."""
@@ -137,6 +184,12 @@ class Kernel:
             }
         if hasattr(value, "add_trace"):
             return {"plot": value.to_json()}
+        if type(value).__name__ == "LiveChart":
+            from kernel.controls import PageStage
+
+            value = PageStage(value)
+        if hasattr(value, "_model_module"):
+            return self._format_ipywidget(value)
         bundle: Any = getattr(value, "_repr_mimebundle_", dict)() or {}
         bundle = bundle[0] if isinstance(bundle, tuple) else bundle
         if PLOTLY in bundle:
@@ -148,6 +201,23 @@ class Kernel:
         return {
             "text": _cut(pprint.pformat(value, sort_dicts=False) if is_container else repr(value))
         }
+
+    def _format_ipywidget(self, widget: Any) -> Output:
+        import ipywidgets
+
+        from kernel.controls import control_of
+
+        self._widgets[widget.model_id] = widget
+        if isinstance(widget, ipywidgets.Box | ipywidgets.Output):
+            children = [*map(self._format, getattr(widget, "children", ()))]
+            children += getattr(widget, "drawn", [])
+            is_row = isinstance(widget, ipywidgets.HBox)
+            return {"id": widget.model_id, "isRow": is_row, "children": children}
+        if control := control_of(widget):
+            return {"id": widget.model_id, "control": control}
+        if isinstance(widget, ipywidgets.HTML):
+            return {"html": widget.value}
+        return {"text": widget.value if isinstance(widget, ipywidgets.Label) else repr(widget)}
 
 
 class _Printed(io.StringIO):

@@ -4,6 +4,8 @@
 //                                 { result }         Python has started
 //     { code, functions }         { result }         a cell, and its outputs
 //     { model, changes }          { model, changes } the state of a widget
+//     { box, control, value }     { box }            a slider has moved, and its box after that
+//                                 { closed }         a widget is gone
 //                                 { failure }        Python cannot continue
 
 import createPyodideModule from "./pyodide.asm.js";

@@ -9,11 +9,14 @@
 class Kernel {
   constructor(onFailure) {
     this.models = {};
+    this.choices = []; // each waits for its box
     this.worker = new Worker(WORKER, { type: "module" });
     this.worker.onerror = event => onFailure(event.message ?? WORKER);
     this.worker.onmessage = ({ data }) => {
       if ("failure" in data) onFailure(data.failure);
       else if (data.model) this.models[data.model]?.update(data.changes);
+      else if (data.closed) delete this.models[data.closed];
+      else if (data.box) this.choices.shift()(this.connect(data.box));
       else this.finish(data.result);
     };
     this.started = this.nextResult();
@@ -26,9 +29,21 @@ class Kernel {
     return this.nextResult();
   }
 
+  // Set a control. The result is its box as it is after that.
+  choose(box, control, value) {
+    this.worker.postMessage({ box, control, value });
+    return new Promise(resolve => this.choices.push(resolve));
+  }
+
+  connect(output) {
+    const { model, state, children = [] } = output;
+    if (model) this.models[model] ??= createModel(state, changes => this.worker.postMessage({ model, changes }));
+    for (const child of children) this.connect(child);
+    return output;
+  }
+
   finish(result) {
-    for (const { model, state } of result.outputs ?? [])
-      if (model) this.models[model] ??= createModel(state, changes => this.worker.postMessage({ model, changes }));
+    for (const output of result.outputs ?? []) this.connect(output);
     this.resolve(result);
   }
 
@@ -101,8 +116,7 @@ class Cell {
   async replaceOutputs(draw) {
     const { outputs } = this;
     outputs.style.minHeight = `${outputs.offsetHeight}px`;
-    for (const node of outputs.querySelectorAll(".widget")) node.view.then(view => view.remove?.(), () => {});
-    for (const node of outputs.querySelectorAll(".plot")) globalThis.Plotly?.purge(node);
+    release(outputs);
     outputs.replaceChildren();
     await draw();
     requestAnimationFrame(() => requestAnimationFrame(() => { outputs.style.minHeight = ""; }));
@@ -113,7 +127,8 @@ const addedStyles = new Set();
 
 async function drawOutput(output, parent, kernel) {
   const add = (tag, className, properties) => parent.appendChild(create(tag, { className, ...properties }));
-  if (output.model) {
+  if (output.children) await drawLiveBox(add("div", "box"), output, kernel);
+  else if (output.model) {
     if (!addedStyles.has(output.css)) document.head.append(create("style", {}, output.css));
     addedStyles.add(output.css);
     const node = add("div", "widget");

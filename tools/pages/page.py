@@ -115,7 +115,7 @@ class Site:
         tokens = {theme.LIGHT[name]: theme.DARK[name] for name in theme.LIGHT}
         script = "\n".join(
             (HERE / name).read_text(encoding="utf-8")
-            for name in ("editor.js", "live.js", "slides.js", "site.js")
+            for name in ("editor.js", "controls.js", "live.js", "slides.js", "site.js")
         )
         self._script = self.asset(
             "course.js", f"{MOUNT}\nconst DARK = {json.dumps(tokens)};\n{script}"

@@ -1,4 +1,4 @@
-// Start a page's widgets and plots. mount.js, DARK, editor.js, live.js and slides.js come before this file.
+// Start a page's widgets and plots. mount.js, DARK, editor.js, controls.js, live.js and slides.js come before this file.
 
 const { words: WORDS, worker: WORKER, plotly: PLOTLY } = JSON.parse(document.body.dataset.settings);
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");

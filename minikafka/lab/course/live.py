@@ -1,26 +1,32 @@
-"""A plotly figure that is drawn again whenever one of its ipywidgets controls changes.
+"""A view or a plotly figure that is drawn again whenever one of its ipywidgets controls changes.
 
-    def offsets(partitions): ...                      runs a simulation, and returns a figure
-    LiveChart(offsets, partitions=IntSlider(3, 1, 8))
+    def shop(linger_ms): ...                          runs a simulation, and returns Batching(sim)
+    LiveChart(shop, linger_ms=IntSlider(5, 0, 50))
 
-This is `ipywidgets.interactive` for a `FigureWidget`, with one addition: a saved notebook keeps the
-figure, so a reader without a kernel sees it. The website has no ipywidgets controls, and shows the
-figure for their values.
+This is `ipywidgets.interactive` with two additions. A saved notebook keeps the picture, so a reader
+without a kernel sees it. And the browser keeps one widget, which gets the data of each new picture.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from minikafka.extras import needs
 from minikafka.viz.plots import Chart, css
+from minikafka.viz.widgets import boxes, cells
+from minikafka.viz.widgets.base import Widget, publish, saved_forms, unopened
 from minikafka.viz.widgets.cells import is_jupyterlab
+from minikafka.viz.widgets.sharing import share
 
 with needs("a live chart", "lab"):
-    from ipywidgets import HBox, Label, ValueWidget, VBox
+    from ipywidgets import Box, DOMWidget, HBox, Label, ValueWidget, VBox
+    from ipywidgets.widgets.widget import _instances as open_widgets
     from plotly import graph_objects
+
+    from minikafka.viz.views.view import FirstView
 
 ONE_OF_TWO = """
 .jp-OutputArea-child:has(.mk-live) + .jp-OutputArea-child,
@@ -30,9 +36,23 @@ ONE_OF_TWO = """
 
 
 class LiveChart:
-    """Shows `draw(**values)` below the `controls`. Use it as the last line of a cell."""
+    """Shows `draw(**values)` below the `controls`. Use it as the last line of a cell.
 
-    def __init__(self, draw: Callable[..., graph_objects.Figure], /, **controls: ValueWidget):
+        from ipywidgets import IntSlider
+        from minikafka.viz import Batching
+
+        def shop(linger_ms):
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            sim.producer(linger_ms=linger_ms).send("orders", b"tea").result()
+            return Batching(sim)
+
+        LiveChart(shop, linger_ms=IntSlider(5, min=0, max=50))
+
+    `draw` returns a view, a plotly figure, or an `HBox` or `VBox` of views and other widgets.
+    """
+
+    def __init__(self, draw: Callable[..., Any], /, **controls: ValueWidget):
         for name, control in controls.items():
             if not isinstance(control, ValueWidget):
                 raise TypeError(f"{name} must be a control, such as IntSlider(3), not {control!r}")
@@ -44,18 +64,33 @@ class LiveChart:
         values = ", ".join(f"{name}={each.value!r}" for name, each in self.controls.items())
         return f"LiveChart({values})"
 
-    def _figure(self) -> graph_objects.Figure:
-        return self.draw(**{name: each.value for name, each in self.controls.items()})
+    def _picture(self) -> Any:
+        drawn = self.draw(**{name: each.value for name, each in self.controls.items()})
+        if isinstance(drawn, dict | list | tuple) or hasattr(drawn, "to_plotly_json"):
+            return Chart(drawn)
+        if not isinstance(drawn, DOMWidget):
+            raise TypeError(f"the function must return a view or a plotly figure, not {drawn!r}")
+        return drawn
+
+    def _saved(self, picture: Any) -> dict[str, Any]:
+        if isinstance(picture, Chart):
+            figure = json.loads(picture.to_json())
+            return {"application/vnd.plotly.v1+json": figure, "text/plain": repr(self)}
+        forms = saved_forms(picture)
+        return forms | {"text/plain": f"{self!r}\n{forms['text/plain']}"}
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        figure = json.loads(Chart(self._figure()).to_json())
-        return {"application/vnd.plotly.v1+json": figure, "text/plain": repr(self)}
+        return self._saved(self._picture())
 
     def _ipython_display_(self) -> None:
         from IPython.display import publish_display_data
 
-        saved = self._repr_mimebundle_()
-        live = self._box()._repr_mimebundle_() | {"text/plain": repr(self)}
+        stage = self._box()
+        saved = self._saved(stage.picture) if stage.has_still else {}
+        live = stage._repr_mimebundle_() | {"text/plain": repr(self)}
+        if not isinstance(stage.picture, Chart):
+            publish(live | saved, {})
+            return
         style = (
             f'<style class="mk-chart mk-before-live">{css()}{ONE_OF_TWO * is_jupyterlab()}</style>'
         )
@@ -63,22 +98,91 @@ class LiveChart:
         for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
             publish_display_data(data)  # type: ignore[no-untyped-call]
 
-    def _box(self) -> VBox:
-        figure, problem = graph_objects.FigureWidget(Chart(self._figure())), Label()
+    def _box(self) -> Stage:
+        return Stage(self)
 
-        def redraw(_: object) -> None:
-            try:
-                new, problem.value = self._figure(), ""
-                new.layout.template = None  # the widget keeps its own
-            except Exception as error:  # JupyterLab would show it only in its log console
-                problem.value = f"{self!r} raised {error!r}"
-                return
-            figure.data = ()
-            figure.add_traces(new.data)
-            figure.update_layout(new.layout.to_plotly_json())
-            figure._repr_mimebundle_()  # updates the state that a reloaded page starts from
 
-        for control in self.controls.values():
-            control.observe(redraw, "value")
-        row = HBox([*self.controls.values()], layout={"flex_flow": "row wrap"})
-        return VBox([row, problem, figure]).add_class("mk-live")
+class Stage(VBox):  # type: ignore[misc]
+    """A displayed chart: its controls, the last error, and its picture."""
+
+    def __init__(self, chart: LiveChart) -> None:
+        self._chart = chart
+        self._kept: dict[object, Any] = {}  # the widgets that stay in the browser, by their place
+        self._undo: list[Callable[[], None]] = []  # these free the current picture
+        super().__init__()
+        self._row = HBox([*chart.controls.values()], layout={"flex_flow": "row wrap"})
+        self._problem = Label(layout={"height": "auto"})
+        self._draw()
+        for control in chart.controls.values():
+            control.observe(self._on_value, "value")
+        cells.use(self.add_class("mk-live"))
+
+    @property
+    def has_still(self) -> bool:
+        return isinstance(self.picture, Chart) or bool(boxes.pictures_in(self.picture))
+
+    def close(self) -> None:
+        if self.comm is not None and self.children:
+            for control in self._chart.controls.values():
+                control.unobserve(self._on_value, "value")
+            while self._undo:
+                self._undo.pop()()
+            for widget in self.layout, self._row, self._problem, *self._kept.values():
+                cells.close(widget)
+        super().close()
+
+    def _on_value(self, _: object) -> None:
+        try:
+            self._draw()
+            self._problem.value = ""
+        except Exception as error:  # JupyterLab would show it only in its log console
+            self._problem.value = f"{self._chart!r} raised {error!r}"
+
+    def _draw(self) -> None:
+        before = {*open_widgets}
+        self.picture = self._chart._picture()
+        made = [widget for name, widget in [*open_widgets.items()] if name not in before]
+        while self._undo:
+            self._undo.pop()()
+        self._undo += [partial(cells.discard, widget) for widget in made]
+        self.children = self._row, self._problem, self._place(self.picture, ())
+
+    def _place(self, picture: Any, place: tuple[int, ...]) -> Any:
+        """The widget that shows this part of the picture."""
+        if isinstance(picture, Chart):
+            return self._plot(picture)
+        if type(picture) in (Box, HBox, VBox):
+            box = self._keep((place, type(picture)), type(picture))
+            for name in picture.layout.keys:
+                box.layout.set_trait(name, getattr(picture.layout, name))
+            box.children = [self._place(it, (*place, i)) for i, it in enumerate(picture.children)]
+            return box
+        if not isinstance(picture, FirstView):
+            return picture
+        screen = self._keep((place, picture.files, picture.is_built_in), partial(_screen, picture))
+        if picture.is_built_in:
+            picture._store()
+        self._undo.append(share(picture, screen))
+        return screen
+
+    def _plot(self, figure: Any) -> Any:
+        if "figure" not in self._kept:
+            return self._keep("figure", partial(graph_objects.FigureWidget, figure))
+        shown = self._kept["figure"]
+        figure.layout.template = None  # the widget keeps its own
+        shown.data = ()
+        shown.add_traces(figure.data)
+        shown.update_layout(figure.layout.to_plotly_json())
+        shown._repr_mimebundle_()  # updates the state that a reloaded page starts from
+        return shown
+
+    def _keep(self, key: object, make: Callable[[], Any]) -> Any:
+        if key not in self._kept:
+            self._kept[key] = make()
+        return self._kept[key]
+
+
+def _screen(view: FirstView) -> Any:
+    """A widget with a view's drawing code, and without a run of its own."""
+    with unopened():
+        return type(type(view).__name__, (Widget,), {}, files=view.files)()

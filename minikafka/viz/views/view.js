@@ -22,6 +22,7 @@ import {
   wrapped,
 } from "../widgets/drawing.js";
 import { momentOf, Motion } from "./view.motion.js";
+import { coverWhenReplaced } from "./view.replacing.js";
 import { renderer } from "../widgets/frame.js";
 
 export const NO_KERNEL = "This is a recording. Run this cell to make it live.";
@@ -92,6 +93,7 @@ export class FirstView {
       this.paint();
     });
     this.watch.observe(figure);
+    this.onPainted = coverWhenReplaced(this.root);
     el.append(this.root);
     this.save({ greeting: `${Math.random()}` });
   }
@@ -155,6 +157,7 @@ export class FirstView {
     this.note.textContent = smallPrint(state);
     for (const control of this.controls) control.show?.();
     if (this.isBuiltIn) this.showControls?.();
+    this.onPainted();
   }
 
   // Draw one frame.
@@ -174,6 +177,7 @@ export class FirstView {
 
 // Shift+Enter scrolls to the next cell, which pushes a picture off the screen. If that has happened, scroll back.
 function showAfterRun(el) {
+  if (el.closest(".widget-output")) return; // a slider has drawn it
   const indexOf = cell => Number(cell?.dataset.windowedListIndex);
   const active = el.closest(".jp-Notebook")?.querySelector(".jp-Cell.jp-mod-active");
   if (indexOf(active) === indexOf(el.closest(".jp-Cell")) + 1) el.scrollIntoView({ block: "nearest" });

@@ -21,18 +21,21 @@ from contextvars import ContextVar
 from typing import Any, ClassVar
 
 import anywidget
+import IPython
 import traitlets
+from ipywidgets import HBox, VBox
 
 from minikafka.viz.engine import NoQuickJS, module, style_sheet
 from minikafka.viz.static import themed, with_line_below
-from minikafka.viz.widgets import cells
+from minikafka.viz.widgets import boxes, cells
 
 LookFor = tuple[str, str, str]
 """A "Look for" item: the anchor of its call-out, its first words, and the rest."""
 
 ONE_OF_TWO = """<style>
-.jp-OutputArea-child:has(.mk-widget) + .jp-OutputArea-child:has(.mk-saved),
-.jp-OutputArea-child:not(:has(.mk-widget)):has(+ .jp-OutputArea-child .mk-saved) { display: none }
+.jp-OutputArea-child:has(.mk-widget, .widget-box) + .jp-OutputArea-child:has(.mk-saved),
+.jp-OutputArea-child:not(:has(.mk-widget, .widget-box)):has(+ .jp-OutputArea-child .mk-saved)
+{ display: none }
 </style>"""
 """Hides the picture below a live widget, and the output of a widget that did not load."""
 
@@ -41,7 +44,7 @@ _opens = ContextVar("opens", default=True)
 
 @contextmanager
 def unopened() -> Iterator[None]:
-    """The widgets that are made in this block connect to the browser only if they are displayed.
+    """The widgets that are made in this block connect only if they are displayed after it.
 
     ipywidgets keeps a connected widget until it is closed, but Python frees these.
     """
@@ -83,6 +86,9 @@ class Widget(anywidget.AnyWidget):
         self.layout.open()
         super().open()
         cells.use(self)
+        if shell := IPython.get_ipython():  # a box of ipywidgets would be saved without a picture
+            for kind in HBox, VBox:
+                shell.display_formatter.ipython_display_formatter.for_type(kind, _display_box)
 
     def close(self) -> None:
         """Disconnect from the browser, until the widget is displayed again."""
@@ -108,28 +114,51 @@ class Widget(anywidget.AnyWidget):
         """The live widget, with SVG and text fallbacks for viewers that cannot run it."""
         self.open()
         live, metadata = super()._repr_mimebundle_(**options) or ({}, {})
-        try:
-            text = f"{self!r}\n{self.text()}".rstrip()
-            still = themed(with_line_below(self.svg(), self.invitation))
-        except NoQuickJS as error:
-            return {**live, "text/plain": f"{self!r}\n{self.invitation} ({error})."}, metadata
-        return {**live, "image/svg+xml": still, "text/plain": text}, metadata
+        if cells.running_interact():  # nothing saves its output
+            return live, metadata
+        return live | saved_forms(self), metadata
 
     def _ipython_display_(self) -> None:
-        """Display the live widget and its picture as two outputs in JupyterLab."""
-        from IPython.display import publish_display_data
-
         if not cells.is_jupyterlab():
             raise NotImplementedError  # IPython then uses `_repr_mimebundle_`
-        live, metadata = self._repr_mimebundle_()
-        text, live["text/plain"] = html.escape(live["text/plain"]), repr(self)
+        publish(*self._repr_mimebundle_())
+
+
+def saved_forms(widget: Any) -> dict[str, Any]:
+    """The picture and the text of a widget, or of a box with widgets, by MIME type."""
+    invitation = getattr(widget, "invitation", Widget.invitation)
+    try:
+        still = themed(with_line_below(boxes.svg_of(widget), invitation))
+        return {"image/svg+xml": still, "text/plain": boxes.text_of(widget)}
+    except NoQuickJS as error:
+        return {"text/plain": f"{widget!r}\n{invitation} ({error})."}
+
+
+def publish(forms: dict[str, Any], metadata: dict[str, Any]) -> None:
+    """Display a live widget. In JupyterLab, its saved form is a second output."""
+    from IPython.display import publish_display_data
+
+    outputs = [forms]
+    if cells.is_jupyterlab() and not cells.running_interact():
+        text = html.escape(forms["text/plain"])
+        forms["text/plain"] = forms["text/plain"].partition("\n")[0]
         saved = f'<pre class="mk-saved">{text}</pre>'
-        if still := live.pop("image/svg+xml", ""):
+        if still := forms.pop("image/svg+xml", ""):
             # Unlike an SVG output, an image in HTML is shown in an untrusted notebook too.
             source = f"data:image/svg+xml;base64,{b64encode(still.encode()).decode()}"
             saved = f'<img class="mk-saved" alt="{text}" src="{source}">'
-        for data in (live, {"text/html": saved + ONE_OF_TWO}):
-            publish_display_data(data, metadata)  # type: ignore[no-untyped-call]
+        outputs.append({"text/html": saved + ONE_OF_TWO})
+    for data in outputs:
+        publish_display_data(data, metadata)  # type: ignore[no-untyped-call]
+
+
+def _display_box(box: Any) -> None:
+    if hasattr(box, "_ipython_display_"):  # a subclass with its own way
+        box._ipython_display_()
+    elif boxes.pictures_in(box) and not cells.running_interact():
+        publish(box._repr_mimebundle_() | saved_forms(box), {})
+    else:
+        raise NotImplementedError  # IPython then displays it as usual
 
 
 class Played(Widget):

@@ -5,7 +5,7 @@
 
 ipywidgets keeps every widget until it is closed, and a theatre holds whole simulations. A closed
 widget opens again when it is displayed (base.py). Nothing is closed if the front end does not say
-which cell it runs.
+which cell it runs. Each call that `ipywidgets.interact` makes counts as a run of a cell.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import gc
 from typing import Any
 
 import IPython
+from ipywidgets import interactive
 from ipywidgets.widgets.widget import _instances as open_widgets
 
 _used: dict[str, list[Any]] = {}
@@ -22,10 +23,58 @@ _used: dict[str, list[Any]] = {}
 
 def use(widget: Any) -> None:
     """Record that the running cell creates or displays a widget."""
-    if cell := _request().get("cellId"):
+    if sliders := running_interact():
+        if sliders.model_id not in _used:
+            _close_replaced(sliders)
+        _used.setdefault(sliders.model_id, []).append(widget)
+    elif cell := _request().get("cellId"):
         if _release not in _shell().events.callbacks["pre_run_cell"]:
             _shell().events.register("pre_run_cell", _release)
         _used.setdefault(cell, []).append(widget)
+
+
+def discard(widget: Any) -> None:
+    """Close a widget now, and let no cell keep it."""
+    widget.close()
+    for used in _used.values():
+        used[:] = [each for each in used if each is not widget]
+
+
+def running_interact() -> Any:
+    """The sliders whose function is running, and whose output it replaces, or None."""
+    for each in [*open_widgets.values()]:
+        if isinstance(each, interactive) and hasattr(each, "out") and each.out.msg_id:
+            return each if each.clear_output else None
+    return None
+
+
+def close(widget: Any) -> None:
+    """Close any widget of ipywidgets, and the widgets that hold its layout and its style."""
+    for each in widget, getattr(widget, "layout", None), getattr(widget, "style", None):
+        if each is not None and hasattr(each, "comm"):
+            each.close()
+
+
+def _close_replaced(sliders: Any) -> None:
+    """After each call of the sliders' function, close what the call before it has shown."""
+    earlier: set[Any] = set()
+
+    def on_call(change: Any) -> None:
+        if change.new:  # a call begins
+            earlier.update(_used[sliders.model_id])
+            _used[sliders.model_id] = []
+            return
+        for widget in earlier.difference(*_used.values()):
+            if not _holds(sliders.result, widget):
+                for each in [it for it in [*open_widgets.values()] if _holds(it, widget)]:
+                    close(each)
+        earlier.clear()
+
+    sliders.out.observe(on_call, "msg_id")
+
+
+def _holds(box: Any, widget: Any) -> bool:
+    return box is widget or any(_holds(each, widget) for each in getattr(box, "children", ()))
 
 
 def is_jupyterlab() -> bool:
@@ -56,8 +105,7 @@ def _release(_: object) -> None:
         return
     results = _shell().user_ns["_oh"]  # IPython keeps each cell's result as Out[n] and as _n
     for widget in unused:
-        widget.close()
-        widget.layout.close()
+        close(widget)
         for number in [number for number, result in results.items() if result is widget]:
             _shell().drop_by_id({f"_{number}": results.pop(number)})
     gc.collect()  # simulations have reference cycles, and Python rarely collects old objects

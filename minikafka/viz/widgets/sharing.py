@@ -14,16 +14,18 @@ from anywidget import AnyWidget
 
 from minikafka.viz.widgets.base import Widget
 
+MACHINERY = {*AnyWidget.class_traits(sync=True)}
+
 
 def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
     """Give `shown` the traits of `hidden`, and keep both equal. The result ends that."""
 
     def names() -> list[str]:  # a view gets more when it makes its instrument
-        return [name for name in hidden.keys if name[0] != "_" and not hasattr(AnyWidget, name)]
+        return [name for name in hidden.keys if name[0] != "_" and name not in MACHINERY]
 
     def show(changed: list[str]) -> None:
         with shown.hold_sync(), shown.hold_trait_notifications():
-            if new := [name for name in names() if not shown.has_trait(name)]:
+            if new := [name for name in names() if name not in shown.keys]:
                 shown.add_traits(**{name: traitlets.Any().tag(sync=True) for name in new})
             for name in (*new, *changed):
                 shown.set_trait(name, getattr(hidden, name))
@@ -44,7 +46,7 @@ def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
     def stop() -> None:
         hidden.unobserve(on_hidden)
         shown.unobserve(on_shown)
-        del hidden.hold_sync
+        vars(hidden).pop("hold_sync", None)
 
     hidden.hold_sync = lambda: shown.hold_sync()  # what changes together is sent together
     hidden.observe(on_hidden)

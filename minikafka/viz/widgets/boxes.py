@@ -1,0 +1,49 @@
+"""The still picture of widgets in a box of ipywidgets, such as two views in an `HBox`."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from ipywidgets import Box, VBox
+
+from minikafka.viz.shapes import Picture
+from minikafka.viz.static import MARGIN, document, element
+from minikafka.viz.theme import LIGHT
+
+NARROWEST = 420
+TITLE_PX = 20
+
+
+def pictures_in(widget: Any) -> list[Any]:
+    """The widgets that have a still picture, in a box and in its boxes."""
+    if isinstance(widget, Box):
+        return [each for child in widget.children for each in pictures_in(child)]
+    return [widget] if hasattr(widget, "invitation") else []
+
+
+def text_of(widget: Any) -> str:
+    return "\n".join(f"{each!r}\n{each.text()}".rstrip() for each in pictures_in(widget))
+
+
+def svg_of(widget: Any, width: int = 720) -> str:
+    """A widget's picture, or those of a box with their titles, in a row or a column."""
+    if not isinstance(widget, Box):
+        return str(widget.svg(width))
+    children = [each for each in widget.children if pictures_in(each)]
+    is_row = not isinstance(widget, VBox)
+    whole = Picture(0, 0, text_of(widget))
+    groups = []
+    x = y = 0.0
+    for child in children:
+        drawing = svg_of(child, max(NARROWEST, width // len(children)) if is_row else width)
+        found = re.search(r'width="(\S+)" height="(\S+)".*?</title>(.*)</svg>', drawing, re.DOTALL)
+        assert found is not None, "not written by `document`"
+        whole.text(x, y + 8, getattr(child, "title", ""), bold=1)
+        groups.append(f'<g transform="translate({x} {y + TITLE_PX})">{found[3]}</g>')
+        right = x + float(found[1])
+        bottom = y + float(found[2]) + TITLE_PX
+        whole.width = max(whole.width, right - 2 * MARGIN)
+        whole.height = max(whole.height, bottom - 2 * MARGIN)
+        x, y = (right, y) if is_row else (x, bottom)
+    return document(whole, [*groups, *(element(each, LIGHT) for each in whole.shapes)], LIGHT)
