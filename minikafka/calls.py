@@ -5,6 +5,7 @@
       send          a record is added to a batch          topic, partition, key, value, began
       send_blocked  the engine's `send` begins to wait    the same, and reason: metadata or memory
       send_failed   `send` raises a KafkaError            the same, and error: the code's name
+      flush         a producer begins to flush
       poll          the program gets a partition's        topic, partition, first_offset,
                     records                               last_offset, records
 
@@ -112,6 +113,12 @@ def _record_sends(client: Any) -> None:
             trace.add_call(name, "send", what, chosen.pop("after"))
         return result
 
+    @wraps(client.flush)
+    def flush(*arguments: Any, **named: Any) -> Any:
+        trace.add_call(name, "flush", {})
+        return type(client).flush(client, *arguments, **named)
+
+    client.flush = flush
     client.partition_for = partition_for
     client.send = send
 

@@ -118,7 +118,7 @@ class ClientNode(Node):
     def record_settings(self, config: ClientConfig) -> None:
         """Add the configs to the trace's calls, except for those about security."""
         if self.trace is not None:
-            names = [name for name in vars(config) if name not in SecurityConfig.DEFAULTS]
+            names = [key.snake for key in config.TABLE if key.snake not in SecurityConfig.DEFAULTS]
             settings = {name: getattr(config, name) for name in names}
             self.trace.add_call(self.name, "configure", settings)
 

@@ -372,6 +372,8 @@ class Producer(Facade):
     async def _flush(self, timeout_ms: float | None) -> None:
         self._require_may_wait()
         with self._entered():
+            if self._node.trace is not None:
+                self._node.trace.add_call(self._node.name, "flush", {})
             self._node.accumulator.close_all("flush")
             is_flushed = self._node.all_finished()
         if not await self._wait(is_flushed, timeout_ms):

@@ -1,0 +1,112 @@
+"""`Trace.calls` has what a program has sent and polled."""
+
+import pytest
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.calls import ends_of
+from minikafka.simulator.checkpoint import Checkpoint
+
+
+def calls(sim, kind, *names):
+    return [tuple(it.what[name] for name in names) for it in sim.trace.calls if it.kind == kind]
+
+
+@pytest.fixture
+def sim():
+    sim = mk.Simulator(seed=7)
+    sim.broker(num_partitions=2)
+    return sim
+
+
+def test_a_send_has_its_partition_and_the_time_of_its_call(sim):
+    producer = sim.producer()
+    producer.send("t", b"tea", b"al", partition=1)
+    producer.send("t", None, partition=0)
+    sends = calls(sim, "send", "partition", "key", "value", "began")
+    assert sends == [(1, b"al", b"tea", 0), (0, None, None, sim.now)]
+    assert calls(sim, "send_blocked", "reason") == [("metadata",)]
+    assert sim.trace.events[sim.trace.calls[-1].after].kind == "batch_opened"
+
+
+def test_a_send_blocks_and_fails(sim):
+    producer = sim.producer(batch_size=200, buffer_memory=200, max_block_ms=50)
+    producer.send("t", b"a" * 100, partition=0)
+    sim.broker_hosts()[0].kill()
+    began = sim.now
+    for value in b"b" * 100, b"c" * 1_000:
+        with pytest.raises(mk.KafkaError):
+            producer.send("t", value, partition=0)
+    assert calls(sim, "send_blocked", "reason", "began")[1:] == [("memory", began)]
+    failures = [("REQUEST_TIMED_OUT", began), ("MESSAGE_TOO_LARGE", began + 50_000)]
+    assert calls(sim, "send_failed", "error", "began") == failures
+    assert len(calls(sim, "send")) == 1
+
+
+def test_polls_and_loops_record_only_what_the_program_gets(sim):
+    with sim.producer() as producer:
+        for index in 0, 0, 1, 1, 1:
+            producer.send("t", b"tea", partition=index)
+    consumer = sim.consumer(auto_offset_reset="earliest", max_poll_records=3)
+    consumer.assign([("t", 0), ("t", 1)])
+    consumer.poll(1_000)
+    next(iter(consumer))
+    polls = calls(sim, "poll", "partition", "first_offset", "last_offset", "records")
+    assert polls == [(0, 0, 1, 2), (1, 0, 0, 1), (1, 1, 1, 1)]
+
+
+def test_a_programs_calls_have_the_names_of_its_events(sim):
+    async def echo(app):
+        await app.producer(client_id="out").send("t", b"tea", partition=0)
+        consumer = app.consumer(auto_offset_reset="earliest")
+        consumer.assign([("t", 0)])
+        await consumer.poll(1_000)
+
+    sim.process(echo)
+    sim.run(1_000)
+    assert calls(sim, "send", "began") == [(0,)] and calls(sim, "poll", "records") == [(1,)]
+    assert {call.node for call in sim.trace.calls} <= {event.node for event in sim.trace}
+
+
+@pytest.mark.parametrize("trace", [True, False])
+def test_tiny_clients(trace):
+    sim = mk.Simulator(trace=trace)
+    tiny.cluster(sim, 1)
+    began = sim.now
+    producer = tiny.Producer(sim, sim.address(), "t", linger_ms=0, acks=1)
+    producer.send(b"tea", key=b"al")
+    assert tiny.Consumer(sim, sim.address(), "t", auto_offset_reset="earliest").poll(1_000)
+    assert ("send" in vars(producer)) == trace
+    if trace:
+        settings, send, _, poll = sim.trace.calls
+        assert settings.what["linger_ms"] == 0 and poll.what["records"] == 1
+        assert [*send.what.values()] == ["t", 0, b"al", b"tea", began]
+        assert sim.trace.events[send.after + 1].kind == "batch_opened"
+
+
+def test_settings_have_no_secrets(sim):
+    jaas = 'PlainLoginModule required username="al" password="hunter2";'
+    login = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN"}
+    for client in sim.producer, sim.consumer:
+        client(sasl_jaas_config=jaas, **login)
+    assert len(calls(sim, "configure", "client_id")) == 2
+    assert "hunter2" not in repr(sim.trace.calls) and "ssl_" not in repr(sim.trace.calls)
+
+
+def test_only_the_ends_of_a_long_value_are_kept():
+    text = ends_of(f"<{'한' * 1_000}!>".encode()).decode()
+    assert text.startswith("<한") and text.endswith("한!>") and len(text) < 50
+    assert len(ends_of(b"\x80" * 1_000)) < 140
+
+
+def test_each_copy_of_a_checkpoint_has_its_own_calls(sim):
+    sim.recording.stop("a checkpoint does not hold it")
+    producer = sim.producer()
+    producer.send("t", b"before")
+    checkpoint = Checkpoint((sim, producer), sim.trace)
+    producer.send("t", b"after")
+    for value in b"first", b"second":
+        copy, its_producer = checkpoint.restore()
+        its_producer.send("t", value)
+        assert calls(copy, "send", "value") == [(b"before",), (value,)]
+    assert calls(sim, "send", "value") == [(b"before",), (b"after",)]
