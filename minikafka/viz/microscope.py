@@ -26,13 +26,14 @@ delays the following records, and a measurement that begins with the call would 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, fields
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, fields, is_dataclass
 from functools import lru_cache, partial
 from math import ceil, log
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from minikafka.calls import record_calls
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS, Message, Request
 from minikafka.record.batch import batches as batches_in
@@ -176,8 +177,8 @@ class Fetch:
     size_bytes: int = 0
 
 
-BATCH = tuple(field.name for field in fields(Batch))
-FETCH = tuple(field.name for field in fields(Fetch))
+BATCH = tuple(each.name for each in fields(Batch))
+FETCH = tuple(each.name for each in fields(Fetch))
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,6 +230,9 @@ class Run:
     fetches: list[Fetch]
     polls: list[tuple[int, int, int]]  # time, first record, end (exclusive)
     record_bytes: int
+    # Only for the built-in story of a view:
+    sim: Simulator | None = field(default=None, compare=False, repr=False)
+    drawn: dict[str, Any] | None = field(default=None, compare=False, repr=False)
 
     @property
     def acknowledged(self) -> list[int]:
@@ -270,6 +274,7 @@ class Run:
             "polls": [list(poll) for poll in self.polls],
             "late": [[i, at] for i, at in enumerate(self.taken) if at > self.arrivals[i]],
             "measured": asdict(self.measured()),
+            **({"drawn": self.drawn} if self.drawn else {}),
         }
 
 
@@ -334,6 +339,8 @@ def _tiny_sender(kind: Any, sim: Simulator, sending: Settings) -> tuple[Any, Any
     if lacked := [name for name in sending if name not in own and sending[name] != DEFAULTS[name]]:
         raise ValueError(f"this producer cannot change {lacked[0]}")
     producer = kind(sim, sim.address(), TOPIC, **own)
+    if is_dataclass(kind) and "send" not in vars(producer):  # exported by an earlier version
+        record_calls(producer)
     return producer, producer.send
 
 
@@ -344,10 +351,12 @@ def look(
     rules: Rules = None,
     tiny_producer: Any = None,
     kafka: Any = None,
+    read: Callable[[Simulator, int], dict[str, Any]] | None = None,
 ) -> Run:
     """Run one configuration, from the first arrival until everything has been polled.
 
     `kafka` is a package such as `minikafka.tiny`, whose broker and clients then make the run.
+    `read` gets the simulator and the time at which the arrivals begin, and returns `Run.drawn`.
     """
     chosen = settings_of(settings)
     sim = _ObservedSimulator(seed, chosen, rules)
@@ -403,6 +412,9 @@ def look(
     run.polls = [(at - begun, first - base, end - base) for at, first, end in program.polls]
     _RunBuilder(run, sim, begun, base).read(first_event)
     _name_slots(run.batches, chosen)
+    if read is not None:
+        run.sim = sim
+        run.drawn = read(sim, begun)
     return run
 
 

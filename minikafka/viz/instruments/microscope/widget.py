@@ -92,6 +92,7 @@ class Microscope(Played, files="microscope"):
     answered = traitlets.Unicode().tag(sync=True)
     _producer: Any = None  # see `Batching`
     _kafka: Any = None  # see `Fetching`
+    _read: Any = None  # see `TimedView`
 
     def __init__(
         self,
@@ -161,7 +162,9 @@ class Microscope(Played, files="microscope"):
         return replace(wanted, window_ms=min(wanted.window_ms, MAX_RECORDS / wanted.per_ms))
 
     def _run(self, settings: Settings, arrivals: Arrivals) -> Run:
-        return look(settings, arrivals, self._seed, self._rules, self._producer, self._kafka)
+        return look(
+            settings, arrivals, self._seed, self._rules, self._producer, self._kafka, self._read
+        )
 
     def _look(self, sides: Mapping[str, Settings], arrivals: Arrivals) -> None:
         """Run the sides whose settings changed, and keep the others."""

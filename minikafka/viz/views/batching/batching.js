@@ -1,177 +1,304 @@
-// The first view of the microscope: each record's wait, and why each batch leaves. In its motion, the time passes.
+// Each record's wait, why each batch leaves, and the broker's answer. In its film, the time passes.
 
-import { actOn, element, fitting, hasModifier, Picture, plural, whole } from "../../widgets/drawing.js";
-import { slider } from "../view.controls.js";
-import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { NO_KERNEL } from "../view.js";
-import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
-import { timerRing } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/microscope/microscope.js";
-import { BATCH } from "../../instruments/microscope/microscope.story.js";
+import { actOn, element, hasModifier, Picture, whole } from "../../widgets/drawing.js";
+import { cross, DEAD, tick, timerRing } from "../../widgets/glyphs.js";
+import { firstOrMore, lastSentence, NO_KERNEL, stillOf } from "../view.js";
+import { clipped, duration, nameOf, straightArrow } from "../view.shapes.js";
+import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
+import { recordText, scaleOf, TimedView, waitText, were } from "../view.timing.js";
 
-const LAST_MS = 59; // as in batching.py
-const AXIS_MS = 80;
-const AXIS_LEFT = 70;
+const LAST_MS = 59; // as in widget.py
 const DOTS_Y = 34;
-const TOP = 76;
 const ROW = 19;
-const BOTTOM = TOP + 8 * ROW + 8;
-const AXIS_Y = BOTTOM + 44;
-// A batch's arrow grows for this long on the time axis.
-const LEAVING_MS = 2;
+
+// Why a batch leaves: its label, its words in the summary, and the end of its step's sentence.
+const REASONS = {
+  full: ["full", "became full", ". It is full"],
+  linger: ["linger.ms", "waited for linger.ms", ", because linger.ms is over"],
+  once: ["at once", "left at once", " at once"],
+  flush: ["flush", "left on a flush", ", because the producer flushes"],
+  close: ["close()", "left on close()", ", because the producer closes"],
+  request: ["with another", "left with another batch", " in another batch’s request"],
+  memory: ["no memory", "left to free memory", " to free memory"],
+  split: ["too large", "came from a split batch", " as part of a larger one"],
+  setup: ["connected", "waited for the producer to connect", ", now that the producer is connected"],
+  late: ["late", "waited longer than linger.ms", " later than linger.ms"],
+  early: ["early", "left before linger.ms was over", " before linger.ms is over"],
+};
+const wordsFor = reason => REASONS[reason] ?? ["closed", "left for another reason", ""];
+const BLOCKS = { memory: "buffer.memory is full", metadata: "it has not found the partition" };
 
 const recordsIn = batchSize => (batchSize - 61) / 100;
-const placeOf = (ms, width) => AXIS_LEFT + (ms / AXIS_MS) * (width - AXIS_LEFT - 16);
+const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
 
-// Each batch with the arrival times of its records and the time at which it leaves, in ms. It leaves because it is
-// "full", after its "linger", or at "once". A producer that waits for something else can also be "late" or "early".
-const batchesOf = ({ arrivals, a, knobs }) =>
-  a.batches.map(values => {
-    const { first, count, why, opened, closed } = Object.fromEntries(BATCH.map((name, i) => [name, values[i]]));
-    const timing = ["early", closed === opened ? "once" : "linger", "late"][
-      1 + Math.sign(closed - opened - knobs.a.linger_ms * 1000)
-    ];
-    const reason = why === "full" ? "full" : timing;
-    return { first, reason, leaves: closed / 1000, times: arrivals.slice(first, first + count).map(us => us / 1000) };
-  });
+function summaryOf({ total, blocks }) {
+  const { records, batches, requests, reasons, longest, retried, outcomes, blocked, raised } = total;
+  const { waiting, flying, failed, dropped, unconfirmed } = outcomes;
+  const troubles = [
+    retried && `${counted(retried, "batch")} ${were(retried)} sent again.`,
+    failed && `The producer gave up on ${counted(failed, "record")}.`,
+    dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,
+    waiting && `${counted(waiting, "record")} still ${waiting === 1 ? "waits" : "wait"} in the producer.`,
+    flying && `${counted(flying, "sent record")} ${flying === 1 ? "is" : "are"} not acknowledged yet.`,
+    blocked && `send() blocked, because ${BLOCKS.memory.replace(" is ", " was ")}.`,
+    raised && `${counted(raised, "send")} raised an error.`,
+  ].filter(Boolean);
+  if (!batches) return troubles.join(" ") || `send() blocks, because ${BLOCKS[blocks[0].reason]}.`;
 
-export function sentenceOf({ story }) {
-  const batches = batchesOf(story);
-  const counted = number => `${number} ${number === 1 ? "batch" : "batches"}`;
-  const deeds = {
-    full: "became full",
-    linger: "waited for linger.ms",
-    once: "left at once",
-    late: "waited longer than linger.ms",
-    early: "left before linger.ms was over",
-  };
-  const reasons = Object.entries(deeds).flatMap(([reason, deed]) => {
-    const count = batches.filter(batch => batch.reason === reason).length;
-    return count ? [`${count === batches.length && count > 1 ? "each" : counted(count)} ${deed}`] : [];
-  });
-  const longest = Math.max(...batches.map(({ leaves, times }) => leaves - times[0]));
-  const wait = longest ? `The longest wait was ${longest < 1 ? "under 1" : whole(longest)} ms.` : "No record waited.";
-  const records = story.arrivals.length;
-  return `${plural(records, "record")} ${records === 1 ? "was" : "were"} sent in ${counted(batches.length)}: ${reasons.join(", and ")}. ${wait}`;
+  const order = Object.keys({ ...REASONS, ...reasons }).filter(reason => reasons[reason]);
+  const who = count => (count === batches ? (count > 1 ? "each" : "it") : counted(count, "batch"));
+  const deeds = order.map(
+    reason => `${order.length > 2 ? reasons[reason] : who(reasons[reason])} ${wordsFor(reason)[1]}`,
+  );
+  const shared = requests < batches ? `, in ${counted(requests, "request")}` : "";
+  const why = deeds.length + 2 * troubles.length > 4 ? "" : `: ${listed(deeds)}`;
+  const wait = longest
+    ? `The longest wait was ${longest < 1e3 ? "under 1 ms" : waitText(longest)}.`
+    : "No record waited.";
+  const ending = troubles.join(" ") || (unconfirmed ? "With acks = 0, the broker does not answer." : wait);
+  return `${counted(records, "record")} ${were(records)} sent in ${counted(batches, "batch")}${shared}${why}. ${ending}`;
 }
 
-function motionOf({ story }) {
-  const batches = batchesOf(story);
-  const times = batches.flatMap(({ times, leaves }) => [times.at(-1), leaves + LEAVING_MS]).filter(ms => ms < AXIS_MS);
-  const steps = [0, ...times.map(ms => ms / AXIS_MS)].sort((a, b) => a - b);
-  return { key: JSON.stringify([story.knobs.a, batches]), ms: 5000, steps };
-}
-
-// A batch at the time `now`: its records so far, and how long each has waited.
-function drawBatch(p, { leaves, times }, now, room) {
-  const x = ms => placeOf(ms, p.width);
-  const until = Math.min(now, leaves);
-  const arrived = times.filter(ms => ms <= now);
-  const box = (end, count, look) =>
-    p.rect(x(times[0]) - 6, TOP, x(end) - x(times[0]) + 12, count * ROW + 8, { rx: 6, ...look });
-  if (!arrived.length) return box(leaves, times.length, { fill: "none", stroke: "edge", stroke_dasharray: "3 3" });
-  box(until, arrived.length, { fill: "write-soft", stroke: "write" });
-  const isBeside = fitting([`${whole(leaves - times[0])} ms`], room, 11); // or else before or above their lines
-  arrived.forEach((ms, row) => {
-    const y = TOP + 14 + row * ROW;
-    p.line(x(ms), DOTS_Y, x(ms), y, { stroke: "edge", stroke_width: 0.6 });
-    p.line(x(ms), y, x(until), y, { stroke: "write", stroke_width: 2.5 });
-    p.circle(x(ms), y, 3.5, { fill: "write" });
-  });
-  arrived.forEach((ms, row) => {
-    const y = TOP + 14 + row * ROW;
-    const wait = [`${whole(until - ms)} ms`];
-    const inside = { text_anchor: "end", halo: "write-soft" };
-    if (isBeside) p.text(x(until) + 10, y + 4, fitting(wait, room, 11), "ink-2", 11);
-    else if (fitting(wait, x(ms) - x(times[0]) - 4, 11)) p.text(x(ms) - 7, y + 4, wait[0], "ink-2", 11, inside);
-    else p.text(x(until) + 3, y - 4, fitting(wait, x(until) - x(times[0]) + 8, 11), "ink-2", 11, inside);
-  });
-}
-
-// This `part` of the arrow with which a batch leaves. It ends above the reason at `y`.
-function drawLeaving(p, { reason, leaves, times }, part, y, room) {
-  const x = placeOf(leaves, p.width);
-  const low = TOP + times.length * ROW + 8;
-  const waited = `${whole(leaves - times[0])} ms`;
-  const wordings = {
-    full: ["leaves: full", "full"],
-    linger: [`leaves: ${waited} are over`, `${waited} are over`, waited],
-    once: ["leaves at once", "at once"],
-    late: ["leaves late", "late"],
-    early: ["leaves early", "early"],
-  }[reason];
-  const words = fitting(wordings, Math.min(room, 2 * (p.width - x), 2 * x), 12, true);
-  const isFull = reason === "full";
-  straightArrow(p, x, low, x, between(low + 1, y - 13, part), isFull ? "ink" : "write", { stroke_width: 1.3 });
-  p.text(x, y, words, isFull ? "ink" : "write-text", 12, { bold: 1, halo: "surface", ...CENTRED });
-}
-
-// The two things that end the wait of the open batch: its timer, and its size.
-function drawOpen(p, { times }, now, { linger_ms, batch_size }) {
-  const count = times.filter(ms => ms <= now).length;
-  const x = Math.min(placeOf(now, p.width) + 60, p.width - 150);
-  const y = BOTTOM - 36;
-  const waited = Math.min(linger_ms, now - times[0]);
-  timerRing(p, x, y, 14, Math.min(0.995, waited / linger_ms), "");
-  p.text(x + 24, y - 3, `${whole(linger_ms - waited)} ms left`, "ink", 13, { bold: 1, halo: "surface" });
-  p.text(x + 24, y + 14, `${count} of ${recordsIn(batch_size)} records`, "ink", 13, { bold: 1, halo: "surface" });
-}
-
-function pictureOf({ story, selected = -1, dragged_ms }, width, progress = 1) {
-  const p = new Picture(width);
-  const x = ms => placeOf(ms, width);
-  const now = progress < 1 ? progress * AXIS_MS + 1e-9 : Infinity; // a step must not round to just before its record
-  const batches = batchesOf(story);
-  const hints = [
-    "A dot is a record that the program sends. Its line shows how long it waits.",
-    "A line shows how long a record waits.",
-  ];
-  p.text(0, DOTS_Y + 5, "records", "ink", 14, { bold: 1 });
-  p.text(0, TOP + 22, "batches", "ink", 14, { bold: 1 });
-  p.text(x(0), 12, fitting(hints, width - x(0), 13), "ink-2", 13);
-  if (progress < 1) p.line(x(now), DOTS_Y - 12, x(now), AXIS_Y + 4, { stroke: "ink", stroke_width: 1.5 });
-
-  const isEachAtOnce = batches.every(({ reason }) => reason === "once"); // one label then does for all
-  if (isEachAtOnce && now >= batches[0].leaves)
-    p.text(x(0), BOTTOM + 20, "each batch leaves at once", "write-text", 12, { bold: 1 });
-  batches.forEach((batch, i) => {
-    const gapTo = ms => Math.abs(x(ms) - x(batch.leaves));
-    const room = x(batches[i + 1]?.times[0] ?? AXIS_MS + 1) - x(batch.leaves) - 16;
-    const reach = Math.min(...[i - 2, i + 2].map(k => gapTo(batches[k]?.leaves ?? 3 * AXIS_MS)));
-    p.group(() => drawBatch(p, batch, now, batch.reason === "once" ? 0 : room));
-    const part = partOf(now, batch.leaves, batch.leaves + LEAVING_MS);
-    const [y, labelRoom] = isEachAtOnce ? [BOTTOM + 16, 0] : [BOTTOM + (i % 2 ? 34 : 16), reach - 6];
-    p.group(() => now >= batch.leaves && drawLeaving(p, batch, part, y, labelRoom));
-  });
-  const open = batches.find(({ times, leaves }) => times[0] <= now && now < leaves);
-  p.group(() => open && story.knobs.a.linger_ms && drawOpen(p, open, now, story.knobs.a));
-
-  story.arrivals.forEach((us, i) => {
-    const ms = i === selected ? (dragged_ms ?? us / 1000) : us / 1000;
-    const look = ms <= now ? { fill: "write" } : { fill: "surface", stroke: "write" };
-    p.circle(x(ms), DOTS_Y, 7, { ...look, ...(i === selected && { stroke: "ink", stroke_width: 2.5 }) });
-  });
-  p.line(x(0), AXIS_Y, x(AXIS_MS), AXIS_Y, { stroke: "edge" });
-  p.text(0, AXIS_Y + 19, "time, ms", "ink-2", 12);
-  for (let ms = 0; ms <= AXIS_MS; ms += 10) {
-    p.line(x(ms), AXIS_Y - 4, x(ms), AXIS_Y + 4, { stroke: "edge" });
-    p.text(x(ms), AXIS_Y + 19, `${ms}`, "ink-2", 12, CENTRED);
+function* eventsOf({ batches, blocks }) {
+  for (const batch of batches) {
+    const { times, records, count, reason, closed, tries, outcome, ended } = batch;
+    const some = counted(count, "record");
+    yield [times[0], "open", `The producer puts ${records[0] ? nameOf(records[0]) : "a record"} into a new batch.`];
+    if (reason === "full" && closed < endOfWait(batch))
+      yield [closed, "held", "A batch is full, but cannot leave yet."];
+    for (const [i, { left, ended, error }] of tries.entries()) {
+      if (i) yield [left, "retry", `The producer sends a batch of ${some} again.`];
+      else yield [left, reason, `A batch of ${some} leaves${wordsFor(reason)[2]}.`];
+      if (error) yield [ended, "error", `A batch gets ${error === "no answer" ? error : `the error ${error}`}.`];
+    }
+    const endings = {
+      acknowledged: `The broker has acknowledged ${some}.`,
+      failed: `The producer gives up on ${some}.`,
+      dropped: "The producer dies, and its batches are gone.",
+    };
+    if (endings[outcome]) yield [ended, `${outcome} ${tries.length > 1}`, endings[outcome]];
   }
-  p.height = AXIS_Y + 26;
+  for (const { since, until, reason, error } of blocks) {
+    if (until !== since) yield [since, "block", `send() blocks, because ${BLOCKS[reason]}.`];
+    if (error) yield [until, "raise", `send() raises ${error}.`];
+  }
+}
+
+export const filmOf = ({ scene }) => filmFrom(scene, [...eventsOf(scene)], summaryOf(scene));
+
+function scaleFor(scene, width) {
+  const times = [...eventsOf(scene)].map(([time]) => time).concat(scene.batches.flatMap(({ times }) => times));
+  const details = scene.batches.map(
+    ({ times, closed, tries }) => (closed ?? times[0]) - times[0] || tries[0]?.ended - times[0],
+  );
+  return scaleOf(scene, width, times, details);
+}
+
+// A lane's batches, each with its `top`, its `row` height and its free `room` on the right. Those that wait at the
+// same time pile up.
+function piled({ p, x }, batches, top, tall) {
+  const levels = [];
+  for (const batch of batches) {
+    const isFree = level => endOfWait(level.at(-1)) <= batch.times[0] && level.at(-1).times[0] < batch.times[0];
+    if (!levels.some(isFree)) levels.push([batch]);
+    else levels.find(isFree).push(batch);
+  }
+  const rows = Math.max(...batches.map(({ times }) => times.length));
+  const pitch = Math.min(rows * ROW + 8, tall / levels.length);
+  return levels.flatMap((level, depth) =>
+    level.map((batch, i) => ({
+      ...batch,
+      top: top + depth * pitch,
+      row: Math.min(ROW, Math.max(1, pitch - 8) / batch.times.length),
+      limit: level[i + 1] ? x(level[i + 1].times[0]) - 6 : p.width,
+    })),
+  );
+}
+
+// A batch with its records so far, and how long each has waited.
+function drawBatch({ p, x, put, now, dotsY }, batch) {
+  const { times, records, count, top, row, limit, reason, closed, outcome, ended } = batch;
+  const until = Math.min(now, endOfWait(batch));
+  const arrived = times.filter(time => time <= now);
+  const [left, right, tall] = [x(times[0]), x(until), arrived.length * row + 6];
+  const isLost = ["failed", "dropped"].includes(outcome) && ended <= now;
+  const inside = { ground: "write-soft" };
+  const beside = { room: limit - right - 10, halo: "surface" };
+  const hasRows = row >= 12;
+  p.rect(left - 6, top, right - left + 12, tall, { rx: 6, fill: "write-soft", stroke: "write", ...(isLost && DEAD) });
+  if (isLost && !batch.tries.length) cross(p, right, top + tall / 2, 4);
+  const isHeld = reason === "full" && closed < until;
+  const size = !hasRows && arrived.length === times.length && counted(count, "record");
+  const about = [[isHeld && "full", size].filter(Boolean).join(": "), size];
+  if (!put(right - 8, top + tall / 2 + 4, about, "ink", { align: 1, room: right - left - 8, ...inside }))
+    if (size && !put(right + 9, top + tall / 2 + 4, [size], "ink", beside))
+      put(left - 3, top + tall - 3, [`${count}×`], "ink", { room: right - left, ...inside });
+  arrived.forEach((time, i) => {
+    const y = top + 3 + (i + 0.5) * row;
+    p.line(x(time), y, right, y, { stroke: "write", stroke_width: Math.min(2.5, row / 3) });
+    p.circle(x(time), y, Math.min(3.5, 1 + row / 3), { fill: "write" });
+    const name = records[i] ? [recordText(records[i])] : [];
+    const before = { align: 1, room: x(time) - left - 4, ...inside };
+    const isNamed =
+      hasRows &&
+      (put(x(time) + 8, y + 4, name, "ink", { room: right - x(time) - 8, ...inside }) ||
+        put(x(time) - 7, y + 4, name, "ink", before) ||
+        (count > 1 && left === right && put(right + 9, y + 4, name, "ink", beside)));
+    if (!isNamed) put(x(time), dotsY - 12, name, "ink-2", { align: 0.5 });
+    if (until === times[0] || (i && !hasRows)) return;
+    const wait = [until - times[0] < 1e3 ? duration(until - time) : waitText(until - time)];
+    if (!put(right + 9, y + 4, wait, "ink-2", beside) && !put(x(time) - 7, y + 4, wait, "ink-2", before))
+      put(right + 3, y + 4, wait, "ink-2", { align: 1, room: right - x(time), ...inside });
+  });
+}
+
+// Each request of a batch is an arrow to the broker. Its answer is a tick or a cross.
+function drawTries({ p, x, now, brokerY }, { tries, times, top, row, reason, outcome, ended }) {
+  const low = top + times.length * row + 6;
+  const dashed = { stroke: "write", stroke_width: 1.3, stroke_dasharray: "3 3" };
+  for (const [i, attempt] of tries.filter(({ left }) => left <= now).entries()) {
+    const [from, to] = [x(attempt.left), x(Math.min(now, attempt.ended ?? ended ?? now))];
+    if (i) p.line(x(tries[i - 1].left), low, from, low, dashed);
+    straightArrow(
+      p,
+      from,
+      low,
+      from,
+      brokerY - 7,
+      reason === "full" ? "ink" : "write",
+      i ? dashed : { stroke_width: 1.3 },
+    );
+    if (outcome !== "unconfirmed") p.line(from, brokerY, to, brokerY, { stroke: "edge", stroke_width: 2 });
+    if (attempt.error && attempt.ended <= now) cross(p, to, brokerY, 4);
+  }
+  if (outcome === "acknowledged" && ended <= now) tick(p, x(ended), brokerY);
+  if (["failed", "dropped"].includes(outcome) && tries.length && ended <= now) cross(p, x(ended), brokerY, 4);
+}
+
+// The words below the broker. Trouble comes first, because later labels give way.
+function drawReasons({ x, put, now, brokerY, scene }) {
+  const said = [];
+  function below(time, wordings, colour) {
+    if (time > now || said.some(([at, words]) => words === wordings[0] && Math.abs(at - x(time)) < 30)) return;
+    said.push([x(time), wordings[0]]);
+    wordings.some(words =>
+      [21, 35].some(dy => put(x(time), brokerY + dy, [words], colour, { size: 12, bold: 1, align: 0.5 })),
+    );
+  }
+  const sent = scene.batches.filter(({ tries }) => tries[0]?.left <= now);
+  for (const { tries, outcome, ended } of scene.batches) {
+    const failure = tries.find(({ error }) => error);
+    if (failure) below(failure.ended, [failure.error], "lost-text");
+    if (tries[1]) below(tries.at(-1).left, ["sent again"], "write-text");
+    if (outcome === "failed") below(ended, ["given up"], "lost-text");
+    if (outcome === "dropped") below(ended, ["the producer dies"], "lost-text");
+  }
+  if (!said.length && sent.length > 1 && sent.every(({ reason }) => reason === "once"))
+    return put(LEFT, brokerY + 21, ["each batch leaves at once"], "write-text", { size: 12, bold: 1 });
+  const isRoomy = (x(scene.until) - LEFT) / scene.batches.length > 100;
+  for (const { reason, tries } of sent.filter(({ reason }) => reason !== "request")) {
+    const [short] = wordsFor(reason);
+    const long = reason === "linger" ? `${waitText(scene.linger)} ${scene.linger === 1e3 ? "is" : "are"} over` : short;
+    below(tries[0].left, isRoomy ? [`leaves: ${long}`, short] : [short], reason === "full" ? "ink" : "write-text");
+  }
+}
+
+function drawBlock({ p, x, put, now, dotsY }, { since, until, reason, error }) {
+  const [left, right] = [x(since), x(Math.min(now, until ?? now))];
+  const words = until === since ? [`send() raises ${error}`] : [`send() blocks: ${BLOCKS[reason]}`, "send() blocks"];
+  p.rect(left - 7, dotsY - 7, right - left + 14, 14, { rx: 7, fill: "cell", stroke: "ink-2" });
+  put((left + right) / 2, dotsY - 12, words, "ink", { bold: 1, align: 0.5 });
+  if (error && until <= now) cross(p, right, dotsY, 4);
+}
+
+function drawLegend({ p, put, now, scene }) {
+  const isWide = p.width > 600;
+  const [dot, line, mark] = isWide ? [LEFT, LEFT + 224, LEFT + 372] : [6, 84, 180];
+  p.circle(dot, 8, 5, { fill: "write" });
+  put(dot + 10, 12, [isWide ? "a record that the program sends" : "a record"], "ink-2", { size: 12 });
+  p.line(line, 8, line + 18, 8, { stroke: "write", stroke_width: 2.5 });
+  put(line + 23, 12, [isWide ? "how long it waits" : "its wait"], "ink-2", { size: 12 });
+  if (!scene.batches.some(({ outcome, ended }) => outcome === "acknowledged" && ended <= now)) return;
+  tick(p, mark, 8);
+  put(mark + 11, 12, ["acknowledged"], "ink-2", { size: 12 });
+}
+
+function pictureOf({ scene: all, selected, dragged_ms }, width, { time: now, step, part }) {
+  const p = new Picture(width);
+  const x = scaleFor(all, width);
+  // A batch may open and leave in the same µs, but these are two steps.
+  const isOpening = ({ times }) => step.kind === "open" && !part && times[0] === now;
+  const scene = { ...all, batches: all.batches.map(batch => (isOpening(batch) ? { ...batch, tries: [] } : batch)) };
+  const { put, finish } = labelsOn(p);
+  const isStory = "origin" in scene;
+  const [dotsY, tall] = isStory ? [DOTS_Y, 120] : [DOTS_Y + 14, 180];
+  const top = dotsY + 20;
+  const brokerY = top + tall + 18;
+  const frame = { p, x, put, now, scene, dotsY, brokerY };
+  const heading = (y, words, size = 14) => put(0, y, [clipped(words, LEFT - 9, size, true)], "ink", { size, bold: 1 });
+  drawLegend(frame);
+  heading(dotsY + 5, "records");
+  heading(top + 16, "batches");
+  heading(brokerY + 5, isStory ? "broker" : scene.broker);
+  drawAxis(frame, brokerY + 47);
+  p.line(LEFT - 6, brokerY, width, brokerY, { stroke: "line" });
+  p.group(() => drawOutages(frame, brokerY - 9, 18));
+
+  const laneTall = tall / scene.lanes.length;
+  const lanes = scene.lanes.map((name, i) => {
+    const y = top + i * laneTall;
+    if (i) p.line(0, y - 2, width, y - 2, { stroke: "line" });
+    if (!isStory) put(0, y + (i ? 16 : 32), [clipped(name, LEFT - 9, 12)], "ink-2", { size: 12 });
+    return piled(
+      frame,
+      scene.batches.filter(({ lane }) => lane === i),
+      y,
+      laneTall - 3,
+    );
+  });
+  const batches = lanes.flat().filter(({ times }) => times[0] <= now);
+  const dots = batches.flatMap(({ times, top }) => times.filter(time => time <= now).map(time => [time, top]));
+  const areFew = scene.batches.flatMap(({ times }) => times).length <= 24;
+  p.group(
+    () =>
+      areFew && dots.forEach(([time, y]) => p.line(x(time), dotsY, x(time), y, { stroke: "edge", stroke_width: 0.6 })),
+  );
+  p.group(() => scene.blocks.forEach(block => block.since <= now && drawBlock(frame, block)));
+  p.group(() => batches.forEach(batch => drawTries(frame, batch)));
+  p.group(() => batches.forEach(batch => drawBatch(frame, batch)));
+  drawReasons(frame);
+  dots
+    .sort(([a], [b]) => a - b)
+    .forEach(([time], i) => {
+      const at = i === selected && dragged_ms !== undefined ? scene.origin + dragged_ms * 1e3 : time;
+      const ring = i === selected ? { stroke: "ink", stroke_width: 2.5 } : areFew && { stroke: "surface" };
+      p.circle(x(at), dotsY, areFew ? 7 : 3, { fill: "write", ...ring });
+    });
+  const open = batches.find(
+    ({ times, closed, ended }) => now < Math.min(closed ?? ended ?? Infinity, times[0] + scene.linger),
+  );
+  if (open && scene.lanes.length === 1) {
+    timerRing(p, 24, top + 66, 14, Math.min(0.995, (now - open.times[0]) / scene.linger), "");
+    heading(top + 100, `${waitText(open.times[0] + scene.linger - now)} left`, 12);
+  }
+  finish();
+  p.height = brokerY + 69;
   return p;
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf };
+const VIEW = { pictureOf, filmOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 // The kernel runs the producer again for each place of a dragged record, one place at a time. `wanted_ms` is where
 // the reader has the record, and `sent_ms` the place for which the kernel has not answered yet.
-class Batching extends FirstView {
+class Batching extends TimedView {
   constructor(model, el) {
-    super(model, el, ["story", "knobs", "trouble"], VIEW);
+    super(model, el, VIEW);
+    if (!this.isBuiltIn) return;
     this.svg.addEventListener("pointermove", event => {
       if (this.svg.hasPointerCapture(event.pointerId))
-        this.place((this.pointOf(event)[0] - AXIS_LEFT) / (placeOf(1, this.width) - AXIS_LEFT));
+        this.place((this.pointOf(event)[0] - LEFT) / (this.placeOf(1) - LEFT));
     });
     this.svg.setAttribute("tabindex", "0");
     this.svg.addEventListener("keydown", event => {
@@ -179,13 +306,13 @@ class Batching extends FirstView {
     });
   }
 
-  // A stored run answers a slider at once, and without a kernel. Otherwise the picture waits for the kernel's run.
   get state() {
-    const story = this.model.get("story");
-    const knobs = this.model.get("knobs");
-    const { cells, runs } = this.model.get("stored");
-    const a = runs?.[cells.a[`${knobs.a.linger_ms}/${knobs.a.batch_size}`]];
-    return { story: a ? { ...story, knobs, a } : story, selected: this.selected, dragged_ms: this.wanted_ms };
+    return { ...super.state, selected: this.selected, dragged_ms: this.wanted_ms };
+  }
+
+  placeOf(ms) {
+    const { scene } = this.state;
+    return scaleFor(scene, this.width)(scene.origin + ms * 1e3);
   }
 
   get times() {
@@ -204,11 +331,11 @@ class Batching extends FirstView {
   }
 
   onPointer(x, y, event) {
-    const distances = this.times.map(ms => Math.hypot(placeOf(ms, this.width) - x, DOTS_Y - y));
+    const distances = this.times.map(ms => Math.hypot(this.placeOf(ms) - x, DOTS_Y - y));
     const nearest = Math.min(...distances);
     if (nearest > 20) return;
     this.svg.setPointerCapture(event.pointerId);
-    this.motion.hold();
+    this.motion.stopAt(this.motion.end);
     this.select(distances.indexOf(nearest));
   }
 
@@ -226,6 +353,7 @@ class Batching extends FirstView {
   }
 
   paint() {
+    if (!this.isBuiltIn) return super.paint();
     const { times } = this;
     if (this.sent_ms !== undefined && `${times}` === `${this.model.get("times_ms")}`) {
       this.selected = times.indexOf(this.sent_ms);
@@ -237,24 +365,15 @@ class Batching extends FirstView {
       this.save({ times_ms: times.with(this.selected, this.sent_ms).sort((a, b) => a - b) });
     }
     super.paint();
-    if (this.model.get("trouble")) this.say(this.model.get("trouble"));
   }
 
   buildControls() {
-    const knobs = () => this.model.get("knobs");
-    const sliderOf = (name, wordsOf) =>
-      slider({
-        stops: this.model.get("stops")[name],
-        wordsOf,
-        value: () => knobs().a[name],
-        choose: value => this.save({ knobs: { ...knobs(), a: { ...knobs().a, [name]: value } } }),
-      });
     return [
-      sliderOf("linger_ms", ms => `linger.ms ${ms}`),
-      sliderOf("batch_size", bytes => `batch.size: ${recordsIn(bytes)} records (${bytes} B)`),
+      this.sliderOf("linger_ms"),
+      this.sliderOf("batch_size", bytes => `batch.size: ${recordsIn(bytes)} records (${bytes} B)`),
       element("small", {}, "Drag a record, or click it and use the arrow keys."),
     ];
   }
 }
 
-export default firstOrMore(Batching, detailed);
+export default firstOrMore(Batching, INSTRUMENTS);

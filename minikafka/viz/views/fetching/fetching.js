@@ -1,205 +1,271 @@
-// A first view of the microscope: each fetch waits at the broker, fills, and returns. In its motion, the time passes.
+// Each fetch waits at the broker, fills, and returns. Its records then wait for poll. In its film, the time passes.
 
-import { fitting, Picture, plural, thousands, whole } from "../../widgets/drawing.js";
-import { slider } from "../view.controls.js";
-import { firstOrMore, FirstView, stillOf } from "../first.js";
-import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
-import { GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/microscope/microscope.js";
-import { sidesOf } from "../../instruments/microscope/microscope.story.js";
+import { Picture, thousands } from "../../widgets/drawing.js";
+import { cross, GROUNDS, timerRing } from "../../widgets/glyphs.js";
+import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { clipped, READ, straightArrow } from "../view.shapes.js";
+import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
+import { recordText, scaleOf, sum, TimedView, waitText } from "../view.timing.js";
 
-const AXIS_MS = 90;
-const DOTS_Y = 34;
-const TOP = 76;
-const FLOOR = 226;
-const AXIS_Y = FLOOR + 62;
-const PX_PER_BYTE = 0.11;
-// A response's arrow grows for this long on the time axis.
-const LEAVING_MS = 2;
-const placeOf = (ms, width) => between(88, width - 16, ms / AXIS_MS);
+const DOTS_Y = 32;
+const TOP = 62;
+const BAR = 22;
+const HELD_US = 1e3; // a shorter wait for poll is not drawn
 
-// The fetches up to the one that returns the last record. Times are in ms, and are those of the broker.
-function fetchesOf(story) {
-  const [{ fetches, batches }] = sidesOf(story);
-  return fetches.slice(0, fetches.findLastIndex(fetch => fetch.size) + 1).map(fetch => {
-    const isEnough = fetch.size >= story.knobs.a.fetch_min_bytes;
-    return {
-      from: fetch.arrived / 1000,
-      until: fetch.answered / 1000,
-      reason: fetch.why === "timeout" ? "time" : isEnough ? "bytes" : "early",
-      records: batches
-        .filter(batch => batch.fetch === fetch)
-        .map(batch => ({ ms: batch.appended / 1000, size: fetch.size / (fetch.end - fetch.first) })),
-    };
-  });
+// Why a fetch returns: its label, its words in the summary, and the beginning of its step's sentence.
+const REASONS = {
+  bytes: [["enough bytes", "enough"], "had enough bytes", "The fetch has enough bytes, and"],
+  limit: [["byte limit", "limit"], "reached the byte limit", "No more bytes fit, so the fetch"],
+  time: [["time is over", "time"], "waited for fetch.max.wait.ms", "fetch.max.wait.ms is over, so the fetch"],
+  early: [["early"], "returned early, with too few bytes", "The fetch has too few bytes, but"],
+  range: [["out of range"], "asked for an offset out of range"],
+  error: [["error"], "got an error"],
+  lost: [["no answer"]],
+  closed: [["consumer stops"]],
+};
+
+const bytesIn = bars => sum(bars.map(({ size }) => size));
+const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
+
+function summaryOf({ total, fetches, start, broker, has_other_brokers, least }) {
+  const { records, reasons, empty, lost, longest, held, unpolled } = total;
+  const who = count => (total.fetches === 1 ? "it" : thousands(count));
+  const deeds = Object.keys(REASONS).flatMap(key => (reasons[key] ? [`${who(reasons[key])} ${REASONS[key][1]}`] : []));
+  const reset = fetches.find(({ reset_at }) => reset_at)?.reset;
+  const last = fetches.at(-1);
+  const news = [
+    start && `Reading began at offset ${start}.`,
+    reset && `Offset ${reset[0]} was out of range, so it moved to ${reset[1]}.`,
+    lost && `${counted(lost, "fetch")} got no answer.`,
+    last.until === null && `A fetch still waits, with ${thousands(bytesIn(last.bars))} of ${counted(least, "byte")}.`,
+    last.reason === "waiting" && last.until !== null && "An answer is on its way.",
+    unpolled
+      ? `poll() has not returned ${counted(unpolled, "record")}.`
+      : held >= HELD_US && `Records waited up to ${waitText(held)} for poll().`,
+  ].filter(Boolean);
+  const from = has_other_brokers ? ` from ${broker}` : "";
+  if (!total.fetches) return [`The consumer has got nothing${from} yet.`, ...news].join(" ");
+  const usual = [
+    empty && `${thousands(empty)} came back empty.`,
+    longest !== null && `The longest wait of a record was ${longest < 500 ? "under 1 ms" : waitText(longest)}.`,
+  ].filter(Boolean);
+  const why = reset || deeds.length + 2 * news.length > 5 ? "" : `: ${listed(deeds)}`;
+  const got = `The consumer got ${counted(records, "record")}${from} with ${counted(total.fetches, "fetch")}${why}.`;
+  return [got, ...(news.length ? news : usual)].join(" ");
 }
 
-export function sentenceOf({ story }) {
-  const fetches = fetchesOf(story);
-  const deeds = {
-    bytes: "had enough bytes",
-    time: "waited for fetch.max.wait.ms",
-    early: "returned early, with too few bytes",
-  };
-  const reasons = Object.entries(deeds).flatMap(([reason, deed]) => {
-    const count = fetches.filter(fetch => fetch.reason === reason).length;
-    return count ? [`${count} ${deed}`] : [];
-  });
-  const empty = fetches.filter(fetch => !fetch.records.length).length;
-  const waits = fetches.flatMap(({ until, records }) => records.map(({ ms }) => until - ms));
-  const longest = whole(Math.max(...waits));
-  return (
-    `The consumer got ${plural(waits.length, "record")} with ${fetches.length} fetches: ${reasons.join(", and ")}. ` +
-    (empty ? `${empty} came back empty. ` : "") +
-    `The longest wait of a record was ${longest || "under 1"} ms.`
-  );
-}
-
-function motionOf({ story }) {
-  const times = fetchesOf(story).flatMap(({ until }) => [until - 0.01, until + LEAVING_MS]);
-  const steps = [0, ...times.map(ms => ms / AXIS_MS).filter(step => step < 1)].sort((a, b) => a - b);
-  return { key: JSON.stringify(story.knobs.a), ms: 6000, steps };
-}
-
-// A fetch at the time `now`. Its records pile up from the floor, each as high as its bytes.
-function drawFetch(p, { from, until, records }, now) {
-  const x = ms => placeOf(ms, p.width);
-  const right = x(Math.min(now, until));
-  p.rect(x(from), TOP, right - x(from), FLOOR - TOP, { rx: 5, fill: "read-soft", stroke: "read" });
-  let y = FLOOR;
-  for (const { ms, size } of records.filter(record => record.ms <= now)) {
-    const tall = size * PX_PER_BYTE;
-    const left = Math.min(x(ms), right - 5);
-    y -= tall;
-    p.line(x(ms), DOTS_Y, x(ms), y, { stroke: "edge", stroke_width: 0.6 });
-    p.rect(left, y, right - left, tall, { rx: 3, ...GROUNDS.landing, stroke_width: 1.3 });
-    const wait = `${whole(Math.min(now, until) - ms)} ms`;
-    p.text(right - 4, y + 15, fitting([`waits ${wait}`, wait], right - left - 6, 11), "ink", 11, {
-      text_anchor: "end",
-    });
-  }
-  const bytes = `${thousands(whole((FLOOR - y) / PX_PER_BYTE))} B`;
-  if (y < FLOOR)
-    p.text(right - 3, y - 5, fitting([bytes], right - x(from) - 4, 11, true), "write-text", 11, {
-      bold: 1,
-      text_anchor: "end",
-    });
-  p.text(x(from) + 5, TOP - 6, fitting(["a fetch waits", "fetch"], x(until) - x(from) - 8, 12), "read-text", 12, {
-    halo: "surface",
-  });
-}
-
-const arrowOf = (p, x, y0, y1, reason) =>
-  straightArrow(
-    p,
-    x,
-    y0,
-    x,
-    y1,
-    reason === "bytes" ? "ink" : "read",
-    reason === "bytes" ? {} : { stroke_dasharray: "3 2" },
-  );
-
-// This `part` of the arrow with which a fetch returns. The reason stands below the fetch, if it has room there.
-function drawReturn(p, { from, until, reason, records }, part) {
-  const x = placeOf(until, p.width);
-  const waited = `${whole(until - from)} ms`;
-  const lines = {
-    bytes: [["returns: enough", "enough"], ["bytes"]],
-    time: [[`returns: ${waited}`, waited], records.length ? ["are over"] : ["are over: empty", "empty"]],
-    early: [["returns"], ["early"]],
-  }[reason].map(wordings => fitting(wordings, x - placeOf(from, p.width) - 2, 11, true));
-  const colour = reason === "bytes" ? "ink" : "read-text";
-  arrowOf(p, x, FLOOR, between(FLOOR + 7, FLOOR + 44, part), reason);
-  if (lines[0])
-    lines.forEach((words, i) => p.text(x - 4, FLOOR + 16 + i * 14, words, colour, 11, { bold: 1, text_anchor: "end" }));
-}
-
-// The two things that end the wait of a fetch: its timer, and its bytes.
-function drawWaiting(p, { from, records }, now, { fetch_min_bytes, fetch_max_wait_ms }) {
-  const has = records.reduce((sum, { ms, size }) => sum + (ms <= now ? size : 0), 0);
-  const x = Math.min(placeOf(now, p.width) + 26, p.width - 140);
-  const y = FLOOR - 34;
-  const waited = Math.min(fetch_max_wait_ms, now - from);
-  const note = { bold: 1, halo: "surface" };
-  timerRing(p, x, y, 14, Math.min(0.995, waited / fetch_max_wait_ms), "");
-  p.text(x + 24, y - 3, `${whole(fetch_max_wait_ms - waited)} ms left`, "ink", 13, note);
-  p.text(x + 24, y + 14, `${whole(has)} of ${fetch_min_bytes} B`, "ink", 13, note);
-}
-
-function pictureOf({ story }, width, progress = 1) {
-  const p = new Picture(width);
-  const x = ms => placeOf(ms, width);
-  const now = progress < 1 ? progress * AXIS_MS : Infinity;
-  const fetches = fetchesOf(story);
-  const hints = [
-    "A dot is a record that reaches the broker. Records pile up until the consumer’s fetch returns.",
-    "A record waits until the fetch returns.",
-  ];
-  p.text(x(0), 12, fitting(hints, width - x(0), 13), "ink-2", 13);
-  p.text(0, DOTS_Y + 5, "records", "ink", 14, { bold: 1 });
-  p.text(0, TOP + 22, "broker", "ink", 14, { bold: 1 });
-  p.text(0, FLOOR + 46, "consumer", "ink", 14, { bold: 1 });
-
+function* eventsOf({ fetches, least }) {
   for (const fetch of fetches) {
-    if (now >= fetch.from) drawFetch(p, fetch, now);
-    if (now >= fetch.until) drawReturn(p, fetch, partOf(now, fetch.until, fetch.until + LEAVING_MS));
-    for (const { ms } of fetch.records)
-      p.circle(x(ms), DOTS_Y, 7, ms <= now ? { fill: "write" } : { fill: "surface", stroke: "write" });
+    const { since, until, back, reason, error, reset, reset_at, records, bars, polls, offset } = fetch;
+    const some = counted(records, "record");
+    if (fetch === fetches[0])
+      yield [since, "ask", `A fetch asks the broker for records${offset === null ? "" : ` from offset ${offset}`}.`];
+    const first = Math.max(since, bars[0]?.time);
+    const has = bytesIn(bars.filter(({ time }) => time <= first));
+    if (has < least && first < (until ?? Infinity))
+      yield [first, "few", `The fetch has only ${thousands(has)} of ${thousands(least)} bytes, so it waits.`];
+    const because = REASONS[reason]?.[2];
+    if (because) yield [until, `${reason} ${!records}`, `${because} returns ${bars.length ? some : "empty"}.`];
+    if (reason === "range") yield [until, reason, `The log has no offset ${reset[0]}, so the fetch fails.`];
+    if (reason === "error") yield [until, reason, `The fetch gets the error ${error}.`];
+    if (reason === "lost" || reason === "closed")
+      yield [until, reason, "No answer to this fetch reaches the consumer."];
+    if (reset_at) yield [reset_at, "reset", `The consumer moves to offset ${reset[1]}.`];
+    if (!isHeld(fetch)) continue;
+    if (polls[0]?.time !== back) yield [back, "held", `The consumer keeps ${some} until the program calls poll().`];
+    for (const { time, count, left } of polls)
+      yield [
+        time,
+        `poll ${!left}`,
+        `The program takes ${counted(count, "record")}, and leaves ${left || "none"} of this fetch.`,
+      ];
   }
-  Object.entries({ bytes: "enough bytes", time: "the time is over" }).forEach(([reason, words], i) => {
-    arrowOf(p, x(0) + i * 130, AXIS_Y + 30, AXIS_Y + 48, reason);
-    p.text(x(0) + i * 130 + 10, AXIS_Y + 43, words, "ink-2", 12);
-  });
-  const { fetch_min_bytes } = story.knobs.a;
-  const enough = FLOOR - fetch_min_bytes * PX_PER_BYTE;
-  p.line(x(-2), enough, width, enough, { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" });
-  p.text(width, enough - 6, `enough: ${thousands(fetch_min_bytes)} B`, "ink", 13, {
-    bold: 1,
-    halo: "surface",
-    text_anchor: "end",
-  });
-  const waiting = fetches.find(({ from, until }) => from <= now && now < until);
-  if (waiting) drawWaiting(p, waiting, now, story.knobs.a);
+}
 
-  p.line(x(0), AXIS_Y, x(AXIS_MS), AXIS_Y, { stroke: "edge" });
-  p.text(0, AXIS_Y + 19, "time, ms", "ink-2", 12);
-  for (let ms = 0; ms <= AXIS_MS; ms += 10) {
-    p.line(x(ms), AXIS_Y - 4, x(ms), AXIS_Y + 4, { stroke: "edge" });
-    p.text(x(ms), AXIS_Y + 19, `${ms}`, "ink-2", 12, CENTRED);
+export function filmOf({ scene, is_built_in }) {
+  const film = filmFrom(scene, [...eventsOf(scene)], summaryOf(scene));
+  if (!is_built_in) return film;
+  film.steps[0].sentence = "A fetch waits at the broker. Press play to send records.";
+  return { ...film, opensAt: 0 };
+}
+
+// A fetch at the broker. Its batches pile up from the floor, each as high as its bytes.
+function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch) {
+  const until = Math.min(now, fetch.until ?? now);
+  const right = x(until);
+  const before = scene.fetches[scene.fetches.indexOf(fetch) - 1];
+  const free = before ? right - x(before.until ?? before.since) - 4 : 8;
+  const left = Math.min(x(fetch.since), right - Math.max(3, Math.min(8, free)));
+  const next = scene.fetches[scene.fetches.indexOf(fetch) + 1];
+  // A fetch that does not wait is thin, so its labels stand on its right.
+  const isThin = right - left <= 8;
+  const beside = { room: (next ? x(next.since) - 8 : p.width) - right - 5, halo: "surface" };
+  const label = (y, wordings, colour, from, more) =>
+    isThin
+      ? put(right + 4, y, wordings, colour, { ...beside, ...more })
+      : put(right - 4, y, wordings, colour, { align: 1, room: right - from - 6, ...more });
+  p.rect(left, TOP, right - left, floor - TOP, { rx: 4, fill: "read-soft", stroke: "read" });
+  const bars = fetch.bars.filter(({ time }) => time <= now);
+  let y = floor;
+  for (const { time, size, count, records } of bars) {
+    const tall = size * perByte;
+    const from = Math.max(left, Math.min(x(time), right - (isThin ? 8 : 5)));
+    y -= tall;
+    if (time >= fetch.since) p.line(x(time), DOTS_Y, x(time), y, { stroke: "edge", stroke_width: 0.6 });
+    p.rect(from, y, right - from, tall, { rx: 3, ...GROUNDS.landing, stroke_width: 1.3 });
+    const wait = waitText(until - time);
+    const amount = count === 1 ? "" : count ? counted(count, "record") : "not for the program";
+    const name = records?.map(recordText).join(", ") || amount;
+    const wordings = isThin
+      ? [name, amount]
+      : name
+        ? [`${name} · ${wait}`, name, amount, wait]
+        : [`waits ${wait}`, wait];
+    if (tall >= 12 && !label(y + tall / 2 + 4, wordings, "ink", from))
+      put(from - 4, y + tall / 2 + 4, [name, amount], "ink", { align: 1, room: from - left - 6, halo: "read-soft" });
   }
-  p.height = AXIS_Y + 52;
+  if (bars.length)
+    label(y - 5, [`${thousands(bytesIn(bars))} B`], "write-text", left, {
+      bold: 1,
+      halo: isThin ? "surface" : "read-soft",
+    });
+  const names =
+    fetch.offset === null
+      ? [!isThin && "a fetch waits", "fetch"]
+      : [`fetch from offset ${fetch.offset}`, `from ${fetch.offset}`];
+  put(left, TOP - 6, names, "read-text", { size: 12, room: right - left + beside.room + 8, halo: "surface" });
+}
+
+// The arrow with which a fetch returns, and the reason beside it.
+function drawReturn({ p, x, put, now, floor, scene }, fetch, i) {
+  const { until, reason, error, records, bars, back, reset, reset_at } = fetch;
+  const at = x(until);
+  const hasFailed = error || back === null;
+  const colour = hasFailed ? "lost" : reason === "time" ? "read" : "ink";
+  if (back === null) cross(p, at, floor + 12, 4);
+  else straightArrow(p, at, floor, at, floor + 38, colour, reason === "time" ? { stroke_dasharray: "3 2" } : {});
+  const [before, after] = [scene.fetches[i - 1], scene.fetches[i + 1]];
+  const room = fetch.isOnRight
+    ? (after ? x(after.until ?? scene.until) : p.width) - at
+    : at - (before ? x(before.until ?? until) : 0);
+  const look = { bold: 1, align: fetch.isOnRight ? 0 : 1, room: hasFailed ? p.width : room - 9, halo: "surface" };
+  const side = at + (fetch.isOnRight ? 6 : -6);
+  const wordings = [
+    reason === "time" && scene.wait > 1e3 && scene.wait !== 1e6 && `${waitText(scene.wait)} are over`,
+    ...REASONS[reason][0],
+  ];
+  put(side, floor + 15, wordings, colour === "ink" ? colour : `${colour}-text`, look);
+  if (!hasFailed)
+    put(side, floor + 28, [bars.length ? counted(records, "record") : "empty"], "ink-2", { ...look, bold: 0 });
+  if (reset_at && reset_at <= now)
+    put(Math.max(LEFT, at - 6), floor + 52, [`moves from offset ${reset[0]} to ${reset[1]}`], "read-text", {
+      bold: 1,
+      halo: "surface",
+    });
+}
+
+// A response's records in the consumer: a pile that each poll makes lower.
+function drawHeld({ p, x, put, now, scene }, { back, done, records, polls }, base) {
+  const most = Math.max(...scene.fetches.map(({ records }) => records));
+  const stages = [{ time: back, left: records }, ...polls].filter(({ time }) => time <= now);
+  stages.forEach(({ time, left, count }, i) => {
+    const wide = x(stages[i + 1]?.time ?? Math.min(now, done)) - x(time);
+    const tall = 14 + (22 * left) / most;
+    const waits = `${left} ${left === 1 ? "waits" : "wait"}`;
+    if (left > 0 && done - back >= HELD_US) {
+      p.rect(x(time), base - tall, Math.max(2, wide), tall, { ...READ, stroke_width: 1 });
+      put(x(time) + 4, base - 4, [`${waits} for poll()`, waits, `${left}`], "ink", { room: wide - 6 });
+    }
+    if (!count) return;
+    straightArrow(p, x(time), base, x(time), base + 15, "read");
+    put(x(time), base + 27, [`takes ${count}`, `${count}`], "read-text", { align: 0.5 });
+  });
+}
+
+function pictureOf({ scene }, width, { time: now, step, part }) {
+  const p = new Picture(width);
+  const { fetches, least } = scene;
+  const bars = fetches.flatMap(({ bars }) => bars);
+  const times = [
+    ...bars.map(({ time }) => time),
+    ...fetches.flatMap(({ since, until, polls }) => [since, until, ...(polls ?? []).map(({ time }) => time)]),
+  ];
+  const x = scaleOf(
+    scene,
+    width,
+    times,
+    fetches.slice(1).map(({ until }, i) => until - fetches[i].until),
+  );
+  const { put, finish } = labelsOn(p);
+  const isStory = "origin" in scene;
+  const hasPile = !isStory && fetches.some(isHeld);
+  const axisY = isStory ? 240 : 300;
+  const floor = axisY - (hasPile ? 116 : isStory ? 50 : 64);
+  const most = Math.max(1, least, ...fetches.map(({ bars }) => bytesIn(bars)));
+  const perByte = Math.min(
+    (floor - TOP - 20) / most,
+    bars.length ? BAR / Math.min(...bars.map(({ size }) => size)) : 0.1,
+  );
+  const frame = { p, x, put, now, scene, floor, perByte };
+  const heading = (y, words, size = 14) => put(0, y, [clipped(words, LEFT - 9, size, true)], "ink", { size, bold: 1 });
+  const dot = bars.every(({ count }) => count === 1) ? "a record" : "a batch";
+  const hints = [
+    `A dot is ${dot} that reaches the broker. Records pile up until the consumer’s fetch returns.`,
+    `A dot is ${dot} that reaches the broker.`,
+    `A dot is ${dot}.`,
+  ];
+  if (bars.some(({ time }) => time >= scene.since)) put(LEFT, 12, hints, "ink-2", { size: 13, room: width - LEFT });
+  heading(DOTS_Y + 5, "records");
+  heading(TOP + 14, isStory ? "broker" : scene.broker);
+  heading(floor + (hasPile ? 66 : 44), "consumer");
+  if (hasPile) heading(floor + 103, "program");
+  drawAxis(frame, axisY);
+  p.group(() => drawOutages(frame, TOP, floor - TOP));
+
+  const enough = floor - least * perByte;
+  const firstDot = Math.min(width, ...bars.filter(({ time }) => time >= scene.since).map(({ time }) => x(time)));
+  if (bars.some(({ time }) => time < scene.since))
+    put(LEFT - 8, DOTS_Y + 4, ["already in the log", "older"], "write-text", { size: 12, room: firstDot - LEFT });
+  const begun = fetches.filter(({ since }) => since <= now);
+  p.group(() => begun.forEach(fetch => drawFetch(frame, fetch)));
+  if (least > 1) {
+    p.line(LEFT - 8, enough, width, enough, { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" });
+    const look = { size: 12, bold: 1, halo: "surface" };
+    const words = [`enough: ${thousands(least)} B`];
+    if (!put(width, enough - 6, words, "ink", { align: 1, ...look }) && !put(LEFT + 4, enough - 6, words, "ink", look))
+      put(0, Math.max(enough + 4, TOP + 30), ["enough"], "ink", look);
+  }
+  const isOnRight = fetches[0].until === fetches[0].since;
+  begun.forEach((fetch, i) => {
+    if (step.kind === "ask" && !part) return; // it may return in the same µs, but that is the next step
+    if (fetch.reason !== "waiting" && fetch.until <= now)
+      drawReturn(frame, { ...fetch, isOnRight: isOnRight && fetch.until === fetch.since }, i);
+    if (hasPile && fetch.polls) drawHeld(frame, fetch, floor + 76);
+  });
+  for (const { time } of bars.filter(({ time }) => scene.since <= time && time <= now))
+    p.circle(x(time), DOTS_Y, bars.length > 24 ? 4 : 7, { fill: "write" });
+  const waiting = begun.find(({ since, until }) => now < Math.min(until ?? Infinity, since + scene.wait));
+  if (waiting) {
+    timerRing(p, 24, floor - 42, 14, Math.min(0.995, (now - waiting.since) / scene.wait), "");
+    heading(floor - 8, `${waitText(waiting.since + scene.wait - now)} left`, 12);
+  }
+  finish();
+  p.height = axisY + 22;
   return p;
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf };
+const VIEW = { pictureOf, filmOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Fetching extends FirstView {
+class Fetching extends TimedView {
   constructor(model, el) {
-    super(model, el, ["story", "knobs"], VIEW);
-  }
-
-  // A stored run answers a slider at once, and without a kernel.
-  get state() {
-    const story = this.model.get("story");
-    const knobs = this.model.get("knobs");
-    const { cells, runs } = this.model.get("stored");
-    const a = runs?.[cells.a[`${knobs.a.fetch_min_bytes}/${knobs.a.fetch_max_wait_ms}`]];
-    return { story: a ? { ...story, knobs, a } : story };
+    super(model, el, VIEW);
   }
 
   buildControls() {
-    const knobs = () => this.model.get("knobs");
-    return Object.entries(this.model.get("stops")).map(([name, stops]) =>
-      slider({
-        stops,
-        wordsOf: value => `${name.replaceAll("_", ".")} ${thousands(value)}`,
-        value: () => knobs().a[name],
-        choose: value => this.save({ knobs: { ...knobs(), a: { ...knobs().a, [name]: value } } }),
-      }),
-    );
+    return Object.keys(this.model.get("stops")).map(name => this.sliderOf(name));
   }
 }
 
-export default firstOrMore(Fetching, detailed);
+export default firstOrMore(Fetching, INSTRUMENTS);

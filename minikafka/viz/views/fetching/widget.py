@@ -1,36 +1,214 @@
-"""A first view of the microscope: twelve records, and when each fetch returns."""
+"""A consumer's fetches: how long each waits at the broker, and why it returns."""
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
+from math import ceil
 from typing import Any
 
-from minikafka.viz.instruments.microscope.widget import Microscope
-from minikafka.viz.views.batching.widget import _Chosen
-from minikafka.viz.views.first import FirstView
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Piece
+from minikafka.viz.views.run import Missing, Run, text_of
+from minikafka.viz.views.timing import ChosenArrivals, TimedView, left_out, outages, settings_text
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
 VALUE_BYTES = 130
 """Each record travels in a batch of its own, which then has 200 bytes."""
 STOPS = {"fetch_min_bytes": [1, 400, 600, 800, 1_200], "fetch_max_wait_ms": [5, 10, 15, 20, 30]}
+MOST_FETCHES, MOST_PIECES, MOST_POLLS = 20, 20, 20
 
 
-class Fetching(FirstView, Microscope, files="fetching"):
-    """Twelve records of 200 bytes, how long each fetch waits at the broker, and why it returns.
+class Fetching(TimedView, files="fetching"):
+    """How long a consumer's fetches wait, why each returns, and when `poll` gets its records.
 
-        Fetching()
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        consumer = sim.consumer(auto_offset_reset="earliest", fetch_min_bytes=200)
+        consumer.assign([("orders", 0)])
+        consumer.poll(1_000)
+        Fetching(sim)
 
-    `knobs["a"]` follows the sliders. `kafka` is a package such as `minikafka.tiny`, whose broker
-    and clients then make the run.
+    It draws one consumer's fetches from one broker: those with a reset, or else with the most
+    records. `topic`, `partition`, `since_ms` and `until_ms` choose a part of the run. A fetch is
+    always drawn with all its partitions, because their bytes count together.
+
+    `Fetching()` plays twelve records of 200 bytes, and `knobs["a"]` follows its sliders. `kafka` is
+    a package such as `minikafka.tiny`, whose broker and clients then make the run.
     """
 
-    shown = ("story",)
+    _axis_ms = 90
 
-    def __init__(self, *, kafka: Any = None, title: str = "When does a fetch return?") -> None:
-        self._kafka = kafka
-        arrivals = _Chosen(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
-        settings = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
-        super().__init__(settings, arrivals=arrivals, sliders=[*STOPS], title=title)
+    def __init__(
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        kafka: Any = None,
+        title: str = "When does a fetch return?",
+    ) -> None:
+        super().__init__(title=title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, kafka=kafka)
+            self.sim = sim
+            self._draw(Run(sim, topic, partition, since_ms, until_ms))
+            return
+        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
+        knobs = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
+        self._play(None, kafka, a=knobs, arrivals=arrivals, sliders=[*STOPS])
         self.stops = STOPS
 
     def __repr__(self) -> str:
-        answered = sum(self.result.a.fetches_because.values())
-        return f"Fetching({self.result.a.records} records in {answered} fetches)"
+        total = self.scene.get("total", Counter())
+        return f"Fetching({total['records']} records in {total['fetches']} fetches)"
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        links = _links(run)
+        consumer, broker = max(links, key=lambda link: _interest(links[link]))
+        fetches = links[consumer, broker]
+        drawn = _worth_drawing(fetches)
+        given = _settings_of(run, consumer)
+        plain = [self._plain(fetch, run.until, has_polls=bool(given)) for fetch in drawn]
+        request = drawn[0].request
+        keys = sorted({key for fetch in fetches for key in fetch.asked})
+        names = [f"{topic}-{index}" for topic, index in keys]
+        is_start = len(keys) == 1 and fetches[0].sent >= run.since and not fetches[0].reset
+        other_brokers = sum(name == consumer for name, _ in links) - 1
+        scene = {
+            "since": drawn[0].since,
+            "until": max(fetch["done"] for fetch in plain),
+            "broker": broker,
+            "has_other_brokers": other_brokers > 0,
+            "least": request.min_bytes,
+            "wait": request.max_wait_ms * MS,
+            "start": fetches[0].asked[keys[0]].fetch_offset if is_start and not run.since else 0,
+            "fetches": plain,
+            "outages": outages(run, {broker}),
+            "total": _total(fetches, has_polls=bool(given)),
+        }
+        settings = {"fetch_min_bytes": request.min_bytes, "fetch_max_wait_ms": request.max_wait_ms}
+        for fetch in fetches:
+            settings |= fetch.limits
+        is_reset = any(fetch.reset for fetch in fetches)
+        is_reset |= bool(scene["start"]) and _has_looked_up(run, fetches[0])
+        relevant = {
+            "auto_offset_reset": is_reset,
+            "max_poll_records": any(it.records > given.get("max_poll_records", 0) for it in drawn),
+            "isolation_level": request.isolation_level,
+        }
+        settings |= {name: given[name] for name in relevant if relevant[name] and name in given}
+        read = ", ".join(names) if len(names) <= 3 else f"{names[0]} and {len(names) - 1} more"
+        notes = [
+            f"Drawn: {len(drawn)} of {len(fetches):,} fetches." * (len(drawn) < len(fetches)),
+            "A bar may hold several batches." * any(len(it.pieces) > MOST_PIECES for it in drawn),
+            "Some polls are left out." * any(len(it.polls) > MOST_POLLS for it in drawn),
+            "Bytes count only after open transactions end." * request.isolation_level,
+            "This consumer does not record its polls." * (not given and not self.is_built_in),
+            left_out(consumer=len({name for name, _ in links}) - 1, broker=other_brokers),
+        ]
+        return {
+            "scene": scene,
+            "settings": settings_text(f"{consumer} reads {read}", settings),
+            "note": " ".join(filter(None, notes)),
+        }
+
+    def _plain(self, fetch: Fetch, end: int, has_polls: bool) -> dict[str, Any]:
+        pieces = sorted(fetch.pieces, key=lambda piece: piece.time)
+        step = ceil(len(pieces) / MOST_PIECES) or 1
+        polls, left = [], fetch.records
+        for time, count in fetch.polls:
+            left -= count
+            polls.append({"time": time, "count": count, "left": left})
+        times = [fetch.back or fetch.until or end, fetch.reset_at or 0]
+        times += [time for time, _ in fetch.polls[-1:]]
+        is_held = has_polls and fetch.back is not None
+        if is_held and left > 0:
+            times.append(fetch.replaced or end)
+        offsets = [entry.fetch_offset for entry in fetch.asked.values()]
+        names = "since", "until", "back", "reason", "error", "reset", "reset_at", "records"
+        return {
+            **{name: getattr(fetch, name) for name in names},
+            "offset": offsets[0] if len(offsets) == 1 and not self.is_built_in else None,
+            "bars": [self._bar(pieces[at : at + step]) for at in range(0, len(pieces), step)],
+            "polls": polls[:: -(ceil(len(polls) / MOST_POLLS) or 1)][::-1] if is_held else None,
+            "done": max(times),
+        }
+
+    def _bar(self, pieces: list[Piece]) -> dict[str, Any]:
+        count = sum(piece.records for piece in pieces)
+        size_bytes = sum(piece.size_bytes for piece in pieces)
+        bar: dict[str, Any] = {"time": pieces[-1].time, "size": size_bytes, "count": count}
+        if len(pieces) == 1 and pieces[0].batch and 0 < count <= 3 and not self.is_built_in:
+            records = pieces[0].batch.records[-count:]
+            bar["records"] = [[text_of(each.key), text_of(each.value)] for each in records]
+        return bar
+
+
+def _links(run: Run) -> dict[tuple[str, str], list[Fetch]]:
+    """The fetches in the chosen part, by consumer and broker. Raises Missing."""
+    keys = {(each.topic, each.index) for each in run.partitions}
+    links = defaultdict(list)
+    every = Fetches(run).found
+    for fetch in every:
+        last = fetch.polls[-1][0] if fetch.polls else fetch.until or run.until
+        if last >= run.since and not keys.isdisjoint(fetch.asked):
+            links[fetch.consumer, fetch.broker].append(fetch)
+    for fetches in links.values():  # a consumer has nearly always just sent its next fetch
+        if fetches[:-1] and fetches[-1].reason in ("waiting", "closed") and not fetches[-1].pieces:
+            fetches.pop()
+    if links:
+        return links
+    if every or run.has_span:
+        raise Missing("No consumer has fetched in this part of the run. Choose another part.")
+    raise Missing("No consumer has fetched in this run. Give one a topic, and call poll(5_000).")
+
+
+def _interest(fetches: list[Fetch]) -> tuple[bool, int]:
+    return any(fetch.reset for fetch in fetches), sum(fetch.records for fetch in fetches)
+
+
+def _worth_drawing(fetches: list[Fetch]) -> list[Fetch]:
+    """The fetches around the first failure or the first record, with few idle ones at the ends."""
+    failed = [at for at, fetch in enumerate(fetches) if fetch.error or fetch.reason == "lost"]
+    busy = sorted([at for at, fetch in enumerate(fetches) if fetch.pieces] + failed) or [2]
+    end = min(len(fetches), busy[-1] + 2)
+    first = max(0, busy[0] - 2, min((failed or busy)[0] - 2, end - MOST_FETCHES))
+    return fetches[first:end][:MOST_FETCHES]
+
+
+def _settings_of(run: Run, consumer: str) -> dict[str, Any]:
+    calls = (call for call in run.trace.calls if call.kind == "configure")
+    return {call.node: call.what for call in calls if call.time <= run.until}.get(consumer, {})
+
+
+def _has_looked_up(run: Run, first: Fetch) -> bool:
+    """Whether the consumer has asked a broker where to start."""
+    return any(
+        isinstance(event.what.body, ListOffsetsRequest)
+        for _, event in run.events("sent")
+        if event.node == first.consumer and event.time <= first.sent
+    )
+
+
+def _total(fetches: list[Fetch], has_polls: bool) -> dict[str, Any]:
+    back = [fetch for fetch in fetches if fetch.back is not None]
+    records = sum(fetch.records for fetch in back)
+    waits = [(it.until or 0) - piece.time for it in back for piece in it.pieces if piece.records]
+    has_backlog = any(piece.time < fetches[0].since for it in back for piece in it.pieces)
+    polled = sum(count for fetch in back for _, count in fetch.polls)
+    return {
+        "records": records,
+        "fetches": len(back),
+        "reasons": dict(Counter(fetch.reason for fetch in back)),
+        "empty": sum(not fetch.pieces and not fetch.error for fetch in back),
+        "lost": sum(fetch.reason in ("lost", "closed") for fetch in fetches),
+        "longest": None if has_backlog else max(waits, default=None),
+        "held": max((it.polls[-1][0] - (it.back or 0) for it in back if it.polls), default=0),
+        "unpolled": max(0, records - polled) if has_polls else 0,
+    }

@@ -1,0 +1,210 @@
+"""Follows each producer's batches through a trace. Times are in µs.
+
+      send … send ─► closed ─► try ─► try ─► acknowledged, failed, or dropped with its producer
+
+No event names a batch. A request carries a partition's oldest batch that is not in flight, and the
+events after a response are about the batches of its request.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from heapq import merge
+from typing import Any
+
+from minikafka.node import MS, Closed, Response
+from minikafka.simulator.history import History, Key
+from minikafka.trace import Call, Event
+from minikafka.viz.views.run import Run
+from minikafka.viz.views.timing import DEATHS
+from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.types import uuid_text
+
+SLACK_US = 100
+"""A busy machine handles a timer a little late."""
+SETUP = ("ApiVersionsResponse", "InitProducerIdResponse")
+
+
+@dataclass
+class Try:
+    """A batch in one request."""
+
+    request: int  # the moment at which it was sent
+    broker: str
+    left: int
+    ended: int | None = None
+    error: str = ""
+
+
+@dataclass(eq=False)
+class Batch:
+    key: Key
+    sends: list[Call] = field(default_factory=list)
+    reason: str = ""  # why it takes no more records
+    closed: int | None = None
+    tries: list[Try] = field(default_factory=list)
+    outcome: str = ""
+    ended: int | None = None
+
+    @property
+    def is_in_trouble(self) -> bool:
+        return self.outcome in ("failed", "dropped") or any(each.error for each in self.tries)
+
+
+class Sender:
+    """What one producer has done."""
+
+    def __init__(self, history: History) -> None:
+        self.settings: dict[str, Any] = {}
+        self.batches: list[Batch] = []
+        self.blocks: list[dict[str, Any]] = []  # the sends that have waited or failed
+        self._history = history
+        self._blocked: dict[tuple[Any, ...], dict[str, Any]] = {}
+        self._open: dict[Key, Batch] = {}
+        self._queues: dict[Key, list[Batch]] = defaultdict(list)  # those without an outcome
+        self._flying: dict[Any, dict[int, list[Batch]]] = defaultdict(dict)  # by channel and id
+        self._answered: dict[tuple[int, Key], Batch] = {}  # by the moment of the response
+        self._flushed: set[Batch] = set()
+
+    def on_call(self, call: Call) -> None:
+        kind, what = call.kind, call.what
+        if kind == "configure":
+            self.settings = what
+        elif kind == "flush":
+            self._flushed = {*self._open.values()}
+        else:
+            self._on_wait(call)
+        if kind == "send":
+            key = what["topic"], what["partition"]
+            if key not in self._open:
+                self._open[key] = Batch(key)
+                self.batches.append(self._open[key])
+                self._queues[key].append(self._open[key])
+            self._open[key].sends.append(call)
+
+    def _on_wait(self, call: Call) -> None:
+        time, _, kind, _, what = call
+        send = what["topic"], what["began"], what["key"], what["value"]
+        block = self._blocked.pop(send, None)
+        if block is None:
+            if kind == "send" and what["began"] == time:
+                return
+            block = {"topic": what["topic"], "since": what["began"], "reason": "metadata"}
+            self.blocks.append(block)
+        block.update(until=time, error=what.get("error", ""))
+        if kind == "send_blocked":
+            block.update(until=None, since=time, reason=what["reason"])
+            self._blocked[send] = block
+
+    def on_event(self, moment: int, event: Event) -> None:
+        time, _, kind, _, what = event
+        if kind in DEATHS:
+            for batch in [batch for queue in self._queues.values() for batch in queue]:
+                self._end(batch, "dropped", time)
+            while self._blocked:
+                self._blocked.popitem()[1]["until"] = time
+        elif kind == "sent" and isinstance(what.body, ProduceRequest):
+            self._on_request(moment, event)
+        elif kind != "dropped" and isinstance(what, Response):
+            for batch in self._flying[what.channel].pop(what.correlation_id, ()):
+                self._answered[moment, batch.key] = batch
+                _end_try(batch, time, self._error_in(what.body, batch.key))
+        elif kind != "dropped" and isinstance(what, Closed):
+            for batches in self._flying.pop(what.channel, {}).values():
+                for batch in batches:
+                    _end_try(batch, time, "no answer")
+        elif kind in ("batch_closed", "batch_acknowledged", "batch_failed"):
+            self._on_batch(event, (what["topic"], what["partition"]))
+
+    def _on_batch(self, event: Event, key: Key) -> None:
+        time, _, kind, cause, what = event
+        answered = self._answered.pop((cause, key), None)
+        if kind != "batch_closed" and self._queues[key]:
+            batch = answered if answered and not answered.outcome else self._queues[key][0]
+            self._end(batch, kind.removeprefix("batch_"), time)
+        elif what.get("reason") == "split":
+            if answered:  # the event of the first half
+                self._split(answered, what["records"])
+        elif key in self._open:
+            batch = self._open.pop(key)
+            batch.reason = what["reason"]
+            batch.closed = time
+
+    def _on_request(self, moment: int, event: Event) -> None:
+        request = event.what
+        keys = self._history.produced(request.body)
+        carried = self._flying[request.channel][request.correlation_id] = []
+        for key in keys:
+            for batch in self._queues[key]:
+                if batch.tries and batch.tries[-1].ended is None:
+                    continue
+                if not batch.tries:
+                    batch.reason = self._reason(batch, event, is_alone=len(keys) == 1)
+                batch.tries.append(Try(moment, request.channel.server.split(":")[0], event.time))
+                carried.append(batch)
+                break
+
+    def _reason(self, batch: Batch, sent: Event, is_alone: bool) -> str:
+        """Why a batch leaves now. Producers report "linger" for any batch that was still open."""
+        was_open = batch.reason in ("linger", "")
+        if batch.reason == "full" or (batch.closed == sent.time and not was_open):
+            return batch.reason
+        linger_us = self.settings["linger_ms"] * MS
+        late_us = sent.time - batch.sends[0].time - linger_us
+        if late_us > SLACK_US:
+            cause = getattr(self._history.trace.events[sent.cause].what, "body", None)
+            return "setup" if sent.cause >= 0 and type(cause).__name__ in SETUP else "late"
+        if not was_open:
+            return batch.reason
+        if late_us >= 0:
+            return "linger" if linger_us else "once"
+        if batch in self._flushed:
+            return "flush"
+        return "early" if is_alone else "request"
+
+    def _error_in(self, response: Any, key: Key) -> str:
+        for topic in response.responses if response else ():
+            name = topic.name or self._history.topics.get(uuid_text(topic.topic_id))
+            for each in topic.partition_responses:
+                if (name, each.index) == key and each.error_code:
+                    return ErrorCode.of(each.error_code).name
+        return ""
+
+    def _split(self, batch: Batch, count: int) -> None:
+        batch.reason = "split"
+        second = replace(batch, sends=batch.sends[count:], tries=[*batch.tries])
+        del batch.sends[count:]
+        for batches in self.batches, self._queues[batch.key]:
+            batches.insert(batches.index(batch) + 1, second)
+
+    def _end(self, batch: Batch, outcome: str, time: int) -> None:
+        is_unconfirmed = outcome == "acknowledged" and self.settings.get("acks") == 0
+        batch.outcome = "unconfirmed" if is_unconfirmed else outcome
+        batch.ended = time
+        self._queues[batch.key].remove(batch)
+        if self._open.get(batch.key) is batch:
+            del self._open[batch.key]
+
+
+def _end_try(batch: Batch, time: int, error: str) -> None:
+    if not batch.outcome:
+        batch.tries[-1].ended = time
+        batch.tries[-1].error = error
+
+
+def senders_of(run: Run) -> dict[str, Sender]:
+    """The producers that record their calls, as they are at the end of the span."""
+    calls = [call for call in run.trace.calls if call.time <= run.until and call.kind != "poll"]
+    senders = {call.node: Sender(run.history) for call in calls if "linger_ms" in call.what}
+    events = enumerate(run.trace.events[: run.last + 1])
+    ordered: Any = merge(events, ((call.after, call) for call in calls), key=lambda pair: pair[0])
+    for moment, entry in ordered:
+        if entry.node not in senders:
+            continue
+        if isinstance(entry, Call):
+            senders[entry.node].on_call(entry)
+        else:
+            senders[entry.node].on_event(moment, entry)
+    return senders

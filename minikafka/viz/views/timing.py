@@ -1,0 +1,111 @@
+"""What `Batching` and `Fetching` share: both draw a *scene* on a time axis, in µs.
+
+Their built-in story is a run of the microscope. Each such run carries its scene, so the runs that
+the microscope stores also answer a view's sliders without a kernel.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+import traitlets
+
+from minikafka.escaping import escaped
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.instruments.microscope.widget import Microscope
+from minikafka.viz.instruments.space_time.widget import SpaceTime
+from minikafka.viz.microscope import Arrivals
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.view import FirstView, of_instrument
+
+TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
+DEATHS = ("crashed", "killed", "stopped")
+
+
+@dataclass(frozen=True, slots=True)
+class ChosenArrivals(Arrivals):
+    """Records that arrive at the times that the reader has chosen."""
+
+    at_ms: tuple[int, ...] = TIMES_MS
+
+    def times(self, seed: int) -> list[int]:
+        return [ms * MS for ms in sorted(self.at_ms)]
+
+
+class _Story(Microscope):
+    def __init__(self, read: Any, producer: Any, kafka: Any, **options: Any) -> None:
+        self._read = read
+        self._producer = producer
+        self._kafka = kafka
+        super().__init__(**options)
+
+
+class TimedView(FirstView, instrument=Microscope):
+    """A subclass draws a reader's run, or calls `_play`. Its scene has "since" and "until"."""
+
+    shown = ("scene",)
+    scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    runs = of_instrument("runs")
+    _axis_ms: ClassVar[int]  # of the built-in story
+
+    def _play(self, producer: Any, kafka: Any, **options: Any) -> None:
+        self._story = {"producer": producer, "kafka": kafka, **options}
+        self._open_instrument().observe(self._show_story, "story")
+        self._show_story()
+
+    def _read_story(self, sim: Simulator, begun: int) -> dict[str, Any]:
+        try:
+            traits = self._read(Run(sim, since_ms=begun / MS))
+        except Missing as why:
+            return {"missing": str(why)}
+        until = max(traits["scene"]["until"], begun + self._axis_ms * MS)
+        scene = traits["scene"] | {"origin": begun, "since": begun, "until": until}
+        return {"scene": scene, "note": traits["note"], "missing": ""}
+
+    def _show_story(self, _: object = None) -> None:
+        run = self._made.runs["a"]
+        self.sim = run.sim
+        for name, value in run.drawn.items():
+            setattr(self, name, value)
+
+    def _make_instrument(self) -> Microscope | SpaceTime:
+        if self.is_built_in:
+            return _Story(self._read_story, **self._story)
+        run = self._drawn
+        first = run.trace.events[0].time if run.trace else 0
+        since = self.scene.get("since", run.since) - first
+        until = self.scene.get("until", run.until) - first
+        return SpaceTime(run.trace, since_ms=max(0, since / MS - 1), until_ms=until / MS + 1)
+
+    def _store(self) -> None:
+        self._made.store()
+
+
+def settings_text(client: str, settings: dict[str, Any]) -> str:
+    """Such as "shop: linger.ms = 20, acks = 1"."""
+    parts = [f"{name.replace('_', '.')} = {value}" for name, value in settings.items()]
+    return escaped(f"{client}: {', '.join(parts)}")
+
+
+def left_out(**counts: int) -> str:
+    """`left_out(producer=2)` is "Left out: 2 other producers." """
+    parts = [f"{count} other {noun}{'s' * (count > 1)}" for noun, count in counts.items() if count]
+    return f"Left out: {', '.join(parts)}." if parts else ""
+
+
+def outages(run: Run, brokers: set[str]) -> list[dict[str, Any]]:
+    """When these brokers were down or paused. The last "until" may be None."""
+    found = []
+    current: dict[str, dict[str, Any]] = {}
+    for time, node, kind, _, _ in run.trace.of(*DEATHS, "paused", "started", "resumed"):
+        if node not in brokers or time > run.until:
+            continue
+        if node in current:
+            current.pop(node)["until"] = time
+        if kind not in ("started", "resumed"):
+            state = "paused" if kind == "paused" else "down"
+            current[node] = {"words": f"{node} is {state}", "since": time, "until": None}
+            found.append(current[node])
+    return found

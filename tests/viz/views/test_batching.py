@@ -1,0 +1,316 @@
+"""Batching says only what a producer has done."""
+
+import json
+import re
+from collections import Counter, defaultdict
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+from playwright.sync_api import expect
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.record.batch import read_header
+from minikafka.simulator.history import records_of
+from minikafka.viz import Batching
+from minikafka.wire.topics import partitions_of
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from .timed_runs import RandomStory, broker_down, lost_answer, messages, shop
+
+on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+def labels_of(view):
+    steps_of(view, 370)
+    return steps_of(view)[-1]["labels"]
+
+
+# --- the built-in story ---
+@pytest.mark.parametrize(
+    ("linger_ms", "batch_size", "counts"),
+    [(10, 561, [3, 5, 1, 3]), (0, 561, [1] * 12), (20, 261, [2] * 6), (20, 861, [5, 4, 3])],
+)
+def test_batches_are_those_of_the_producer(linger_ms, batch_size, counts):
+    view = Batching()
+    chosen = {"linger_ms": linger_ms, "batch_size": batch_size}
+    view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
+    assert [batch.count for batch in view.runs["a"].batches] == counts
+    assert view.text().startswith(f"12 records were sent in {len(counts)} batches")
+
+
+@pytest.mark.parametrize("times_ms", [[], [60], [-1], [1] * 13])
+def test_times_outside_the_picture_are_refused(times_ms):
+    with pytest.raises(ValueError, match="must be"):
+        Batching().times_ms = times_ms
+
+
+def test_a_reader_moves_a_slider_and_drags_a_record(show):
+    view = Batching()
+    page = show(view)
+    lonely, target = (page.locator("circle[r='7']").nth(n).bounding_box() for n in (8, 0))
+    page.mouse.move(lonely["x"] + 7, lonely["y"] + 7)
+    page.mouse.down()
+    page.mouse.move(target["x"] + 7, target["y"] + 7, steps=3)
+    page.mouse.up()
+    says(page, "were sent in 3 batches")
+    assert view.times_ms[:3] == [1, 1, 4]
+    page.keyboard.press("ArrowRight")
+    page.get_by_role("slider").first.press("Home")
+    says(page, "No record waited")
+    assert view.times_ms[:3] == [1, 2, 4] and view.result.a.requests == 12
+
+
+def test_without_a_kernel_sliders_work_and_dragging_says_why_not(show):
+    page = show(Batching(), is_live=False)
+    page.get_by_role("slider").first.press("Home")
+    says(page, "were sent in 12 batches")
+    page.locator(".mk-picture svg").press("ArrowRight")
+    says(page, "This is a recording")
+
+
+def test_a_drag_changes_the_batches_while_it_lasts(show):
+    view = Batching()
+    page = show(view)
+    lonely, first, last = (page.locator("circle[r='7']").nth(n).bounding_box() for n in (8, 0, 11))
+    page.mouse.move(lonely["x"] + 7, lonely["y"] + 7)
+    page.mouse.down()
+    page.mouse.move(first["x"] + 7, first["y"] + 7, steps=20)
+    expect(page.locator(".mk-picture").get_by_text("leaves: 10 ms are over")).to_have_count(2)
+    says(page, "were sent in 3 batches")
+    page.mouse.move(last["x"] + 7, last["y"] + 7, steps=20)
+    expect(page.locator("circle[r='3.5']").nth(10)).to_have_attribute(
+        "cx", page.locator("circle[r='3.5']").last.get_attribute("cx"), timeout=30_000
+    )
+    assert view.times_ms == [1, 4, 9, 18, 20, 22, 24, 26, 49, 53, 57, 57]
+    assert progress_of(page) == 1
+
+
+def progress_of(page):
+    return float(page.locator(".mk-first").get_attribute("data-progress"))
+
+
+@pytest.mark.slow
+def test_close_batches_still_show_each_wait():
+    view = Batching()
+    view.knobs = {**view.knobs, "a": view.knobs["a"] | {"linger_ms": 15}}
+    assert all(f">{ms} ms<" in view.svg(810) for ms in (15, 12, 7))
+
+
+def test_a_producer_comes_from_one_place():
+    with pytest.raises(TypeError, match="not both"):
+        Batching(producer=tiny.Producer, kafka=tiny)
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", range(2))
+def test_random_sliders_and_drags(kafka, seed):
+    view, random = Batching(kafka=kafka), Random(seed)
+    for _ in range(15):
+        if name := random.choice(["linger_ms", "batch_size", None, None]):
+            chosen = {name: random.choice(view.stops[name])}
+            view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
+        else:
+            times = random.sample(view.times_ms, 11)
+            view.times_ms = sorted([*times, random.choice([*times, *range(0, 60, 5)])])
+        linger_us, trace = view.knobs["a"]["linger_ms"] * 1_000, view.sim.trace
+        requests = messages(trace, "sent", "ProduceRequest")
+        batches = [*zip(trace.of("batch_opened"), trace.of("batch_closed"), requests, strict=True)][
+            1:
+        ]
+        deeds, times, begun = Counter(), iter(view.times_ms), None
+        waits_us = []
+        for opened, closed, sent in batches:  # the first batch has only warmed the producer up
+            begun = begun or opened.time - view.times_ms[0] * 1_000
+            waits_us += [
+                sent.time - begun - next(times) * 1_000 for _ in range(closed.what["records"])
+            ]
+            if closed.what["reason"] == "full":
+                deeds["became full"] += 1
+            elif closed.time - opened.time > linger_us:
+                deeds["waited longer than linger.ms"] += 1
+            else:
+                assert closed.time - opened.time == linger_us
+                deeds["waited for linger.ms" if linger_us else "left at once"] += 1
+        count, reasons, wait = re.fullmatch(
+            r"12 records were sent in (\d+) batches: (.*)\. (.*)\.", view.text()
+        ).groups()
+        said = re.findall(r"(?:each|(\d+) batch(?:es)?) ([^,]+)", reasons)
+        assert {deed: int(number or count) for number, deed in said} == deeds
+        assert int(count) == len(batches) and len(waits_us) == 12
+        longest = "under 1" if max(waits_us) < 1_000 else round(max(waits_us) / 1_000)
+        assert wait == (
+            f"The longest wait was {longest} ms" if max(waits_us) else "No record waited"
+        )
+        drawn = {each for each in labels_of(view) if re.fullmatch(r"\d+ ms", each)}
+        assert drawn <= {f"{int(us / 1_000 + 0.5)} ms" for us in waits_us}
+
+
+@on_both
+def test_the_story_fits_a_laptop_and_more_opens_the_microscope(show, kafka):
+    page = show(Batching(kafka=kafka))
+    assert page.locator(".mk-widget").bounding_box()["height"] <= 440
+    assert page.locator(".mk-controls :is(button, input)").count() <= 4
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+
+
+# --- a reader's run ---
+@on_both
+def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
+    sim = RandomStory(5, kafka).sim
+    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls)
+    view = Batching(sim)
+    page = show(view)
+    assert view.sim is sim and not view.behind
+    assert page.locator(".mk-widget").bounding_box()["height"] <= 560
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+    assert view.behind == {"files": "space_time"}
+    assert before == (sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls))
+
+
+def test_an_empty_run_and_wrong_arguments():
+    view = Batching(mk.Simulator())
+    assert view.text().startswith("No ") and "0 records" in repr(view)
+    with pytest.raises(TypeError, match="built-in"):
+        Batching(shop(), kafka=tiny)
+    with pytest.raises(TypeError, match="your own run"):
+        Batching(topic="orders")
+
+
+def test_one_record_waits_leaves_and_is_acknowledged():
+    view = Batching(shop(1, 10))
+    first, second, third, _ = steps_of(view)
+    assert "“order 0”" in first["sentence"] and "leaves: 5 ms are over" not in first["labels"]
+    assert "leaves: 5 ms are over" in second["labels"] and "acknowledged" not in second["labels"]
+    assert "acknowledged" in third["labels"] and "to find the topic" in view.note
+
+
+def test_waiting_saves_requests():
+    assert "in 12 batches: each left at once" in Batching(shop(linger_ms=0)).text()
+    view = Batching(shop(linger_ms=20))
+    assert "1 batch waited for linger.ms, and 1 batch left on a flush" in view.text()
+    assert view.settings == "producer-1: linger.ms = 20, batch.size = 16384"
+
+
+def test_fast_records_fill_their_batches():
+    assert "10 batches became full" in Batching(shop(300, 0.1, batch_size=500)).text()
+
+
+def test_batches_pile_up_until_send_blocks():
+    view = Batching(broker_down())
+    assert {"broker-1 is down", "send() blocks: buffer.memory is full"} <= {*labels_of(view)}
+    assert "12 records still wait" in view.text() and "1 send raised" in view.text()
+    said = Batching(broker_down(restarts=True)).text()
+    assert "15 records were sent" in said and "blocked" in said and "raised" not in said
+
+
+def test_a_retry():
+    view = Batching(lost_answer())
+    assert {"no answer", "sent again"} <= {*labels_of(view)}
+    assert "1 batch was sent again" in view.text()
+    assert "again" not in Batching(view.sim, until_ms=500).text()
+
+
+def test_partitions_share_a_request():
+    sim = shop(partitions=3, linger_ms=10)
+    assert "8 batches, in 3 requests" in Batching(sim).text()
+    assert {"orders-0", "orders-1", "orders-2"} <= {*labels_of(Batching(sim))}
+    assert Batching(sim, partition=1).scene["lanes"] == ["orders-1"]
+
+
+def test_nothing_is_acknowledged_with_acks_0_or_before_it_leaves():
+    assert "acknowledged" not in labels_of(Batching(shop(acks=0)))
+    assert Batching(shop(2, 0, flush=False)).text().startswith("2 records still wait")
+
+
+def test_a_split_batch_and_a_record_that_is_too_large():
+    sim = mk.Simulator()
+    sim.broker(message_max_bytes=300)
+    producer = sim.producer(max_request_size=2_000)
+    for size in (100, 100, 100, 100, 500, 5_000):
+        with suppress(mk.KafkaError):
+            producer.send("orders", b"x" * size)
+    producer.flush()
+    view = Batching(sim)
+    assert view.scene["total"]["outcomes"] == {"acknowledged": 4, "failed": 1}
+    assert "send() raises MESSAGE_TOO_LARGE" in labels_of(view)
+
+
+def test_a_killed_program_loses_its_open_batch():
+    async def till(app):
+        await app.producer(linger_ms=500).send("orders", b"tea")
+        await app.sleep(1_000)
+
+    sim = mk.Simulator()
+    sim.broker()
+    process = sim.process(till)
+    sim.run(100)
+    process.kill()
+    process.restart()
+    sim.run(2_000)
+    view = Batching(sim)
+    assert view.scene["total"]["outcomes"] == {"dropped": 1, "acknowledged": 1}
+    assert "the producer dies" in labels_of(view)
+
+
+def test_a_tiny_producer_flushes():
+    sim = mk.Simulator()
+    tiny.cluster(sim, 1)
+    producer = tiny.Producer(sim, sim.address(), "orders", linger_ms=50)
+    producer.send(b"tea")
+    producer.flush()
+    assert "left on a flush" in Batching(sim).text()
+
+
+def test_a_producer_that_records_no_calls(monkeypatch):
+    monkeypatch.setattr(tiny.batching, "record_calls", lambda client: None)
+    assert "does not record its sends" in Batching(RandomStory(5, True).sim).text()
+    assert Batching(kafka=tiny).text() == Batching().text()
+
+
+@pytest.mark.slow
+def test_a_large_run_is_counted_whole_and_drawn_in_part():
+    view = Batching(shop(10_000, 0.02, partitions=12))
+    assert view.text().startswith("10,000 records") and "4 of 12 partitions" in view.note
+    assert len(json.dumps(view.scene)) < 20_000 and labels_of(view)
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", range(6))
+def test_random_stories(kafka, seed):
+    story = RandomStory(seed, kafka)
+    view, trace = Batching(story.sim), story.sim.trace
+    total = view.scene["total"]
+    requests = messages(trace, "sent", "ProduceRequest")
+    assert total["requests"] == len(requests)
+    stamps = defaultdict(set)  # a record that has waited for metadata has the time of its call
+    for call in trace.calls:
+        stamps[call.time] |= {call.time // 1_000, call.what.get("began", call.time) // 1_000}
+    assert sum(total["outcomes"].values()) == len(story.sent)
+    for outcome in ("acknowledged", "failed"):
+        count = sum(event.what["records"] for event in trace.of(f"batch_{outcome}"))
+        assert total["outcomes"].get(outcome, 0) == count
+    for batch in view.scene["batches"]:
+        index = int(view.scene["lanes"][batch["lane"]].rpartition("-")[2])
+        for attempt in batch["tries"]:
+            (topic,) = trace.events[attempt["request"]].what.body.topic_data
+            (data,) = [each.records for each in topic.partition_data if each.index == index]
+            header = read_header(data)
+            assert header.record_count == batch["count"]
+            assert header.base_timestamp in stamps[batch["times"][0]]
+    if requests and len(trace.of("producer_id")) < 2:  # a new epoch gives a retry new bytes
+        parts = [it.records for e in requests for it in partitions_of(e.what.body).values()]
+        tries = Counter(map(id, parts))
+        count = sum({id(data): len(records_of(data)) for data in parts}.values())
+        assert re.match(rf"{count} records? w\w+ sent in {len(tries)} batch", view.text())
+        assert total["retried"] == sum(each > 1 for each in tries.values())
+    assert labels_of(view)

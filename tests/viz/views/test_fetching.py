@@ -1,0 +1,211 @@
+"""Fetching says only what a consumer and its broker have done."""
+
+import json
+import re
+from collections import Counter
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.simulator.history import records_of
+from minikafka.viz import Batching, Fetching
+from minikafka.viz.views.fetching.widget import STOPS
+from minikafka.wire.topics import partitions_of
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from .timed_runs import RandomStory, billing, messages, shop
+
+on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+def labels_of(view):
+    steps_of(view, 370)
+    return steps_of(view)[-1]["labels"]
+
+
+# --- the built-in story ---
+@pytest.mark.slow
+@on_both
+def test_fetching_counts_the_fetches_of_the_trace(kafka):
+    view = Fetching(kafka=kafka)
+    pairs = [(a, b) for a in STOPS["fetch_min_bytes"] for b in STOPS["fetch_max_wait_ms"]]
+    for least, wait_ms in Random(1).sample(pairs, len(pairs)):
+        chosen = dict(zip(STOPS, (least, wait_ms), strict=True))
+        view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
+        trace, counts, waits, sizes = view.sim.trace, Counter(), [], set()
+        appends = [e.time for e in trace.of("append") if e.what["topic"] == "records"][1:]
+        asked = messages(trace, "delivered", "FetchRequest")
+        for request, response in zip(asked, messages(trace, "sent", "FetchResponse"), strict=False):
+            if len(waits) == 12:
+                break
+            size = sum(len(it.records or b"") for it in partitions_of(response.what.body).values())
+            is_over = response.time - request.time >= wait_ms * 1_000
+            assert is_over or size >= least
+            counts["waited for" if is_over else "had enough"] += 1
+            sizes.add(size)
+            counts["came back empty"] += size == 0
+            waits += [response.time - at for at in appends[len(waits) :][: size // 200]]
+        said = view.text()
+        found = re.findall(r"(\d+) (waited for|had enough|came back empty)", said)
+        assert {words: int(count) for count, words in found} == +counts
+        assert f"12 records with {counts['waited for'] + counts['had enough']} fetches" in said
+        assert said.endswith(f"was {round(max(waits) / 1_000) or 'under 1'} ms.")
+        piles = re.findall(r">([\d,]+) B<", view.svg(810))
+        assert {int(each.replace(",", "")) for each in piles} <= sizes
+        assert labels_of(view) and not view.note
+
+
+def test_without_a_kernel_a_reader_moves_the_sliders_of_a_fetch(show):
+    page = show(Fetching(), is_live=False)
+    page.get_by_role("slider").first.press("Home")
+    says(page, "12 had enough bytes")
+    page.get_by_role("slider").last.click(position={"x": 2, "y": 5})
+    says(page, "came back empty")
+
+
+def test_the_story_opens_before_the_first_record(show):
+    page = show(Fetching())
+    says(page, "Press play")
+    assert page.locator("circle[r='7']").count() == 0
+    click(page, "play")
+    says(page, "only 200 of 800 bytes")
+
+
+@on_both
+def test_the_story_fits_a_laptop_and_more_opens_the_microscope(show, kafka):
+    page = show(Fetching(kafka=kafka))
+    assert page.locator(".mk-widget").bounding_box()["height"] <= 440
+    assert page.locator(".mk-controls :is(button, input)").count() <= 4
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+
+
+# --- a reader's run ---
+@on_both
+def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
+    sim = RandomStory(5, kafka).sim
+    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls)
+    view = Fetching(sim)
+    page = show(view)
+    assert view.sim is sim and not view.behind
+    assert page.locator(".mk-widget").bounding_box()["height"] <= 560
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+    assert view.behind == {"files": "space_time"}
+    assert before == (sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls))
+
+
+def test_an_empty_run_and_wrong_arguments():
+    view = Fetching(mk.Simulator())
+    assert view.text().startswith("No ") and "0 records" in repr(view)
+    with pytest.raises(TypeError, match="built-in"):
+        Fetching(shop(), kafka=tiny)
+    with pytest.raises(TypeError, match="your own run"):
+        Fetching(topic="orders")
+
+
+def test_a_wait_for_bytes():
+    view = Fetching(billing(new=6, fetch_min_bytes=250, polls=2))
+    assert "1 had enough bytes, and 1 waited for fetch.max.wait.ms" in view.text()
+    assert {"enough: 250 B", "292 B", "500 ms are over"} <= {*labels_of(view)}
+    assert "still waits, with 146 of 250 bytes" in Fetching(view.sim, until_ms=150).text()
+
+
+@pytest.mark.parametrize("limit", ["max_partition_fetch_bytes", "fetch_max_bytes"])
+def test_a_limit_of_bytes(limit):
+    view = Fetching(billing(8, **{limit: 250}))
+    assert "2 reached the byte limit" in view.text() and "byte limit" in labels_of(view)
+    assert f"{limit.replace('_', '.')} = 250" in view.settings
+
+
+def test_records_wait_in_the_consumer_for_poll():
+    view = Fetching(billing(8, work_ms=20, max_poll_records=3))
+    assert "waited up to 40 ms for poll()" in view.text() and "poll.records = 3" in view.settings
+    assert {"5 wait for poll()", "2 wait for poll()", "takes 2"} <= {*labels_of(view)}
+
+
+def test_a_reset():
+    view = Fetching(billing(3, seek=99, polls=1))
+    assert "Offset 99 was out of range, so it moved to 0" in view.text()
+    assert "moves from offset 99 to 0" in labels_of(view)
+    view = Fetching(billing(3, auto_offset_reset="latest"))
+    assert "began at offset 3" in view.text() and "auto.offset.reset = latest" in view.settings
+    assert "auto.offset.reset" not in Fetching(billing(3, seek=1)).settings
+
+
+def test_aborted_records_do_not_wait_for_poll():
+    sim = mk.Simulator()
+    sim.cluster(3)
+    producer = sim.producer(transactional_id="till")
+    producer.init_transactions()
+    for end in (producer.abort_transaction, producer.commit_transaction) * 2:
+        producer.begin_transaction()
+        producer.send("orders", b"tea").result()
+        end()
+    configs = {"isolation_level": "read_committed", "auto_offset_reset": "earliest"}
+    with sim.consumer(group_id="billing", consumer_timeout_ms=6_000, **configs) as consumer:
+        consumer.subscribe("orders")
+        assert len([*consumer]) == 2
+    view = Fetching(sim)
+    assert "got 2 records" in view.text() and labels_of(view)
+    assert not re.search("poll|no answer|early", view.text())
+    assert Batching(sim).text().startswith("4 records were sent in 4 batches")
+
+
+def test_a_consumer_that_records_no_calls():
+    sim = billing(8, work_ms=20, max_poll_records=3)
+    sim.trace.calls.clear()
+    said = Fetching(sim).text()
+    assert "got 8 records" in said and "poll()" not in said and "does not record its polls" in said
+
+
+@pytest.mark.slow
+def test_a_large_run_is_counted_whole_and_drawn_in_part():
+    sim = shop(10_000, 0.02, partitions=12)
+    configs = {"auto_offset_reset": "earliest", "max_partition_fetch_bytes": 500}
+    consumer = sim.consumer(consumer_timeout_ms=100, **configs)
+    consumer.assign([("orders", index) for index in range(12)])
+    assert len([*consumer]) == 10_000
+    view = Fetching(sim)
+    assert "got 10,000 records" in view.text() and "Drawn: 20 of" in view.note
+    assert not view.scene["total"]["unpolled"]
+    assert len(json.dumps(view.scene)) < 30_000 and labels_of(view)
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("seed", range(6))
+def test_random_stories(kafka, seed):
+    story = RandomStory(seed, kafka)
+    view, trace = Fetching(story.sim), story.sim.trace
+    asked = messages(trace, "delivered", "FetchRequest")
+    asked = {e.what.correlation_id: e for e in asked if e.what.channel.client == "billing"}
+    assert bool(view.missing) == (not asked)
+    if view.missing:
+        return
+    total, reasons, count = view.scene["total"], Counter(), 0
+    for event in messages(trace, "delivered", "FetchResponse"):
+        sent, body = trace.events[event.cause], event.what.body
+        if (event.node, sent.node) != ("billing", view.scene["broker"]):
+            continue
+        parts = partitions_of(body).values()
+        data = b"".join(each.records or b"" for each in parts)
+        count += sum(len(records_of(each.records)) for each in parts)
+        waited_ms = (sent.time - asked[event.what.correlation_id].time) / 1_000
+        if not (body.error_code or any(each.error_code for each in parts)):
+            reasons["time"] += waited_ms >= story.fetching["fetch_max_wait_ms"]
+            reasons["empty"] += not data
+        reasons["all"] += 1
+    assert total["reasons"].get("time", 0) == reasons["time"] and total["empty"] == reasons["empty"]
+    assert "early" not in total["reasons"]
+    if reasons["all"]:
+        assert re.search(rf"got {count} record.* with {reasons['all']} fetch", view.text())
+    if not view.scene["has_other_brokers"]:
+        assert total["unpolled"] == count - len(story.polled)
+    assert labels_of(view)
