@@ -17,6 +17,8 @@ from minikafka.wire.messages.offset_commit import OffsetCommitResponse
 from minikafka.wire.messages.sync_group import SyncGroupResponse
 from minikafka.wire.topics import partitions_of
 
+AT_THE_LATEST = "by this time at the latest"
+
 
 class Polled(NamedTuple):
     partition: int
@@ -84,7 +86,7 @@ def group_events(trace: Trace) -> Iterator[tuple[int, Event]]:
                 before = members.get(request.group_id, [])
                 members[request.group_id] = now = [each.member_id for each in body.members]
                 for missing in (each for each in before if each not in {*now, *expelled}):
-                    fields = {"member": missing, "why": "by this time at the latest"}
+                    fields = {"member": missing, "why": AT_THE_LATEST}
                     added.append((event.node, "member_left", fields))
             case SyncGroupResponse() if not body.error_code and name not in reporters:
                 assignment = protocol.unpack(protocol.ConsumerProtocolAssignment, body.assignment)

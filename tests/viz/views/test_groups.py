@@ -149,6 +149,18 @@ def test_the_records_after_a_commit_are_read_again(name, what, words):
     )
 
 
+def test_a_rebalance_without_a_new_member_has_its_own_cause():
+    sim, _ = shop(4, 2)
+    ann = Cook(sim, "Ann", metadata_max_age_ms=1_000)
+    sim.run(5_000)
+    sim.admin().create_partitions({"meals": 3})
+    sim.run(5_000)
+    assert Groups(sim).text().startswith("meals got more partitions.") and labels_of(Groups(sim))
+    ann.consumer.enforce_rebalance()
+    sim.run(5_000)
+    assert "Ann asked for a rebalance. No partition changed hands." in Groups(sim).text()
+
+
 def test_it_says_what_is_missing():
     assert "Give a consumer a group_id" in Groups(shop()[0]).text()
 

@@ -152,7 +152,8 @@ class GroupRun:
             return lambda index: producer.send(TOPIC, b"tea", partition=index)
         shop = self.kafka.Producer(sim, sim.address(), TOPIC, client_id="shop")
         # A tiny producer takes no partition, so find a key for each.
-        keys = {partition_of_key(b"%d" % n, self.partitions): b"%d" % n for n in range(200)}
+        candidates = (b"k%d" % n for n in reversed(range(200)))
+        keys = {partition_of_key(key, self.partitions): key for key in candidates}
         return lambda index: shop.send(b"tea", keys[index])
 
 

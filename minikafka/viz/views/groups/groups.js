@@ -20,7 +20,7 @@ const STATES = {
   removed: ["removed", "out"],
 };
 
-export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film), key: scene });
+export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film), key: scene, from: 1 });
 
 // Only a killed member is red. One that has gone in any other way is grey.
 function drawMember(p, [name, state, count], x, wide) {
@@ -125,7 +125,7 @@ function pictureOf(_, width, { step, next, part }, film) {
   const lines = wrapped(step.why ?? "", width, 13);
   p.height = TOP + (film.lanes.length - 1) * pitch + TALL + 28;
   lines.forEach((line, i) => p.text(0, p.height + 14 + i * 16, line, "ink", 13));
-  p.height += width < 600 ? 34 : 18;
+  p.height += 2 + 16 * Math.max(width < 600 ? 2 : 1, wrapped(film.steps.at(-1).why, width, 13).length);
   return p;
 }
 

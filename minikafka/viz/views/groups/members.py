@@ -17,8 +17,10 @@ from minikafka.simulator.history import Timeline
 from minikafka.trace import Event
 
 HEARTBEAT = "ConsumerGroupHeartbeat"  # KIP-848: its epoch also says "join" or "leave"
-CAUSES = ("killed", "silent", "slow", "removed", "left", "join")
-"""Why a group changes, the most surprising first. All but the last are also a member's states."""
+CAUSES = ("killed", "silent", "slow", "removed", "left", "join", "grow", "ask")
+"""Why a group changes, the most surprising first. The first five are also a member's states."""
+ROUTINE = ("the group is rebalancing", "this member is releasing")
+"""A member that joins again for these reasons has not caused the rebalance."""
 
 
 class Change(NamedTuple):
@@ -77,6 +79,12 @@ class Members:
             if joins and self.states[name].last not in ("joining", "member"):
                 self.changes.append(Change(moment, "join", name))
                 self.states[name].set(moment, "joining")
+            elif joins and (why := getattr(body, "reason", "")) and not why.startswith(ROUTINE):
+                last = self.changes[-1]
+                if (last.kind, last.who) == ("revoke", name):  # an eager member does that first
+                    self.changes.insert(-1, Change(last.moment, "ask", name))
+                else:
+                    self.changes.append(Change(moment, "ask", name))
             elif _leaves(message) and self._phases.get(name) == "LOST":
                 self._end(moment, name, "slow")
         if name in self.states and getattr(body, "member_id", None):
@@ -91,6 +99,9 @@ class Members:
                 self._phases[name] = what["state"]
                 if what["event"] == "left":
                     self._end(moment, name, leaving)
+            case "partitions_created" if f"{what['topic']}-0" in self.owners:
+                if f"{what['topic']}-{what['partitions'] - 1}" not in self.owners:
+                    self.changes.append(Change(moment, "grow", what["topic"]))
             case "partitions_assigned":
                 self.states[name].set(moment, "member")
                 self._set(moment, what["partitions"], Owner(name, "read"))
@@ -111,7 +122,7 @@ class Members:
         name = self._names[member_id]
         if dead := [it for it, owner in self.owners.items() if owner.last == (name, "dead")]:
             self._set(moment, dead, Owner(name))
-        causes = [it.kind for it in self.changes if it.who == name and it.kind in CAUSES[:-1]]
+        causes = [it.kind for it in self.changes if it.who == name and it.kind in CAUSES[:5]]
         if causes[-1:] in (["killed"], ["silent"]):
             self.changes.append(Change(moment, "removed", name, why=why))
         elif self._ids[name] == member_id:

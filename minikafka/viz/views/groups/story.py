@@ -10,6 +10,7 @@ from itertools import groupby, pairwise
 from minikafka.node import MS
 from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
+from minikafka.viz.tiny_runs import AT_THE_LATEST
 from minikafka.viz.views.groups.members import CAUSES, Change, Members
 from minikafka.viz.views.offsets.logs import (
     MOST_STEPS,
@@ -29,6 +30,8 @@ TIMEOUTS = {
     "silent": "session_timeout_ms",
 }
 TOLD = {
+    "grow": "{} got more partitions.",
+    "ask": "{} asked for a rebalance.",
     "join": "{} asked to join.",
     "killed": "{} was killed.",
     "left": "{} left, and told the group.",
@@ -83,7 +86,7 @@ class Story:
             if owner.at(self.before).name not in ("", owner.last.name)
         }
         self.lanes = self._lanes()
-        names = [*(it.who for it in self.focus if it.kind in CAUSES)][:1]
+        names = [*(it.who for it in self.focus if it.who in self.members.states)][:1]
         names += [*(self.owners[each].last.name for each in self.lanes), *self.members.states]
         self.names = sorted(
             [*dict.fromkeys(names)][:MOST_MEMBERS], key=lambda it: logs.order.get(it, 0)
@@ -267,7 +270,7 @@ class Story:
         assigned = {each.who for each in episode if each.kind == "assign"}
         joined = [each.who for each in causes if each.kind == "join" and each.who in assigned]
         if causes[0].kind == "join":
-            return [f"{self._who(joined)} joined." if joined else self._sentence(causes)]
+            return [f"{self._who(joined)} joined." if joined else self._sentence(causes[:1])]
         same = [each for each in causes if (each.kind, each.why) == (causes[0].kind, causes[0].why)]
         said = [self._sentence(same)]
         if len({each.who for each in same}) > 1:
@@ -277,10 +280,12 @@ class Story:
         removal = next((each for each in later if each.kind == "removed"), None)
         if kind in ("killed", "silent") and removal:
             waited = self.run.history.time_of(removal.moment) - self.run.history.time_of(since)
-            said.append(f"The group went on without it after {waited / MS / 1_000:.1f} s.")
+            after = "within" if removal.why == AT_THE_LATEST else "after"
+            verb = "noticed that" if name in joined else "went on without it"
+            said.append(f"The group {verb} {after} {waited / MS / 1_000:.1f} s.")
         elif any(owner.last == (name, "dead") for owner in self.owners.values()):
             said.append("No other member has taken over yet.")
-        return said
+        return [*said, f"{self._who(joined)} joined."] if joined else said
 
     def _summary(self) -> str:
         said = self._cause(self.focus) if self.focus else []

@@ -41,8 +41,9 @@ function drawReader(p, [name, next, ended], [x, y], row, axis, isLarge) {
   const from = Math.max(endX, x + half) + 8;
   const explained = row.hasGaps || next < row.start ? [] : [`lag ${lag}: ${plural(lag, "record")} to read`];
   const words = fitting([...explained, `lag ${lag}`], p.width - from, 13);
-  if (words) p.text(from, y - 16, words, "ink-2", 13, HALO);
-  else p.text(centre - half - 4, y - 16, `lag ${lag}`, "ink-2", 13, { ...HALO, text_anchor: "end" });
+  if (words) return p.text(from, y - 16, words, "ink-2", 13, HALO);
+  const right = x > p.width / 2 ? centre - half - 4 : endX;
+  p.text(right, y - 4, `lag ${lag}`, "ink-2", 13, { ...HALO, text_anchor: "end" });
 }
 
 function drawWriters(p, writers, x, y) {

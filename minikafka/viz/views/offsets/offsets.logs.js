@@ -45,7 +45,7 @@ export function axesOf({ lanes, steps }, left, right) {
       );
       return left + wide * at;
     }
-    const edge = offset => x(offset) + (columns.includes(offset) ? 0 : wide / 2);
+    const edge = offset => x(offset) + (columns.includes(offset) ? 0 : wide - 2);
     return { columns, wide, x, edge, middle: offset => x(offset) + wide / 2 };
   });
 }

@@ -23,7 +23,18 @@ from minikafka.viz.views.run import Missing, Run, text_of
 MOST_READERS, MOST_GROUPS, MOST_WORDS = 3, 2, 32
 MOST_LINES, LOG_LINES = 22, 3.5
 """The picture's height, and that of one log. A reader or a group takes one line."""
-NOTABLE = ("lose", "repeat", "rekey", "delete", "compact", "seek", "grow", "commit", "begin")
+NOTABLE = (
+    "drop",
+    "lose",
+    "repeat",
+    "rekey",
+    "delete",
+    "compact",
+    "seek",
+    "grow",
+    "commit",
+    "begin",
+)
 """The kinds of deed that the last sentence may mention, the most surprising first."""
 
 
@@ -119,6 +130,7 @@ class Story:
     def _changes(self, partition: Partition) -> Iterator[Deed]:
         for group, commits in partition.commits.items():
             yield from (Deed(at, "commit", group, partition, to, to) for at, to in commits)
+        yield from (Deed(at, "drop", "", partition, 0, 0) for at, to in partition.leader if not to)
         born, _ = next(iter(partition.leader))
         counts = (it for it in self.creations if it.what["topic"] == partition.topic)
         creation = next((it for it in counts if it.what["partitions"] > partition.index), None)
@@ -246,7 +258,8 @@ class Story:
             "commit": f"Group {who} committed {offset}.",
             "delete": f"{who} deleted {old}.",
             "compact": f"Compaction removed {records}.",
-            "lose": f"The records from offset {first} on were lost{where}.",
+            "lose": f"The log lost {records_text(end - first)} at offset {first}{where}.",
+            "drop": f"{partition.topic} was deleted with all its records.",
             "grow": f"{partition.topic} grew to {end} partitions.",
             "rekey": f"After {partition.topic} grew, key “{who}” went to "
             f"partition {partition.index} instead of {end}.",
@@ -295,6 +308,8 @@ class Story:
             is_told = kind == "grow" and any(each.kind == "rekey" for each in self.notable)
             if kind == "rekey" and len(deeds) > 1:
                 sentence = f"After the topic grew, {len(deeds)} keys went to other partitions."
+            if kind == "commit" and len(groups := {each.who for each in deeds}) > 1:
+                sentence = f"{len(groups)} groups committed their offsets."
             if not is_told and len(" ".join([*said, *facts, sentence]).split()) <= MOST_WORDS:
                 facts[sentence] = deeds[-1].moment
         said += sorted(facts, key=lambda each: facts[each])

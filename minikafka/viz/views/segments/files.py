@@ -6,6 +6,7 @@
 The search is computed as in `LogSegment.translateOffset`, so the simulator gets no fetch.
 
 Not done: the trace lacks the sizes of compacted batches, so the steps end before a compaction.
+Not done: an index is drawn as it was written, even if recovery has rebuilt it with other entries.
 """
 
 from __future__ import annotations
