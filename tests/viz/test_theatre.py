@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from minikafka.lab.experiments.scenarios import read_all
 from minikafka.simulator.acts import ACTS, Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import play
+from minikafka.viz import Failover, WireExplorer
 from minikafka.viz.engine import run
 from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.instruments.theatre.stage import MAX_FORKS
@@ -479,3 +481,31 @@ def test_a_copied_token_says_which_rules_it_needs(browser: Any, tmp_path: Path) 
     note = page.get_by_text("Open this moment with").inner_text()
     assert "rules=…" in note and note.endswith("It needs your rules: acknowledges")
     assert "minikafka sim" not in note
+
+
+def words_in(svg: str) -> list[str]:
+    return re.findall(r">([^<>]+)</text>", svg)
+
+
+@pytest.mark.slow
+def test_the_theatre_draws_the_last_records_of_a_log_that_is_far_behind() -> None:
+    acts = ["5 s: kill broker-3"]
+    words = words_in(Theatre("kafka_failover", acts=acts, at_ms=13_544, view="plain").svg())
+    assert "stored on disk: 16 orders" in words and "a copy: 16 orders" in words
+    assert words.count("15") == words.count("33 behind") == 2
+
+
+@pytest.mark.slow
+def test_the_theatre_crosses_out_only_the_acknowledged_records_that_are_lost() -> None:
+    for acks, count in (1, 2), ("all", 0):
+        view = Failover(acks=acks, fault="cut off")
+        view.at_ms = 12_000
+        assert view._made.svg().count('stroke="#FFFFFF" stroke-width="2"') == count
+
+
+def test_a_field_can_be_selected_and_shows_its_letters() -> None:
+    frame_bytes = bytes.fromhex("0000001f 0024 0000 00000001 ffff 00000011")
+    view = WireExplorer(frame_bytes + b"\0alice\0green-tea!", field="auth_bytes")
+    assert view.selected == [2, 0] and "·alice·green-tea!" in words_in(view.svg())
+    with pytest.raises(ValueError, match="has no field 'password'"):
+        WireExplorer(frame_bytes, field="password")

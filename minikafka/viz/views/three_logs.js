@@ -1,157 +1,189 @@
-// What Replication and Failover share: a shop, three logs, and the messages between them, at one time of a history
-// (three_logs.py). The first leader is in the middle, and a record has the same column in each log.
+// What Replication and Failover share: a producer, the logs of a partition, and the messages between them, at one time
+// of a run (replicas.py). An offset has the same column in each log. In a narrow picture, the producer is below.
 //
 //                      │ broker 1   tea  cake │
 //      shop  ── pie ─► │ broker 3 ♛ tea  cake │
 //                      │ broker 2   tea       │
 
-import { fitting, Picture } from "../widgets/drawing.js";
-import { FirstView } from "./first.js";
-import { between, logRow, partOf, pointAlong, recordAt } from "./view.shapes.js";
-import { crack, cross, crown, DEAD, GROUNDS, tag, tick } from "../widgets/glyphs.js";
-import { inWordsOf, listOf, valueAt } from "../instruments/theatre/theatre.state.js";
+import { fitting, Picture, textWidth } from "../widgets/drawing.js";
+import { FirstView } from "./view.js";
+import { between, CENTRED, clipped, pointAlong, recordAt, straightArrow } from "./view.shapes.js";
+import { crack, cross, crown, cut, DEAD, GROUNDS, tag, tick } from "../widgets/glyphs.js";
+import { cellsAt, harmOf, isCut, isCutOff, isInSync, leaderAt, who } from "./three_logs.steps.js";
 
-export const ROW = 54;
-export const CELL_TALL = 36;
-const HOLD_MS = 380;
+const ROW = 44;
+const CELL_TALL = 32;
+const LINE = 20;
 const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 2 };
 const ACKNOWLEDGEMENT = { fill: "commit-soft", stroke: "commit", stroke_width: 2 };
 
-export const quoted = orders => listOf(orders.map(order => `“${order}”`));
-export const capital = words => words[0].toUpperCase() + words.slice(1);
-export const logOf = (run, broker, time) => valueAt(run.logs[broker], time, []);
-
-// A message takes milliseconds and a timeout takes seconds, so the motion shortens the long waits between `moments`.
-// It stands still for an instant at each of the `holds`, and "step" stops there.
-export function timelineOf(moments, holds) {
-  const times = [...new Set([...moments, ...holds])].sort((a, b) => a - b);
-  const parts = [];
-  let ms = 0;
-  const add = (from, to, takes) => parts.push({ from, to, begins: ms, ends: (ms += takes) });
-  times.forEach((time, i) => {
-    const waited = (time - times[i - 1]) / 1000;
-    if (i) add(times[i - 1], time, Math.min(30 * waited, 750 + 0.3 * waited));
-    if (holds.includes(time)) add(time, time, HOLD_MS);
-  });
-  const steps = parts.filter(({ from, to, ends }) => from === to && ends < ms).map(({ ends }) => ends / ms);
-
-  // The time at this progress. `held` runs from 0 to 1 during a hold.
-  function at(progress) {
-    const { from, to, begins, ends } = parts.find(each => progress <= each.ends / ms);
-    const part = partOf(progress, begins / ms, ends / ms);
-    return { time: from + (to - from) * part, held: from === to ? part : 1 };
-  }
-  return { ms, steps: [0, ...steps], at };
+// What has become of a write by this time, and the colour for that.
+function statusOf(write, time) {
+  if (write.lost <= time) return [write.acks ? "but lost" : "sent, but lost", "lost"];
+  if (write.twice <= time) return ["written twice", "lost"];
+  if (write.recognised <= time) return ["after a retry", "commit"];
+  if (write.acknowledged <= time) return write.acks ? ["acknowledged", "commit"] : ["sent", "write"];
+  const { error } = write.tries.findLast(each => each.known <= time) ?? {};
+  if (error === "NOT_ENOUGH_REPLICAS") return ["refused", "lost"];
+  if (write.abandoned <= time) return ["failed", "lost"];
+  return [error ? "got an error" : "no answer yet", "write"];
 }
 
 export class ThreeLogs extends Picture {
-  // The rows begin at `top`, with a `gap` between them. Each has room for `slots` records.
-  constructor(run, time, width, { top, gap, slots }) {
+  // The rows begin at `top`, with a `gap` between them and the broker `middle` in the middle. A wide picture keeps
+  // `spare` pixels free after the last record.
+  constructor(run, time, width, { top, gap, middle, spare = 0 }) {
     super(width);
-    const [[, leader]] = run.leaders;
-    const [above, below] = Object.keys(run.logs).filter(name => name !== leader);
-    Object.assign(this, { run, time, top, gap, brokers: [above, leader, below], isWide: width >= 640 });
-    this.shopWide = this.isWide ? 176 : 90;
-    this.left = this.shopWide + (this.isWide ? 0.15 * width : 40);
-    this.logLeft = this.left + (this.isWide ? 138 : 88);
-    this.cell = Math.min(76, (width - 10 - this.logLeft) / slots);
-    this.height = top + 3 * ROW + 2 * gap + 6;
+    const brokers = Object.keys(run.logs).filter(name => name !== middle);
+    if (run.logs[middle]) brokers.splice(brokers.length >> 1, 0, middle);
+    Object.assign(this, { run, time, brokers, leader: leaderAt(run, time), isWide: width >= 640 });
+    const isPart = run.reach > run.columns;
+    this.row = brokers.length > 3 || !this.isWide ? ROW - 7 : ROW;
+    this.gap = this.isWide ? (brokers.length > 3 ? 30 : gap) : brokers.length > 3 ? 15 : 30;
+    this.shopWide = this.isWide ? 200 : width - 7;
+    this.left = this.isWide ? this.shopWide + 0.125 * width : 24;
+    this.logLeft = this.left + (this.isWide ? 134 : 84) + (run.first ? 14 : 0);
+    this.cell = Math.min(84, (width - 12 - (isPart ? 16 : 0) - (width > 760 ? spare : 0) - this.logLeft) / run.columns);
+    const rows = brokers.length * (this.row + this.gap) - this.gap;
+    this.shopTall = 32 + LINE * (this.isWide ? Math.max(4, run.listed.length) : 3);
+    this.top = top + (this.isWide ? Math.max(0, 32 + 5 * LINE - rows) / 2 : 0);
+    this.bottom = this.top + rows;
+    this.shopTop = this.isWide ? this.top + (rows - this.shopTall) / 2 : this.bottom + 22;
+    this.height = this.isWide ? this.bottom + this.top - top + 18 : this.shopTop + this.shopTall;
   }
 
+  // The left edge of an offset's column. The offsets that are left out share a "…" on each side.
   xOf(offset) {
-    return this.logLeft + offset * this.cell;
+    const { first, columns } = this.run;
+    return this.logLeft + Math.max(-16, Math.min((offset - first) * this.cell, columns * this.cell + 16));
   }
 
   yOf(broker) {
-    return this.top + ROW / 2 + this.brokers.indexOf(broker) * (ROW + this.gap);
+    return this.top + this.row / 2 + this.brokers.indexOf(broker) * (this.row + this.gap);
   }
 
-  // The way between the shop and a broker. `shift` keeps the two directions apart.
+  // The way from the producer to a broker. `shift` keeps the two directions apart.
   wayTo(broker, shift = 0) {
-    return [
-      [this.shopWide + 4, between(this.yOf(this.brokers[1]), this.yOf(broker), 0.4) + shift],
-      [this.left - 4, this.yOf(broker) + shift],
-    ];
+    const y = this.yOf(broker) + shift;
+    const end = [this.left - 3, y];
+    if (this.isWide) return [[this.shopWide + 4, between(this.shopTop + this.shopTall / 2 + shift, y, 0.4)], end];
+    return [[8 + shift / 3, this.shopTop - 2], [8 + shift / 3, y], end];
   }
 
-  // `roles` are wordings, the longest first. `lookOf(offset)` may give a record another look.
-  broker(name, { roles, leads, isDead, lookOf }) {
-    const { left, logLeft, cell, width } = this;
+  arrow(way, idea) {
+    if (way.length > 2) this.line(...way[0], ...way[1], { stroke: idea, stroke_width: 2 });
+    straightArrow(this, ...way.slice(-2).flat(), idea);
+  }
+
+  // The gap between two rows, from one's edge to the other's. Nothing if they are not neighbours.
+  gapOf(from, to) {
+    const side = this.brokers.indexOf(to) - this.brokers.indexOf(from);
+    return Math.abs(side) === 1 && [this.yOf(from) + (side * this.row) / 2, this.yOf(to) - (side * this.row) / 2];
+  }
+
+  // Whether a follower can fetch from the leader.
+  follows(name) {
+    const { run, leader, time } = this;
+    return name !== leader && !harmOf(run, name, time) && !harmOf(run, leader, time) && !isCut(run, name, leader, time);
+  }
+
+  // Wordings, the longest first.
+  rolesOf(name, follower) {
+    const { run, time, leader } = this;
+    const harm = harmOf(run, name, time) || (name !== leader && isCutOff(run, name, time) && "cut off");
+    const hasLed = run.leaders.some(([at, each]) => at <= time && each === name);
+    if (name === leader) return harm ? [harm] : run.leaders[1]?.[0] <= time ? ["new leader", "leader"] : ["leader"];
+    if (isInSync(run, name, time)) return harm ? [harm] : [...(hasLed ? ["now a follower"] : []), ...follower];
+    return harm ? [`${harm}, ${hasLed ? "replaced" : "out of sync"}`, harm] : ["out of sync"];
+  }
+
+  // `isNew(cell)` says which records have the colour of a new write.
+  broker(name, isNew, follower = ["follower"]) {
+    const { run, time, left, row, width } = this;
     const y = this.yOf(name);
-    const outline = isDead ? DEAD : { stroke: leads ? "rule" : "edge", stroke_width: leads ? 2.4 : 1.2 };
-    const colour = leads ? "rule-text" : isDead ? "lost-text" : "ink-2";
-    const indent = leads ? 28 : 10;
-    this.rect(left, y - ROW / 2, width - left - 7, ROW, { rx: 8, fill: "surface", ...outline });
-    if (isDead) crack(this, width - 7, y - ROW / 2 - 3, y + ROW / 2 + 3);
-    if (leads) crown(this, left + 17, y + 10);
-    this.text(left + 10, y - 4, inWordsOf(name), "ink", 14, { bold: 1 });
-    this.text(left + indent, y + 15, fitting(roles, logLeft - left - indent, 13), colour, 13, { bold: leads });
-
-    const log = logOf(this.run, name, this.time);
-    const look = offset => (this.isLost(log[offset]) ? LOST : lookOf?.(offset));
-    logRow(this, log, {
-      left: logLeft,
-      top: y - CELL_TALL / 2,
-      wide: cell,
-      tall: CELL_TALL,
-      hasOffsets: false,
-      lookOf: look,
+    const harm = harmOf(run, name, time);
+    const leads = name === this.leader && !harm;
+    const isOut = harm || !isInSync(run, name, time);
+    const outline = isOut ? DEAD : { stroke: leads ? "rule" : "edge", stroke_width: leads ? 2.4 : 1.2 };
+    const colour = leads ? "rule-text" : isOut ? "lost-text" : "ink-2";
+    const indent = leads ? 26 : 8;
+    const room = this.logLeft - left - (run.first ? 14 : 0);
+    this.rect(left, y - row / 2, width - left - 7, row, { rx: 8, fill: "surface", ...outline });
+    if (["killed", "lost power"].includes(harm)) crack(this, width - 7, y - row / 2 - 3, y + row / 2 + 3);
+    if (leads) crown(this, left + 15, y + 9);
+    this.text(left + 8, y - 3, clipped(who(name), room - 8, 14, true), "ink", 14, { bold: 1 });
+    this.text(left + indent, y + 13, fitting(this.rolesOf(name, follower), room - indent, 12), colour, 12, {
+      bold: leads,
     });
-    log.forEach((order, offset) => this.isLost(order) && cross(this, this.xOf(offset + 1) - 5, y - 16, 5));
+    if (run.first) this.text(this.logLeft - 7, y + 4, "…", "ink-2", 12, CENTRED);
+    for (const cell of cellsAt(run, name, time)) this.record(cell, y, isNew(cell));
+
+    const below = this.brokers[this.brokers.indexOf(name) + 1];
+    if (!isCut(run, name, below ?? "", time)) return;
+    const [from, to] = this.gapOf(name, below);
+    this.line(left + 16, from, left + 16, to, { stroke: "edge", stroke_width: 2, stroke_dasharray: "3 4" });
+    cut(this, left + 16, (from + to) / 2);
+    this.text(left + 28, (from + to) / 2 + 4, "link cut", "lost-text", 12);
   }
 
-  isLost(order) {
-    return this.run.lost[order] <= this.time;
+  record({ offset, record, write }, y, isNew) {
+    const { first, columns, writes } = this.run;
+    if (offset >= first + columns) return this.text(this.xOf(offset) + 7, y + 4, "…", "ink-2", 12, CENTRED);
+    const isLost = writes[write]?.lost <= this.time;
+    const look = isLost ? LOST : isNew ? GROUNDS.landing : GROUNDS.committed;
+    recordAt(this, [this.xOf(offset + 0.5), y], record, { wide: this.cell - 4, tall: CELL_TALL, look });
+    if (isLost) cross(this, this.xOf(offset + 1) - 5, y - 15, 5);
   }
 
-  // The shop lists these orders, and what it knows about each.
-  shop(orders, tall) {
-    const top = this.yOf(this.brokers[1]) - tall / 2;
-    tag(this, 0, top, this.shopWide, { h: tall });
-    this.text(10, top + 22, "shop", "write-text", 14, { bold: 1 });
-    orders.forEach((order, i) => {
-      const y = top + 46 + 24 * i;
-      const isAcknowledged = this.run.acknowledged[order] <= this.time;
-      const colour = this.isLost(order) ? "lost-text" : isAcknowledged ? "commit-text" : "write-text";
-      this.text(10, y, order, "ink", 14);
-      if (isAcknowledged) tick(this, 57, y - 5);
-      if (this.isLost(order)) this.line(8, y - 5, 46, y - 5, { stroke: "lost", stroke_width: 2 });
-      if (!isAcknowledged) this.text(50, y, this.isWide ? "no answer yet" : "waits", colour, 12);
-      else if (this.isWide) this.text(68, y, this.isLost(order) ? "but lost" : "acknowledged", colour, 12);
+  // The producer lists the records that have left it, and what has become of each.
+  producer() {
+    const { run, time, shopTop, shopWide, isWide } = this;
+    const column = isWide ? shopWide - 4 : shopWide / 2 - 4;
+    const names = run.listed.map(([, [, value]]) => clipped(value ?? "null", column - 118, 13));
+    const indent = 6 + Math.max(...names.map(name => textWidth(name, 13)));
+    tag(this, 0, shopTop, shopWide, { h: this.shopTall });
+    this.text(10, shopTop + 20, clipped(run.producer, shopWide - 24, 14, true), "write-text", 14, { bold: 1 });
+    run.listed.forEach(([number], i) => {
+      const write = run.writes[number];
+      if (write.tries[0].left > time) return;
+      const x = 10 + (isWide || i < 3 ? 0 : column);
+      const y = shopTop + 41 + LINE * (isWide ? i : i % 3);
+      const [words, idea] = statusOf(write, time);
+      const hasTick = write.acks && write.acknowledged <= time;
+      this.text(x, y, names[i], "ink", 13);
+      if (hasTick) tick(this, x + indent + 6, y - 5);
+      if (write.lost <= time) this.line(x - 2, y - 4, x + indent - 4, y - 4, { stroke: "lost", stroke_width: 1.5 });
+      this.text(x + indent + (hasTick ? 16 : 0), y, words, `${idea}-text`, 12);
     });
   }
 
-  // An order, a copy or an acknowledgement, if it is on its way.
-  trip({ kind, from, to, left, arrived, orders }) {
-    const part = (this.time - left) / (arrived - left);
-    if (!(0 < part && part < 1)) return;
-    if (kind === "copy")
-      for (const order of orders) {
-        const x = this.xOf(logOf(this.run, to, arrived).indexOf(order) + 0.5);
-        const look = { wide: this.cell - 4, tall: CELL_TALL, look: GROUNDS.landing };
-        recordAt(this, [x, between(this.yOf(from), this.yOf(to), part)], order, look);
+  // The requests, copies and answers that are on their way. At a step they are left out, because they would hide labels.
+  trips() {
+    const { run, time } = this;
+    const during = (from, to, draw) => from < time && time < to && draw((time - from) / (to - from));
+    for (const name of this.brokers)
+      for (const cell of this.follows(name) ? run.logs[name] : [])
+        during(cell.left, cell.since, part =>
+          this.record(cell, between(this.yOf(cell.source), this.yOf(name), part), true),
+        );
+    for (const number of new Set(run.listed.map(([each]) => each)))
+      for (const { to, left, arrived, answered, known, error } of run.writes[number].tries) {
+        if (isCut(run, run.producer, to, time)) continue;
+        during(left, arrived, part =>
+          recordAt(this, pointAlong(this.wayTo(to, -10), part), run.writes[number].records[0]),
+        );
+        during(answered, known, part => {
+          const [x, y] = pointAlong(this.wayTo(to, 10), 1 - part);
+          this.circle(x, y, 13, error ? LOST : ACKNOWLEDGEMENT);
+          if (error) cross(this, x, y, 5);
+          else tick(this, x, y);
+        });
       }
-    else if (kind === "order")
-      recordAt(this, pointAlong(this.wayTo(to, -12), part), orders.join(" "), { wide: 12 + 42 * orders.length });
-    else if (kind === "acknowledgement") {
-      const [x, y] = pointAlong(this.wayTo(from, 12), 1 - part);
-      this.circle(x, y, 14, ACKNOWLEDGEMENT);
-      tick(this, x, y);
-    }
   }
 }
 
-// Its `view` also has `runOf(state)`, which returns the chosen history.
+// Its `view` also has `runOf(state)`, which returns the chosen run.
 export class ThreeLogsView extends FirstView {
-  constructor(model, el, traits, view) {
-    super(model, el, traits, view);
-    this.traits = traits;
-  }
-
-  get state() {
-    return Object.fromEntries(this.traits.map(name => [name, this.model.get(name)]));
-  }
-
   // "more" must show the chosen run without a kernel too.
   choose(changes) {
     this.save({ ...changes, ...this.view.runOf({ ...this.state, ...changes }).theatre });

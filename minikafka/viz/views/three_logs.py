@@ -1,9 +1,9 @@
-"""What `Replication` and `Failover` share: a shop that writes a few orders to three replicas.
+"""What `Replication` and `Failover` share: a producer that writes to the replicas of a partition.
 
-    story ─► trace ─► history: each log, message and acknowledgement, with the names of the orders
+    Run ─► writes.py: what became of each batch ─► replicas.py: a few offsets ─► three_logs.js
 
-A reader has only a few choices, so every run is played at once and stored. Both views therefore
-work without a kernel. three_logs.js draws a history.
+In the built-in story, a shop writes a few orders to three replicas. A reader has only a few
+choices, so every run is played at once and stored. Both views therefore work without a kernel.
 """
 
 from __future__ import annotations
@@ -14,20 +14,19 @@ from typing import Any, NamedTuple
 
 import traitlets
 
-from minikafka.node import MS, Request, Response
-from minikafka.record.records import records_in
+from minikafka.node import MS
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.losses import Tally, sending_of
+from minikafka.simulator.losses import Tally
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import Story
-from minikafka.trace import Event, Trace
-from minikafka.viz.index import FOLLOWER_FETCH, Index, exchange_of
+from minikafka.viz.instruments.theatre import stage
 from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.instruments.theatre.stage import Run
-from minikafka.viz.instruments.theatre.widget import Theatre
-from minikafka.viz.views.first import FirstView
-from minikafka.wire.messages.produce import ProduceRequest
-from minikafka.wire.topics import partitions_of
+from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.viz.labels import records_text
+from minikafka.viz.views.replicas import Replicas, cluster_of
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.writes import Write, Writes
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000
@@ -65,83 +64,6 @@ def shop(
     sim.run(max(0, end_ms - sim.now / MS))
 
 
-class History:
-    """What has happened to each order. Times are in µs, and a row begins with its time."""
-
-    def __init__(self, trace: Trace) -> None:
-        self._trace = trace
-        self._index = Index(trace)
-        self._orders: dict[tuple[int, int], str] = {}  # by offset and leader epoch
-        self._fetches: dict[tuple[int, int], dict[str, Any]] = {}  # by exchange
-        self.logs: dict[str, list[Any]] = {f"broker-{n}": [(0, [])] for n in (1, 2, 3)}
-        self.high: list[tuple[int, int]] = []  # the leader's high watermark
-        self.trips: list[dict[str, Any]] = []  # the messages that have arrived
-        self.sent: dict[str, int] = {}
-        self.acknowledged: dict[str, int] = {}
-        tally = Tally(trace)
-        self.leaders = [(time, node) for time, _, node in tally.leaders]
-        kinds = "append", "truncate", "high_watermark", "batch_acknowledged"
-        for event in trace.of("delivered", *kinds):
-            if event.kind == "delivered" or event.what["topic"] == "orders":
-                getattr(self, f"_on_{event.kind}")(event, event.what)
-        self.lost = {self._orders[offset, epoch]: at for at, _, offset, epoch in tally.lost_records}
-        self.faults = [(it.time, it.kind) for it in trace.of("killed", "cut")][:1]
-
-    def to_json(self) -> dict[str, Any]:
-        return {name: value for name, value in vars(self).items() if not name.startswith("_")}
-
-    def _on_append(self, event: Event, what: dict[str, Any]) -> None:
-        offsets = range(what["base_offset"], what["last_offset"] + 1)
-        places = [(offset, what["leader_epoch"]) for offset in offsets]
-        sent = sending_of(self._trace, event)
-        is_copy = places[0] in self._orders
-        if not is_copy:  # the leader appends first, while it handles the request
-            self._orders.update(zip(places, _orders_in(sent.what.body), strict=True))
-        orders = [self._orders[place] for place in places]
-        self.logs[event.node].append((event.time, self._log(event.node)[: offsets.start] + orders))
-        if is_copy:
-            self._add_trip("copy", sent, event, orders=orders)
-
-    def _on_truncate(self, event: Event, what: dict[str, Any]) -> None:
-        self.logs[event.node].append((event.time, self._log(event.node)[: what["offset"]]))
-
-    def _on_high_watermark(self, event: Event, what: dict[str, Any]) -> None:
-        if event.node == self.leaders[0][1]:
-            self.high.append((event.time, what["offset"]))
-
-    def _on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
-        response = sending_of(self._trace, event)
-        orders = self._log(response.node)[what["base_offset"] :][: what["records"]]
-        self.acknowledged |= dict.fromkeys(orders, event.time)
-        self._add_trip("acknowledgement", response, event, orders=orders)
-
-    def _on_delivered(self, event: Event, message: Request | Response) -> None:
-        sent = self._trace.events[event.cause]
-        key = exchange_of(message)
-        if isinstance(message.body, ProduceRequest):
-            orders = _orders_in(message.body)
-            for order in orders:
-                self.sent.setdefault(order, sent.time)
-            self._add_trip("order", sent, event, orders=orders)
-        elif isinstance(message, Request) and self._index.kind_of(message) == FOLLOWER_FETCH:
-            self._fetches[key] = self._add_trip("fetch", sent, event)
-        elif key in self._fetches:
-            self._fetches[key]["answered"] = sent.time
-
-    def _add_trip(self, kind: str, sent: Event, arrival: Event, **more: Any) -> dict[str, Any]:
-        ends = {"from": sent.node, "to": arrival.node, "left": sent.time, "arrived": arrival.time}
-        self.trips.append({"kind": kind, **ends, **more})
-        return self.trips[-1]
-
-    def _log(self, broker: str) -> list[str]:
-        return list(self.logs[broker][-1][1])
-
-
-def _orders_in(request: ProduceRequest) -> list[str]:
-    batch = partitions_of(request)["orders", 0].records
-    return [bytes(record.value or b"").decode() for record in records_in(batch)]
-
-
 class Plan(NamedTuple):
     """The run for one of the reader's choices."""
 
@@ -149,31 +71,76 @@ class Plan(NamedTuple):
     acts: Sequence[str] = ()
 
 
-class ThreeLogs(FirstView, Theatre):
-    """A first view with a stored run for each choice. The theatre follows the choice."""
+class _Repertory(Theatre):
+    """A theatre that can change its story."""
 
-    runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """For each choice, its history and the traits of its theatre."""
-
-    def __init__(self, plans: Mapping[str, Plan], *, title: str) -> None:
-        story = next(iter(plans.values())).story
-        super().__init__(story, view="replicas", title=title)
-        self._plans = plans
+    def __init__(self, story: Story) -> None:
+        super().__init__(story, view="replicas")
         self._roots = {story: (self._sides, self._run)}
-        self.runs = {choice: self._store(choice) for choice in plans}
 
-    def _store(self, choice: str) -> dict[str, Any]:
-        self._stage(choice)
-        assert self.sim is not None and self.sim.trace is not None
-        theatre = {"scenes": self.scenes, "forks": self.forks, "fork": self.fork}
-        return {**History(self.sim.trace).to_json(), "theatre": theatre}
-
-    def _stage(self, choice: str) -> None:
-        """Put this run into the theatre, in place of the runs that are there."""
-        story, acts = self._plans[choice]
+    def stage(self, story: Story, acts: Sequence[str]) -> None:
+        """Show this run, in place of the runs that are there."""
         if story not in self._roots:
             sides = [Forks(story, self._take.seed)]
-            self._roots[story] = sides, Run.played(sides, ())
+            self._roots[story] = sides, stage.Run.played(sides, ())
         self._sides, root = self._roots[story]
         self._runs = {(): root}
         self.play(acts)
+
+
+class ThreeLogs(FirstView, instrument=Theatre):
+    """A view of one partition's replicas. A subclass chooses the partition and the records."""
+
+    runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """For each choice, what is drawn and the traits of its theatre. Your own run is under ""."""
+
+    @property
+    def sim(self) -> Simulator:
+        """The simulator of the run in the picture."""
+        return self._made.sim if self.is_built_in else self._drawn.sim
+
+    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
+        """The partition, the write and the offset that are most worth seeing. Raises Missing."""
+        raise NotImplementedError
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        writes = Writes(run).by_partition
+        found = [Replicas(run, each, writes[each.name]) for each in run.partitions]
+        if not (written := [each for each in found if each.writes]):
+            raise Missing("No record has left a producer yet. Send one, and call flush().")
+        replicas, focus, offset = self._choose(written)
+        if len({*map(cluster_of, replicas.partition.logs)}) > 1:
+            raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
+        drawn = replicas.around(focus, offset)
+        words = replicas.small_print(drawn, focus)
+        if lost := sum(
+            it.count for each in written if each is not replicas for it in each.having("lost")
+        ):
+            words["note"] += f" The other partitions have lost {records_text(lost)}."
+        return {"runs": {"": drawn}, **words}
+
+    def _play(self, plans: Mapping[str, Plan]) -> None:
+        """Play and store the built-in story's runs."""
+        self._plans = plans
+        theatre = self._open_instrument()
+        runs = {}
+        for choice, plan in plans.items():
+            theatre.stage(*plan)
+            traits = {name: getattr(theatre, name) for name in ("scenes", "forks", "fork")}
+            runs[choice] = self._read(Run(theatre.sim))["runs"][""] | {"theatre": traits}
+        self.runs = runs
+
+    def _stage(self, choice: str, at_ms: int) -> None:
+        """The theatre follows the reader's choice."""
+        if self.is_built_in and self.runs:
+            self._made.stage(*self._plans[choice])
+            self._made.at_ms = at_ms
+
+    def _make_instrument(self) -> Theatre:
+        if self.is_built_in:
+            return _Repertory(next(iter(self._plans.values())).story)
+        if self.missing or self.runs[""]["name"].startswith("__"):
+            return Auditorium(self.sim)
+        drawn = self.runs[""]
+        at_ms = drawn["writes"][drawn["focus"]]["tries"][0]["left"] // MS
+        return Auditorium(self.sim, view="replicas", partitions=[drawn["name"]], at_ms=at_ms)

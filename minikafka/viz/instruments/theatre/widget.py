@@ -93,7 +93,7 @@ class Theatre(Stage, files="theatre"):
                 raise TypeError("a finished run keeps its network; pass network= to Simulator")
             links_of(network)
             take = take._replace(network=network)
-        sides, first, problem = _open(story, take.seed, rules, take.network)
+        sides, first, problem = self._open(story, take, rules)
         known = list(dict.fromkeys(replica.name for replica in first.scenes[0].replicas))
         if len(partitions) > 2 or any(name not in known for name in partitions):
             raise ValueError(f"partitions must be one or two of {known}, not {partitions!r}")
@@ -143,6 +143,17 @@ class Theatre(Stage, files="theatre"):
         story = self.stories[self.fork]
         time = min(self.at_ms * 1_000, story["end"])
         return {"story": story, "time": time, "partitions": self.partitions, "view": self.view}
+
+    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Run, str]:
+        return _open(source, take.seed, rules, take.network)
+
+
+class Auditorium(Theatre):
+    """Shows a finished simulation. It cannot fork, so it never runs the reader's program again."""
+
+    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Run, str]:
+        problem = "A view only shows your run; use Theatre(sim) to break it."
+        return [], Run.of([source], [detailed_scene(source)]), problem
 
 
 def _open(

@@ -1,259 +1,286 @@
-// The first view of the theatre: an election, one round of messages at a time.
+// The view of an election, one round of messages at a time.
 //
-//     scene ─► steps (election.steps.js) ─► the step at `at_ms` ─► its motion: the timers run, and its messages travel
+//     quorum ─► steps (election.steps.js) ─► a film, in which the timers run and the messages travel
+//
+// In the built-in story, the film ends at `at_ms`, and begins before the last fault.
 
-import { actOn, button, fitting, hasModifier, Picture, textWidth } from "../../widgets/drawing.js";
-import { nodeWord, ROUNDS, stepsOf } from "./election.steps.js";
-import { firstOrMore, FirstView, stillOf } from "../first.js";
+import { actOn, button, hasModifier, Picture, textWidth } from "../../widgets/drawing.js";
+import { endingOf, fetchStep, nodeWord, ROUNDS, stepsOf } from "./election.steps.js";
+import { firstOrMore, FirstView, lastSentence, NO_KERNEL, stillOf } from "../view.js";
 import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
 import { crown, cut, DEAD, ribbon, timerRing } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/theatre/theatre.js";
-import { DOWN, lookAt, nodeNames, PAUSED, UP } from "../../instruments/theatre/theatre.state.js";
+import theatre from "../../instruments/theatre/theatre.js";
+import { lookAt, DOWN, UP } from "../../instruments/theatre/theatre.state.js";
 
-const NODE_RADIUS = 46;
+const RADIUS = 42;
 const ROLES = { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" };
-// A message takes about 20 ms, and a timer 2 s. So that both can be seen, the motion shortens each wait to this.
-const LONGEST_WAIT_US = 60_000;
-// A step's motion rests from this part on, so that its result can be read before the next step plays.
-const RESTS = 0.75;
+const [FIRST_STEPS, LAST_STEPS] = [5, 4]; // of a long election
+const STEP_MS = 1600;
+const HINTS = ["Click a node to kill it.", "At 0, a follower tries to become leader."];
 
-// The scene, its steps, and the index of the one at `at_ms`. The last result is kept, because parsing takes time.
-let parsed = {};
-export function electionOf({ scenes, fork, at_ms }) {
-  if (parsed.text !== scenes[fork]) {
-    const [scene] = JSON.parse(scenes[fork]);
-    parsed = { text: scenes[fork], scene, steps: stepsOf(scene) };
-  }
+// All steps, and the index of the one at `at_ms`.
+export function electionOf({ quorum, at_ms }) {
+  const steps = stepsOf(quorum);
+  if (!steps.length) steps.push({ time: quorum.until, ms: 0, arrows: [], sentence: "No node asks for votes." });
   const at = Math.max(
     0,
-    parsed.steps.findLastIndex(step => step.ms <= at_ms),
+    steps.findLastIndex(step => step.ms <= at_ms),
   );
-  return { ...parsed, at, step: parsed.steps[at] };
+  return { steps, at, step: steps[at] };
 }
 
-export const sentenceOf = state => electionOf(state).step.sentence;
+// ---- film --------------------------------------------------------------------------------------
 
-// ---- motion ------------------------------------------------------------------------------------
-
-// The times at which something happens on the way to the current step, each with its value of `progress`.
-function momentsOf({ steps, at, step }) {
-  const start = step.struck ? step.time : (steps[at - 1]?.time ?? 0);
-  const events = step.arrows.flatMap(({ sent, arrived }) => [sent, arrived]).filter(time => time < step.time);
-  const times = [...new Set([start, ...events, step.time])].sort((a, b) => a - b);
-  const lengths = [0];
-  for (let i = 1; i < times.length; i++)
-    lengths.push(lengths[i - 1] + Math.min(times[i] - times[i - 1], LONGEST_WAIT_US));
-  return times.map((time, i) => ({ time, progress: (RESTS * lengths[i]) / lengths.at(-1) }));
+// A message takes milliseconds and a timer seconds, so each departure and arrival is a point on the way to its step.
+function withWays(steps) {
+  return steps.flatMap((step, i) => {
+    const times = step.arrows.flatMap(({ sent, arrived }) => [sent, arrived]);
+    const way = [...new Set(times)].filter(time => steps[i - 1]?.time < time && time < step.time).sort((a, b) => a - b);
+    const ms = step.isFault ? 400 : STEP_MS / (way.length + 1);
+    return [
+      ...way.map(time => ({ time, ms, goal: step })),
+      { time: step.time, sentence: step.sentence, ms, goal: step },
+    ];
+  });
 }
 
-function timeAt(election, progress) {
-  const moments = momentsOf(election);
-  const next = moments.findIndex(moment => moment.progress > progress);
-  if (next < 1) return election.step.time;
-  const [from, to] = moments.slice(next - 1);
-  return between(from.time, to.time, partOf(progress, from.progress, to.progress));
-}
-
-function motionOf(state) {
-  const election = electionOf(state);
-  const { time, sentence, arrows } = election.step;
-  const stops = momentsOf(election)
-    .slice(0, -1)
-    .filter(moment => arrows.some(({ arrived }) => arrived === moment.time));
-  return {
-    key: `${time} ${sentence}`,
-    ms: 1200 + 800 * arrows.length,
-    steps: [0, ...stops.map(({ progress }) => progress)],
-  };
+// After a click, `from_ms` is the step from which the film plays.
+export function filmOf(state) {
+  const { quorum, from_ms = Infinity } = state;
+  const { steps, at, step } = electionOf(state);
+  if (state.is_built_in) {
+    const fault = steps.findLastIndex((each, i) => i <= at && each.isFault && each.ms <= from_ms);
+    const film = withWays(steps.slice(Math.max(0, fault - 1), at + 1));
+    const from = film.findLastIndex(each => each.sentence && each.goal.ms <= from_ms);
+    return { steps: film, key: `${step.ms} ${step.sentence}`, from: Math.max(0, from) };
+  }
+  const ending = endingOf(quorum, steps);
+  const told = steps.filter(each => !each.isQuiet && !each.summaries && each.time <= ending.time);
+  const skipped = told.length - FIRST_STEPS - LAST_STEPS;
+  if (skipped > 1)
+    told.splice(FIRST_STEPS, skipped, {
+      ...told.at(-LAST_STEPS - 1),
+      sentence: `The replay skips ${skipped} steps here.`,
+    });
+  return { steps: withWays([fetchStep(quorum, quorum.since - 1), ...told, ending].filter(Boolean)) };
 }
 
 // The step at which a kill or a restart has had its effect: there is a leader, or too few nodes are left to elect one.
-function outcomeOf({ scene, steps, at }) {
-  const isOutcome = ({ time, struck }) => {
-    const { active, nodes } = lookAt(scene, time);
-    return active || (!struck && nodes.filter(node => node.life === UP).length < 2);
+function outcomeOf(quorum, steps) {
+  const isOutcome = ({ time, arrows }) => {
+    const { active, nodes, majority } = lookAt(quorum, time);
+    return active || (arrows.length && nodes.filter(node => node.life === UP).length < majority);
   };
-  return steps.slice(at).find(isOutcome) ?? steps.at(-1);
+  return steps.find(isOutcome) ?? steps.at(-1);
 }
 
 // ---- picture -----------------------------------------------------------------------------------
 
-function centresOf(width) {
-  const reach = Math.min(200, width / 2 - NODE_RADIUS - 12);
-  return [
-    [width / 2, 56],
-    [width / 2 - reach, 256],
-    [width / 2 + reach, 256],
-  ];
+// The nodes stand in a ring. Each place is a part of the reach to the side, and a height.
+// prettier-ignore
+const PLACES = {
+  2: [[-1, 150], [1, 150]],
+  3: [[0, 47], [-1, 204], [1, 204]],
+  4: [[0, 47], [-1, 170], [0, 290], [1, 170]],
+  5: [[0, 47], [-1, 150], [-0.62, 290], [0.62, 290], [1, 150]],
+};
+
+function centresOf(count, width) {
+  const reach = Math.min(190, width / 2 - RADIUS - 12);
+  const middle = width < 700 || count < 4 ? width / 2 : width - reach - 130; // the summaries are on the left
+  return PLACES[count].map(([side, y]) => [middle + side * reach, y]);
 }
 
-// This `part` of an arrow between two nodes, with its label on the outer side. The way back runs beside it.
-function drawArrow(p, [x0, y0], [x1, y1], { words, idea }, part) {
+// A picture whose labels avoid the nodes and each other.
+class Ring extends Picture {
+  taken = [];
+
+  // Draw the first of the `wordings` for which one of the `places` is free. A place is [x, y, side], and the text
+  // extends to that side: -1, 0 or 1.
+  label(wordings, places, colour, bold) {
+    for (const words of wordings)
+      for (const [x, y, side] of places) {
+        const wide = textWidth(words, 13, bold);
+        const left = Math.max(0, Math.min(x + ((side - 1) * wide) / 2, this.width - wide));
+        if (this.taken.some(([x0, y0, x1, y1]) => left < x1 && x0 < left + wide && y - 11 < y1 && y0 < y + 3)) continue;
+        this.taken.push([left - 5, y - 11, left + wide + 5, y + 3]);
+        return this.text(left + wide / 2, y, words, colour, 13, { bold, halo: "surface", ...CENTRED });
+      }
+  }
+}
+
+// This `part` of an arrow between two nodes. The way back runs beside it. Returns the places for its label.
+function drawArrow(p, [x0, y0], [x1, y1], idea, part) {
   const length = Math.hypot(x1 - x0, y1 - y0);
   const dx = (x1 - x0) / length;
   const dy = (y1 - y0) / length;
-  const gap = NODE_RADIUS + 10;
+  const gap = RADIUS + 7;
   const at = (along, aside) => [x0 + dx * along + dy * aside, y0 + dy * along - dx * aside];
   const dashes = idea === "edge" ? { stroke_dasharray: "5 4" } : {};
-  straightArrow(p, ...at(gap, 10), ...at(between(gap + 8, length - gap, part), 10), idea, dashes);
-
-  const [x, y] = at(length / 2, 23);
-  const text_anchor = !dy ? "middle" : dy > 0 ? "start" : "end";
-  const label = fitting(words, p.width / 3, 13, true) || words.at(-1);
-  const wide = textWidth(label, 13, true);
-  const fitted = { start: Math.min(x, p.width - wide), end: Math.max(x, wide), middle: x }[text_anchor];
-  p.text(fitted, y + 5, label, idea === "edge" ? "ink-2" : `${idea}-text`, 13, {
-    bold: 1,
-    halo: "surface",
-    text_anchor,
-  });
+  straightArrow(p, ...at(gap, 7), ...at(between(gap + 8, length - gap, part), 7), idea, dashes);
+  return [0.5, 0.6, 0.4, 0.7, 0.3].map(along => at(along * length, 19)).map(([x, y]) => [x, y + 5, Math.sign(dy)]);
 }
 
-function drawNode(p, [x, y], { name, life, role, term, timer }) {
+function drawNode(p, [x, y], { name, life, role, term, timer }, harm) {
   const isUp = life === UP;
   const fill = role === "Leader" ? "rule-soft" : "surface";
-  if (!isUp) p.circle(x, y, NODE_RADIUS, { fill: "surface", ...DEAD });
-  else if (role === "Follower") timerRing(p, x, y, NODE_RADIUS, Math.min(0.995, timer), "");
-  else p.circle(x, y, NODE_RADIUS, { fill, stroke: role in ROUNDS ? "rule" : "edge", stroke_width: 3 });
-  if (isUp && role === "Leader") crown(p, x, y - 30);
-  p.text(x, y - 6, nodeWord(name), isUp ? "ink" : "lost-text", 16, { bold: 1, ...CENTRED });
-  p.text(
-    x,
-    y + 11,
-    { [DOWN]: "dead", [PAUSED]: "paused" }[life] ?? ROLES[role] ?? "voter",
-    isUp ? "ink-2" : "lost-text",
-    13,
-    CENTRED,
-  );
-  if (isUp) ribbon(p, x - (textWidth(`term ${term}`, 11) + 10) / 2, y + 18, `term ${term}`);
+  if (!isUp) p.circle(x, y, RADIUS, { fill: "surface", ...DEAD });
+  else if (role === "Follower") timerRing(p, x, y, RADIUS, Math.min(0.995, timer), "");
+  else p.circle(x, y, RADIUS, { fill, stroke: role in ROUNDS ? "rule" : "edge", stroke_width: 3 });
+  if (isUp && role === "Leader") crown(p, x, y - 29);
+  p.text(x, y - 7, nodeWord(name), isUp ? "ink" : "lost-text", 15, { bold: 1, ...CENTRED });
+  if (isUp) p.text(x, y + 9, ROLES[role] ?? "voter", "ink-2", 13, CENTRED);
+  else p.text(x, y + 9, ["paused", "stopped"].includes(harm) ? harm : "dead", "lost-text", 13, CENTRED);
+  if (isUp) ribbon(p, x - (textWidth(`term ${term}`, 11) + 10) / 2, y + 15, `term ${term}`);
+  p.taken.push([x - RADIUS, y - RADIUS, x + RADIUS, y + RADIUS]);
 }
 
-// Beside the top node, or below another one: a follower's timer, or else the `note`.
-function drawNote(p, [x, y], isTop, { life, role, left_us }, note = "") {
-  const [left, top, place] = isTop ? [x + NODE_RADIUS + 12, y - 20, {}] : [x, y + NODE_RADIUS + 21, CENTRED];
-  const room = isTop ? p.width - left : 2 * Math.min(x, p.width - x);
-  if (life !== UP || role !== "Follower") return p.text(left, top, note, "ink", 13, { bold: 1, ...place });
-  p.text(left, top, `timer: ${(left_us / 1e6).toFixed(1)} s left`, "ink", 13, place);
-  p.text(left, top + 16, fitting(["at 0, it tries to become leader", "at 0: election"], room, 12), "ink-2", 12, place);
+// On a node's outer side: a follower's timer, or else the `note`.
+function drawNote(p, [x, y], { life, role, left_us }, note) {
+  let place = [x, y + RADIUS + 19, 0];
+  if (y < p.height - 100) place = y < 100 ? [x + RADIUS + 12, y - 16, 1] : [x, y - RADIUS - 10, 0];
+  if (life === UP && role === "Follower") p.label([`timer: ${(left_us / 1e6).toFixed(1)} s left`], [place], "ink");
+  else if (note) p.label([note], [place], "ink", 1);
 }
 
-// In the top left corner: the last rounds before a win, numbered. They are left out if one does not fit.
+// On the left of a wide picture: the last rounds before a win, numbered.
 function drawSummaries(p, summaries = []) {
   const rounds = summaries.map(([first, ...replies], i) => [
     [0, `${i + 1}. ${first}`],
     ...replies.map(each => [15, each]),
   ]);
-  while (rounds.flat().length > 8) rounds.shift();
-  const lines = rounds.flat();
-  if (lines.some(([x, line]) => x + textWidth(line, 12) > p.width / 2 - NODE_RADIUS - 8)) return;
-  lines.forEach(([x, line], i) => p.text(x, 38 + 17 * i, line, "ink", 12));
+  const isFree = ([x, line], i) =>
+    p.taken.slice(1).every(([left, top]) => left > x + textWidth(line, 12) || top > 41 + 17 * i);
+  while (rounds.flat().length > 8 || !rounds.flat().every(isFree)) rounds.shift();
+  rounds.flat().forEach(([x, line], i) => p.text(x, 38 + 17 * i, line, "ink", 12));
 }
 
-function pictureOf(state, width, progress = 1) {
-  const p = new Picture(width);
-  const election = electionOf(state);
-  const { scene, step } = election;
-  const time = timeAt(election, progress);
-  const { nodes, isBroken } = lookAt(scene, time);
-  const centres = centresOf(width);
-  const centreOf = name => centres[nodeNames(scene).indexOf(name)];
+function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }) {
+  const p = new Ring(width);
+  const { goal } = part ? next : step;
+  const { nodes, isBroken } = lookAt(quorum, time);
+  const centres = centresOf(nodes.length, width);
+  const centreOf = name => centres[quorum.controllers.indexOf(name)];
+  p.height = Math.max(...centres.map(([, y]) => y)) + RADIUS + 24;
+  p.label([`at ${(time / 1e6).toFixed(2)} s`], [[0, 14, 1]], "ink-2");
 
   nodes.forEach((node, i) => {
-    const [x0, y0] = centres[i];
-    const [x1, y1] = centres[(i + 1) % 3];
-    if (!isBroken(node.name, nodes[(i + 1) % 3].name)) return;
-    p.line(x0, y0, x1, y1, { stroke: "lost", stroke_dasharray: "4 4" });
-    cut(p, (x0 + x1) / 2, (y0 + y1) / 2);
+    for (const other of nodes.slice(0, i).filter(each => isBroken(node.name, each.name))) {
+      const ends = [...centres[i], ...centreOf(other.name)];
+      p.line(...ends, { stroke: "lost", stroke_dasharray: "4 4" });
+      cut(p, (ends[0] + ends[2]) / 2, (ends[1] + ends[3]) / 2);
+    }
+  });
+  const labels = goal.arrows.flatMap(({ from, to, sent, arrived, words, idea }) => {
+    const grown = partOf(time, sent, Math.min(arrived, goal.time));
+    if (!grown) return [];
+    return [
+      [words, drawArrow(p, centreOf(from), centreOf(to), idea, grown), idea === "edge" ? "ink-2" : `${idea}-text`],
+    ];
   });
   nodes.forEach((node, i) => {
-    const [x, y] = centres[i];
-    if (node.name === step.struck && progress < 1)
-      p.circle(x, y, NODE_RADIUS + 10 * progress, {
-        fill: "none",
-        stroke: step.isFatal ? "lost" : "rule",
-        stroke_width: 12 * (1 - progress),
-      });
-    drawNode(p, centres[i], node);
-    drawNote(p, centres[i], i === 0, node, time === step.time ? step.notes?.[node.name] : "");
+    const [, , harm] =
+      quorum.faults.findLast(([at, name, kind]) => at === node.lifeSince && name === node.name && kind !== "cut") ?? [];
+    drawNode(p, centres[i], node, harm);
+    drawNote(p, centres[i], node, time === goal.time && node.name === goal.name && goal.note);
   });
-  for (const arrow of step.arrows) {
-    const part = partOf(time, arrow.sent, Math.min(arrow.arrived, step.time));
-    if (part > 0) drawArrow(p, centreOf(arrow.from), centreOf(arrow.to), arrow, part);
-  }
-  p.text(0, 14, `at ${(time / 1e6).toFixed(2)} s`, "ink-2", 13);
-  drawSummaries(p, step.summaries);
-  p.height = 346;
+  for (const label of labels) p.label(...label, 1);
+  if (goal.isQuiet && is_built_in) HINTS.forEach((hint, i) => p.label([hint], [[0, 38 + 18 * i, 1]], "ink-2"));
+  if (time === goal.time) drawSummaries(p, goal.summaries);
   return p;
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf };
+const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Election extends FirstView {
   constructor(model, el) {
-    super(model, el, ["at_ms", "response"], VIEW);
-    this.motion.stepButton.remove(); // this view has its own steps
+    super(model, el, ["quorum", "at_ms", "response"], VIEW);
+    if (!this.isBuiltIn) return;
+    this.motion.stepButton.remove(); // the built-in story has its own steps
     this.root.addEventListener("keydown", event => {
       if (!hasModifier(event)) actOn(event, { ArrowRight: () => this.go(1), ArrowLeft: () => this.go(-1) }[event.key]);
     });
   }
 
   get state() {
-    return { scenes: this.model.get("scenes"), fork: this.model.get("fork"), at_ms: this.model.get("at_ms") };
+    return { ...super.state, from_ms: this.from_ms };
+  }
+
+  // The step that the reader sees. While a single step plays, it is that one.
+  get step() {
+    const { film, position } = this.motion;
+    return film.steps.findLast((each, i) => each.sentence && (i <= position || this.isStepping)).goal;
   }
   get nodes() {
-    const { scene, step } = electionOf(this.state);
-    return lookAt(scene, step.time).nodes;
+    return lookAt(this.model.get("quorum"), this.step.time).nodes;
   }
   get leader() {
-    return this.nodes.find(node => node.life === UP && node.role === "Leader");
+    return this.nodes.filter(node => node.life === UP && node.role === "Leader").sort((a, b) => b.term - a.term)[0];
   }
   get dead() {
     return this.nodes.find(node => node.life === DOWN);
   }
 
-  go(by) {
-    const { steps, at } = electionOf(this.state);
-    this.until_ms = 0;
-    if (steps[at + by]) this.save({ at_ms: steps[at + by].ms });
-    else if (by > 0) this.say("Nothing more happens in this run. Kill or restart a node, or run the cell again.");
+  // Play from one step to another.
+  playSteps(from, to) {
+    this.from_ms = from.ms;
+    this.motion.film.key = undefined; // also if the film ends where the last one did
+    this.save({ at_ms: to.ms });
+    this.paint();
   }
 
-  // Show the fault at `at_ms`, and then each step up to its outcome.
-  playFrom(at_ms) {
-    this.until_ms = outcomeOf(electionOf({ ...this.state, at_ms })).ms;
-    this.save({ at_ms: this.motion.reducedMotion.matches ? this.until_ms : at_ms });
+  go(by) {
+    const { steps, at } = electionOf({ ...this.state, at_ms: this.step.ms });
+    const goal = steps[at + by];
+    if (!goal)
+      return by > 0 && this.say("Nothing more happens in this run. Kill or restart a node, or run the cell again.");
+    this.motion.stopAt(this.motion.film.steps.findLastIndex(each => each.goal === this.step));
+    this.playSteps(by > 0 ? steps[at] : goal, goal);
+    this.isStepping = this.motion.isPlaying;
   }
 
   onMotionEnd() {
-    const { steps, at } = electionOf(this.state);
-    if (steps[at + 1]?.ms <= this.until_ms) this.save({ at_ms: steps[at + 1].ms });
+    this.isStepping = false;
+  }
+
+  // Show the fault at this time, and then each step up to its outcome.
+  playFault(time) {
+    const later = electionOf(this.state).steps.filter(step => step.time >= time);
+    this.isStepping = false;
+    if (later.length) this.playSteps(later[0], outcomeOf(this.model.get("quorum"), later));
   }
 
   // Kill a running node, or restart a dead one. A crash that the run already has needs no kernel.
   toggle(node) {
-    const { steps, at, step } = electionOf(this.state);
+    const { steps, at, step } = electionOf({ ...this.state, at_ms: this.step.ms });
     if (!node) return;
-    if (steps[at + 1]?.isFatal && steps[at + 1].struck === node.name) return this.playFrom(steps[at + 1].ms);
-    this.until_ms = 0;
-    this.next_ms = step.ms + 2;
-    this.ask(`${step.ms + 1}${node.life === DOWN ? "m" : "k"}${node.id}`);
+    if (steps[at + 1]?.isFatal && steps[at + 1].struck === node.name) return this.playFault(steps[at + 1].time);
+    this.motion.stopAt(this.motion.position);
+    if (!this.isLive) this.say(NO_KERNEL);
+    this.awaited = { id: Math.random(), time: (step.ms + 1) * 1000 };
+    this.save({ request: { id: this.awaited.id, act: `${step.ms + 1}${node.life === DOWN ? "m" : "k"}${node.id}` } });
   }
 
   paint() {
-    const { id, error } = this.model.get("response"),
-      at_ms = this.next_ms;
-    if (at_ms && id === this.model.get("request").id) {
-      this.next_ms = 0;
-      if (error) return this.say(error);
-      this.playFrom(at_ms);
-    }
-    super.paint();
+    const { awaited } = this;
+    const { id, error } = this.model.get("response") ?? {};
+    if (!awaited || awaited.id !== id) return super.paint();
+    this.awaited = null;
+    if (error) this.say(error);
+    else this.playFault(awaited.time);
+  }
+
+  draw(moment) {
+    super.draw(moment);
+    if (this.isBuiltIn) this.showControls();
   }
 
   onPointer(x, y) {
+    const { nodes } = this;
     this.toggle(
-      this.nodes[centresOf(this.width).findIndex(([cx, cy]) => Math.hypot(x - cx, y - cy) <= NODE_RADIUS + 4)],
+      nodes[centresOf(nodes.length, this.width).findIndex(([cx, cy]) => Math.hypot(x - cx, y - cy) <= RADIUS + 4)],
     );
   }
 
@@ -269,10 +296,12 @@ class Election extends FirstView {
   }
 
   showControls() {
-    this.killButton.setAttribute("aria-disabled", !this.leader);
-    this.restartButton.setAttribute("aria-disabled", !this.dead);
-    this.restartButton.textContent = this.dead ? `restart ${nodeWord(this.dead.name)}` : "restart";
+    const { leader, dead } = this;
+    const words = dead ? `restart ${nodeWord(dead.name)}` : "restart";
+    this.killButton.setAttribute("aria-disabled", !leader);
+    this.restartButton.setAttribute("aria-disabled", !dead);
+    if (this.restartButton.textContent !== words) this.restartButton.textContent = words;
   }
 }
 
-export default firstOrMore(Election, detailed);
+export default firstOrMore(Election, { theatre });

@@ -1,260 +1,314 @@
-// The steps of an election, read from a theatre's scene: a fault, a round of pre-votes or votes, a new leader, a fetch.
+// The steps of an election, read from a quorum (ballots.py): a fault, a timeout, a round of pre-votes or votes, a new
+// leader, a fetch.
 //
 // A step has its `time`, its `sentence` and its `arrows`. An arrow is a message of the run, with the times at which it
 // was `sent` and has `arrived`. A round has the lines of its `summary`, and a win has the `summaries` of the rounds
-// that led to it.
+// that led to it. A fault has its words in the `past`.
 
-import {
-  idOf,
-  listOf,
-  lookAt,
-  namer,
-  nodeNames,
-  PAUSED,
-  rowAt,
-  UP,
-  usualLatency,
-} from "../../instruments/theatre/theatre.state.js";
+import { duration } from "../view.shapes.js";
+import { DOWN, idOf, listOf, lookAt, PAUSED, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
 
 const SETTLED_US = 1_200_000;
-const OTHER_FAULTS = /is cut off from|is reconnected to|timers now expire/; // their beats in scene.py
+const FETCH_US = 20_000; // only the arrival of a fetch is known, so its arrow grows for this long
+const NUMBERS = ["no", "one", "two", "three", "four", "five"];
+const HARMS = { killed: "was killed", crashed: "lost power", stopped: "stopped", paused: "was paused" };
 export const ROUNDS = {
-  Prospective: { title: "Pre-vote", words: ["would you vote for me?", "could I win?"], rule: "grants_pre_vote" },
-  Candidate: { title: "Vote", words: ["vote for me!"], rule: "grants_vote" },
+  Prospective: { title: "Pre-vote", words: ["would you vote for me?", "could I win?"] },
+  Candidate: { title: "Vote", words: ["vote for me!"] },
   Leader: { title: "BeginQuorumEpoch", words: ["I am the leader now", "I lead"] },
 };
 
 export const nodeWord = name => `node ${idOf(name)}`;
+const nodesWord = names => `node${names.length > 1 ? "s" : ""} ${listOf(names.map(idOf))}`;
 const capitalized = words => words[0].toUpperCase() + words.slice(1);
+const nodeAt = (scene, name, time) => lookAt(scene, time).nodes.find(node => node.name === name);
 
 // ---- a round of messages -----------------------------------------------------------------------
 
-// Whether one log, as Python prints its term and end offset, is behind another.
-function isBehind(...logs) {
-  const [[term, end], [otherTerm, otherEnd]] = logs.map(log => log.match(/-?\d+/g).map(Number));
-  return term < otherTerm || (term === otherTerm && end < otherEnd);
+// Why a follower need not wait for its timer: its leader has "resigned", or is known to be "gone".
+function hasteOf(scene, { name, leader, since }, time) {
+  const old = scene.controllers.find(each => idOf(each) === `${leader}`);
+  const isEnd = each =>
+    each.title === "EndQuorumEpoch" && each.to === name && since <= each.arrived && each.arrived <= time;
+  const heard = Math.max(since, scene.heard[name]?.findLast(at => at < time) ?? 0);
+  const lives = scene.life[old] ?? [];
+  const wasDown = lives.some(([at, life], i) => life === DOWN && at <= time && !(lives[i + 1]?.[0] < heard));
+  return scene.requests.some(isEnd) ? "resigned" : scene.is_fast && wasDown && "gone";
 }
 
-// Why a voter has refused, in its own words and in ours. The arguments of the rule's recorded call decide.
-function refusalOf(scene, rule, asker, { from: voter, sent }) {
-  const [, role, term] = rowAt(scene.quorum[voter], sent) ?? [];
-  const call = scene.reasons.find(([time, node, called]) => time === sent && node === voter && called === rule);
-  if (!call)
-    return term > rowAt(scene.quorum[asker], sent)[2] ? ["my term is later", `it is already in term ${term}`] : [];
-  const given = Object.fromEntries(scene.rules[rule].slice(1).map((name, i) => [name, call[5 + i]]));
-  const { hears_leader, knows_leader, voted_for = "None", candidate_log, own_log } = given;
-  if (hears_leader === "True" && role === "Leader") return ["I am the leader", "it is the leader"];
-  if (hears_leader === "True") return ["my timer still runs", "it has heard from the leader, and its timer still runs"];
-  if (voted_for === idOf(voter)) return ["I have voted", "it has voted for itself"];
-  if (voted_for !== "None") return ["I have voted", `it has voted for node ${voted_for}`];
-  if (knows_leader === "True") return ["we have a leader", "it knows the leader of this term"];
-  return isBehind(candidate_log, own_log)
-    ? ["your log is behind", `the log of ${nodeWord(asker)} is behind its own`]
-    : [];
-}
-
-// A node's request to another, and the answer that arrives before `until`. Of repeated requests, the last answered
-// one counts.
-function exchangeOf(messages, title, name, other, since, until) {
-  const asked = messages.filter(
-    each => each.from === name && each.to === other && each.title === title && since <= each.sent && each.sent < until,
-  );
-  const answerTo = request =>
-    messages.find(
-      each =>
-        each.isAnswer &&
-        each.from === other &&
-        each.to === name &&
-        each.kind === request.kind &&
-        each.sent === request.arrived &&
-        0 <= each.arrived &&
-        each.arrived <= until,
-    );
-  const request = asked.findLast(answerTo) ?? asked[0];
-  return { other, request, answer: request && answerTo(request) };
-}
-
-// What a node asks the others in one of its roles, and what they answer.
-function roundStep(scene, messages, name, [since, role, term], until) {
-  const { title, words, rule } = ROUNDS[role];
-  const exchanges = nodeNames(scene)
-    .filter(other => other !== name)
-    .map(other => exchangeOf(messages, title, name, other, since, until));
-  const arrivals = exchanges.map(({ request, answer }) => (answer ?? request)?.arrived).filter(at => at <= until);
-  const time = Math.min(until - 1, Math.max(since + 1000, ...arrivals));
-  const { isBroken } = lookAt(scene, time);
-  const arrows = [];
-  const voters = [];
-  const refusals = [];
-  const replies = [];
-  for (const { other, request, answer } of exchanges) {
-    if (answer || (request?.arrived >= 0 && request.sent <= time && !isBroken(name, other)))
-      arrows.push({ ...request, words, idea: "rule" });
-    else if (rule)
-      arrows.push({
-        from: name,
-        to: other,
-        sent: since,
-        arrived: since + usualLatency(scene),
-        words: ["no answer"],
-        idea: "edge",
-      });
-    if (answer?.title === "granted") {
-      voters.push(nodeWord(other));
-      replies.push(`${nodeWord(other)} said yes`);
-      arrows.push({ ...answer, words: ["yes"], idea: "commit" });
-    } else if (answer?.title === "refused") {
-      const [own, ours] = refusalOf(scene, rule, name, answer);
-      refusals.push(`${capitalized(nodeWord(other))} says no${ours ? `, because ${ours}` : ""}.`);
-      replies.push(`${nodeWord(other)} said no${own ? `: “${own}”` : ""}`);
-      arrows.push({ ...answer, words: own ? [`no: ${own}`, "no"] : ["no"], idea: "lost" });
-    }
-  }
+// Why a node asks for pre-votes: as a sentence, and as the first line of a summary.
+function causeOf(scene, name, since) {
   const who = nodeWord(name);
-  const failure = refusals.join(" ") || "No answer arrives in time.";
-  if (role === "Leader")
-    return {
-      time,
-      arrows,
-      notes: { [name]: "has won" },
-      summaries: [],
-      sentence: `${who} has won term ${term}${arrows.length ? ", and says so" : ""}.`,
-    };
-  if (role === "Candidate") {
-    const outcome = voters.length
-      ? `With the vote of ${listOf(voters)}, it has a majority, so it will be the leader.`
-      : failure;
-    return {
-      time,
-      arrows,
-      sentence: `${who} has started term ${term}, and has voted for itself. ${outcome}`,
-      notes: { [name]: `${voters.length + 1} of 3 votes` },
-      summary: [`${who} got ${voters.length + 1} of 3 votes${voters.length ? ", a majority" : ""}`],
-    };
-  }
-  const hasTimedOut = rowAt(scene.quorum[name], since - 1)?.[1] === "Follower";
-  const cause = hasTimedOut ? `the timer of ${who} has run out` : `${who} has no leader`;
-  const outcome = voters.length ? `${capitalized(listOf(voters))} would vote for it.` : failure;
+  const before = nodeAt(scene, name, since - 1);
+  if (before.role === "Candidate") return [`${who} has not won, so it asks for support again`, `${who} tried again`];
+  if (before.role !== "Follower") return [`${who} has no leader, so it asks for support`, `${who} had no leader`];
+  if (before.left_us < 1000)
+    return [`the timer of ${who} has run out, so it asks for support`, `the timer of ${who} ran out`];
+  const haste = hasteOf(scene, before, since);
+  if (haste === "resigned")
+    return [`the leader has resigned, so ${who} asks for support`, `${who} heard the leader resign`];
+  if (haste)
+    return [`${who} could not connect to the leader, so it skips its timer`, `${who} did not wait for its timer`];
+  return [`${who} gives up on the leader, and asks for support`, `${who} gave up on the leader`];
+}
+
+// Why a voter has refused, in its own words and in ours. Nothing, if its state shows no reason.
+function refusalOf(scene, { title, to, answered, later_term, voted_for, is_behind }) {
+  const voter = nodeAt(scene, to, answered);
+  const waits = title === "Pre-vote" && voter.role === "Follower" && voter.left_us > 0;
+  const hasHeard = scene.heard[to].some(at => voter.since < at && at <= answered) && !hasteOf(scene, voter, answered);
+  if (later_term) return ["my term is later", `it is already in term ${later_term}`];
+  if (voted_for) return ["I have voted", `it has voted for ${voted_for === to ? "itself" : nodeWord(voted_for)}`];
+  if (voter.role === "Leader") return ["I am the leader", "it is the leader"];
+  if (waits && (hasHeard || !is_behind)) return ["my timer still runs", "its own timer still runs"];
+  if (is_behind) return ["your log is behind", "its own log is ahead"];
+  return title === "Vote" && voter.leader >= 0 ? ["we have a leader", "it knows the leader of this term"] : [];
+}
+
+// What a node asks the others in one of its roles, and the answers that arrive before `until`. A node is `silent` only
+// if it cannot be reached, and does not answer a little later either.
+function roundOf(scene, name, [since, role], until) {
+  const { title, words } = ROUNDS[role];
+  const others = scene.controllers.filter(other => other !== name);
+  const latest = role === "Leader" ? Math.min(until, since + SETTLED_US / 2) : until;
+  const sent = scene.requests.filter(each => each.from === name && each.title === title && since <= each.sent);
+  const own = sent.filter(each => each.sent < latest && each.arrived <= latest);
+  const isAnswered = each => each.answered && each.known <= until;
+  const requests = others.flatMap(
+    other => own.findLast(each => each.to === other && isAnswered(each)) ?? own.find(each => each.to === other) ?? [],
+  );
+  const answers = requests.filter(isAnswered);
+  const arrivals = requests.map(each => (isAnswered(each) ? each.known : each.arrived));
+  const time = Math.max(since, Math.min(until - 1, Math.max(since + 1, ...arrivals)));
+  const { nodes, isBroken } = lookAt(scene, time);
+  const answersSoon = other => sent.some(each => each.to === other && each.known <= time + SETTLED_US);
+  const isAway = node => node.name !== name && (node.life !== UP || isBroken(name, node.name));
+  const silent = nodes
+    .filter(node => role !== "Leader" && isAway(node) && !answersSoon(node.name))
+    .map(node => node.name);
+  const arrows = [
+    ...answers.map(each => {
+      const [why] = each.is_granted ? [] : refusalOf(scene, each);
+      const reply = each.is_granted
+        ? { words: ["yes"], idea: "commit" }
+        : { words: why ? [`no: ${why}`, "no"] : ["no"], idea: "lost" };
+      return { from: each.to, to: name, sent: each.answered, arrived: each.known, ...reply };
+    }),
+    ...requests.filter(each => !silent.includes(each.to)).map(each => ({ ...each, words, idea: "rule" })),
+    ...silent.map(to => ({ from: name, to, sent: since, arrived: time, words: ["no answer"], idea: "edge" })),
+  ];
+  const voters = answers.filter(each => each.is_granted).map(each => each.to);
   return {
     time,
     arrows,
-    sentence: `${cause}, so it asks whether it could win an election. ${outcome}`,
-    summary: [
-      hasTimedOut ? `the timer of ${who} ran out` : `${who} had no leader`,
-      "it asked the others for support",
-      ...(replies.length ? replies : ["nobody answered"]),
-    ],
+    voters,
+    refusals: answers.filter(each => !each.is_granted),
+    isUnheard: silent.length === others.length,
   };
+}
+
+// The steps of one role. A timeout has its own step, because its round can end after that of a later timeout.
+function roleSteps(scene, name, row, until) {
+  const [since, role, term] = row;
+  const { time, arrows, voters, refusals, isUnheard } = roundOf(scene, name, row, until);
+  const who = nodeWord(name);
+  const step = { since, time, arrows, name };
+  const isMajority = 2 * (voters.length + 1) > scene.controllers.length;
+  const votes = `${voters.length + 1} of ${scene.controllers.length} votes`;
+  if (role === "Leader")
+    return [
+      {
+        ...step,
+        term,
+        note: "has won",
+        summaries: [],
+        sentence: `${who} has won term ${term}${arrows.length ? ", and says so" : ""}.`,
+      },
+    ];
+  if (role === "Candidate") {
+    const result = `${votes}, ${isMajority ? "a" : "no"} majority`;
+    return [
+      {
+        ...step,
+        note: votes,
+        summary: [`${who} got ${result}`],
+        sentence: `${who} starts term ${term}, and has ${result}.`,
+      },
+    ];
+  }
+  const [cause, line] = causeOf(scene, name, since);
+  const replies = refusals.map(each => {
+    const [why] = refusalOf(scene, each);
+    return `${nodeWord(each.to)} said no${why ? `: “${why}”` : ""}`;
+  });
+  if (voters.length) replies.push(`${nodesWord(voters)} said yes`);
+  const timeout = {
+    since,
+    time: since,
+    name,
+    cause: line,
+    sentence: `${cause}.`,
+    summary: [line, ...(isUnheard ? ["nobody answered"] : replies)],
+  };
+  let sentence = isUnheard && `No answer arrives at ${who}.`;
+  if (voters.length)
+    sentence = `${nodesWord(voters)} would vote for ${who}${isMajority ? "" : ", which is not enough"}.`;
+  if (refusals.length && !isMajority) {
+    const [, why] = refusalOf(scene, refusals[0]);
+    sentence = `${nodeWord(refusals[0].to)} says no to ${who}${why ? `: ${why}` : ""}.`;
+  }
+  return sentence ? [timeout, { ...step, sentence }] : [timeout];
 }
 
 // ---- the other steps ---------------------------------------------------------------------------
 
-// A quiet moment, with the last fetch of each follower that the leader has answered. The scene has only the times at
-// which these messages arrive.
-function fetchStep(scene, time) {
+// A quiet moment, with the last fetch of each follower that the leader has answered.
+export function fetchStep(scene, time) {
   const { active, nodes } = lookAt(scene, time);
-  const arrow = (from, to, arrived, words, idea) => ({
-    from,
-    to,
-    sent: arrived - usualLatency(scene),
-    arrived,
-    words,
-    idea,
-  });
-  const arrows = [];
-  const followers = [];
-  for (const { name, life, role, leader, since, isOverdue } of active ? nodes : []) {
+  const arrow = (from, to, arrived, words, idea) => ({ from, to, sent: arrived - FETCH_US, arrived, words, idea });
+  const arrows = (active ? nodes : []).flatMap(({ name, life, role, leader, since, isOverdue }) => {
     const answered = scene.heard[name]?.findLast(each => each <= time);
     const asked = scene.heard[`${active.name}<${name}`]?.findLast(each => each < answered);
-    if (life !== UP || role !== "Follower" || `${leader}` !== active.id || isOverdue || !(asked > since)) continue;
-    followers.push(nodeWord(name));
-    arrows.push(
-      arrow(name, active.name, asked, ["fetch: any news?", "fetch"], "rule"),
+    if (life !== UP || role !== "Follower" || `${leader}` !== active.id || isOverdue || !(asked > since)) return [];
+    return [
       arrow(active.name, name, answered, ["answer"], "commit"),
-    );
-  }
-  if (!followers.length) return null;
-  const sentence =
-    `${nodeWord(active.name)} is the leader in term ${active.term}. ${capitalized(listOf(followers))} ${followers.length > 1 ? "fetch" : "fetches"} from it. ` +
-    "Each answer resets that follower’s timer. Click a node to kill it.";
-  return { time, arrows, sentence };
+      arrow(name, active.name, asked, ["fetch: any news?", "fetch"], "rule"),
+    ];
+  });
+  if (!arrows.length) return null;
+  return {
+    time,
+    arrows,
+    isQuiet: true,
+    sentence: `Node ${active.id} is the leader. Each answer resets a follower’s timer.`,
+  };
 }
 
-function lifeSentence(scene, name, time, life) {
-  const own = nodes => nodes.find(node => node.name === name);
-  const before = own(lookAt(scene, time - 1).nodes);
-  const { active, nodes } = lookAt(scene, time);
-  const alive = nodes.filter(node => node.life === UP);
-  if (life === UP && before.life === PAUSED) return `${nodeWord(name)} has resumed.`;
-  if (life === UP) return `${nodeWord(name)} has restarted. It remembers its term, ${own(nodes).term}.`;
-  const fate = `${nodeWord(name)} is ${life === PAUSED ? "paused" : "dead"}.`;
-  if (active) return `${fate} The leader still has a majority.`;
-  if (alive.length < 2) return `${fate} ${alive.length ? "One node of three is not a majority." : "No node is left."}`;
-  if (before.role === "Leader") return `${fate} It answers no more fetches, so the followers’ timers run down.`;
-  return `${fate} No leader has a majority.`;
+function shortageOf({ nodes, majority }) {
+  const count = nodes.filter(node => node.life === UP).length;
+  if (!count) return "No node is left.";
+  const some = `${capitalized(NUMBERS[count])} node${count > 1 ? "s" : ""} of ${NUMBERS[nodes.length]}`;
+  return count < majority && `${some} ${count > 1 ? "are" : "is"} not a majority.`;
+}
+
+function lifeStep(scene, name, [time, life], before) {
+  const who = nodeWord(name);
+  const look = lookAt(scene, time);
+  const step = { time, struck: name, isFault: true, isFatal: life !== UP };
+  if (life === UP && before === PAUSED) return { ...step, sentence: `${who} has resumed.` };
+  const [, , kind] = scene.faults.findLast(([at, node, what]) => at <= time && node === name && HARMS[what]);
+  const hasLed = ["Leader", "Resigned"].includes(nodeAt(scene, name, time - 1).role);
+  const past = `${hasLed ? `the leader, ${who},` : who} ${HARMS[kind]}`;
+  if (life === UP)
+    return {
+      ...step,
+      past: `${who} restarted`,
+      sentence: `${who} has restarted. It remembers its term, ${nodeAt(scene, name, time).term}.`,
+    };
+  const fate = { paused: "is paused", stopped: "has stopped" }[kind] ?? "is dead";
+  const effect = look.active
+    ? "The leader still has a majority."
+    : shortageOf(look) || (hasLed ? "It answers no more fetches." : "No leader has a majority.");
+  return { ...step, past, hasLed, sentence: `${who} ${fate}. ${effect}` };
+}
+
+// The links that are cut together, or repaired together. `column` is that of the time in `scene.cuts`.
+function linkSteps(scene, column) {
+  return [...new Set(scene.cuts.map(row => row[column]))].map(time => {
+    const links = scene.cuts.filter(row => row[column] === time);
+    const names = [...new Set(links.flatMap(row => row.slice(2)))];
+    const hub = names.find(name => links.every(row => row.includes(name)));
+    const others = nodesWord(names.filter(name => name !== hub));
+    const words = hub
+      ? `${nodeWord(hub)} is ${column ? "reconnected to" : "cut off from"} ${others}`
+      : `the network is ${column ? "repaired" : "split"}`;
+    const hasLed = !column && hub && nodeAt(scene, hub, time).role === "Leader";
+    return { time, isFault: true, hasLed, sentence: `${words}.`, past: !column && words.replace(" is ", " was ") };
+  });
 }
 
 // A leader that has been replaced, and does not know it.
 function deposedSentence(scene, time) {
   const leaders = lookAt(scene, time).nodes.filter(node => node.life === UP && node.role === "Leader");
   const [old] = leaders.sort((a, b) => a.term - b.term);
-  return leaders.length > 1
-    ? ` ${capitalized(nodeWord(old.name))} still thinks that it leads, in term ${old.term}.`
-    : "";
+  return leaders.length > 1 ? ` Node ${old.id} still thinks that it leads.` : "";
 }
 
-// Give each win the summaries of the rounds since the last fault or win.
-function summarize(steps) {
+// All steps in their order. Each has its own `ms`, by which `at_ms` chooses it.
+export function stepsOf(scene) {
+  const isShown = time => scene.since <= time && time <= scene.until;
+  const moved = new Map(
+    scene.faults.filter(([, , kind]) => !HARMS[kind] && kind !== "cut").map(([time, , how]) => [time, how]),
+  );
+  const steps = [...linkSteps(scene, 0), ...linkSteps(scene, 1)];
+  for (const [time, how] of moved)
+    steps.push({ time, isFault: true, sentence: `the election timers now expire ${how}.` });
+  for (const name of scene.controllers) {
+    const rows = scene.quorum[name];
+    const lives = scene.life[name];
+    lives.forEach((row, i) => {
+      if (i && row[1] !== lives[i - 1][1] && row === rowAt(lives, row[0]))
+        steps.unshift(lifeStep(scene, name, row, lives[i - 1][1]));
+    });
+    rows.forEach((row, i) => {
+      const [since, role] = row;
+      const until = Math.min(
+        scene.end + 1,
+        rows[i + 1]?.[0] ?? Infinity,
+        lives.find(([at]) => at > since)?.[0] ?? Infinity,
+      );
+      if (!isShown(since) || since === until || rowAt(lives, since)[1] !== UP) return;
+      if (role in ROUNDS) steps.push(...roleSteps(scene, name, row, until));
+      if (role !== "Resigned") return;
+      const why = nodeAt(scene, name, since - 1).left_us < 1000 ? "has not heard from a majority, so it " : "";
+      steps.push({ time: since, sentence: `${nodeWord(name)} ${why}stops leading.` });
+    });
+  }
+  const quiet = new Set(
+    steps.filter(step => step.isFault || step.summaries).map(step => (step.since ?? step.time) + SETTLED_US),
+  );
+  const all = [...steps, ...[...quiet].map(time => fetchStep(scene, time))];
+  const ordered = all.filter(step => step && isShown(step.since ?? step.time)).sort((a, b) => a.time - b.time);
   let summaries = [];
-  for (const step of steps) {
+  ordered.forEach((step, i) => {
     if (step.summary) summaries.push(step.summary);
     if (step.summaries) step.summaries = summaries;
     if (step.summaries || step.struck) summaries = [];
-  }
-  return steps;
+    step.arrows ??= [];
+    step.ms = Math.max(Math.floor(step.time / 1000) + (step.isFault ? 1 : 0), i && ordered[i - 1].ms + 1);
+    step.sentence =
+      capitalized(step.sentence) + (step.summaries || step.isQuiet ? deposedSentence(scene, step.time) : "");
+  });
+  return ordered;
 }
 
-// All steps in their order. Of several in one millisecond, only the last is kept.
-export function stepsOf(scene) {
-  const messages = scene.messages.map(([sent, arrived, from, to, , isAnswer, title, , kind]) => ({
-    sent,
-    arrived,
-    from,
-    to,
-    isAnswer,
-    title,
-    kind,
-  }));
-  const steps = [];
-  const addFault = (time, sentence, more) =>
-    steps.push({ time: time + 1999, sentence, ...more }, fetchStep(scene, time + SETTLED_US));
-  for (const name of nodeNames(scene)) {
-    const rows = scene.quorum[name] ?? [];
-    const lives = scene.life[name].slice(1);
-    rows.forEach((row, i) => {
-      const [since, role] = row;
-      const until = Math.min(rows[i + 1]?.[0] ?? scene.end, lives.find(([at]) => at > since)?.[0] ?? scene.end);
-      const isRestart = lives.some(([at]) => at === since);
-      if (role in ROUNDS) steps.push(roundStep(scene, messages, name, row, until));
-      if (role === "Leader") steps.push(fetchStep(scene, since + SETTLED_US));
-      if (role === "Resigned" && !isRestart)
-        steps.push({
-          time: since + 1000,
-          sentence: `${nodeWord(name)} has not heard from a majority, so it stops leading.`,
-        });
-    });
-    for (const [time, life] of lives)
-      addFault(time, lifeSentence(scene, name, time, life), { struck: name, isFatal: life !== UP });
+// The last step of a reader's run, which sums up the others.
+export function endingOf(scene, steps) {
+  const win = steps.findLast(step => step.summaries);
+  const all = steps.filter(step => step.past && !(step.time > win?.since));
+  const main = all.find(step => step.hasLed);
+  const faults = main && main !== all.at(-1) ? [main, all.at(-1)] : all.slice(-2);
+  const fault = faults.length ? `${capitalized(faults.map(step => step.past).join(", and "))}. ` : "";
+  if (!win) {
+    const look = lookAt(scene, scene.until);
+    const last = steps.findLast(step => step.isFault || (step.arrows.length && !step.isQuiet));
+    const lead = look.active
+      ? `Node ${look.active.id} still leads, in term ${look.active.term}.`
+      : "Nobody has won yet.";
+    const shown = last?.name ? last : { time: scene.until, arrows: [] };
+    return { ...shown, sentence: `${fault}${last?.name ? `${last.sentence} ` : ""}${shortageOf(look) || lead}` };
   }
-  for (const [time, , words] of scene.beats)
-    if (OTHER_FAULTS.test(words)) addFault(time, `${namer(scene, "raft")(words)}.`);
-  const ordered = steps.filter(step => step && step.time < scene.end).sort((a, b) => a.time - b.time);
-  return summarize(ordered)
-    .map(step => ({
-      arrows: [],
-      ...step,
-      ms: Math.floor(step.time / 1000),
-      sentence: capitalized(step.sentence) + deposedSentence(scene, step.time),
-    }))
-    .filter((step, i, all) => step.ms !== all[i + 1]?.ms);
+  const own = steps.filter(step => step.name === win.name && step !== win);
+  const { cause } = own.findLast(step => step.cause) ?? {};
+  const { note } = own.findLast(step => step.note) ?? {};
+  const roles = Object.values(scene.quorum).flatMap(rows =>
+    rows.filter(row => row[2] === win.term - 1).map(row => row[1]),
+  );
+  const split = roles.includes("Candidate") && !roles.includes("Leader") ? `Nobody won term ${win.term - 1}. ` : "";
+  const after = faults.length === 1 ? `, ${duration(win.since - faults[0].time)} after the fault` : "";
+  const result = `Node ${idOf(win.name)} won term ${win.term}${note ? ` with ${note}` : ""}${deposedSentence(scene, win.time) ? "" : after}.`;
+  return {
+    ...win,
+    sentence: fault + (split || (cause ? `${capitalized(cause)}. ` : "")) + result + deposedSentence(scene, win.time),
+  };
 }

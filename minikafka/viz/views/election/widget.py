@@ -1,37 +1,57 @@
-"""The first view of the theatre: three nodes. Kill the leader, and follow the votes."""
+"""The view of an election: the controllers' leader fails, and the others vote."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
+
+import traitlets
 
 from minikafka.node import MS
 from minikafka.simulator.acts import Act
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.widget import Theatre
-from minikafka.viz.views.first import FirstView
+from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.viz.views.election.ballots import read_quorum
+from minikafka.viz.views.run import Run
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
 
-CRASH_MS = 3_000
+OPENING_MS, CRASH_MS = 2_900, 3_000
+NO_PARTITION = (
+    "has no meaning here, because the controllers elect one leader for the whole cluster; "
+    "Failover(sim) shows the leaders of a partition"
+)
 
 
-class Election(FirstView, Theatre, files="election"):
-    """Three nodes elect a leader, step by step. It has Apache Kafka's timing.
+class Election(FirstView, instrument=Theatre, files="election"):
+    """The controllers elect their leader, step by step.
 
         Election()
 
-    The first crash of the leader is stored, so the reader can follow it without a kernel. `acts`
-    are other faults in its place, as in a `Theatre`. The view opens at the last step before
-    `at_ms`. `kafka` is `minikafka.tiny` or your own Kafka, whose nodes then hold the election.
+    `Election(sim)` draws the last election of your own run, or the last one between `since_ms` and
+    `until_ms`.
+
+    The built-in story has three nodes and Apache Kafka's timing. The first crash of the leader is
+    stored, so the reader can follow it without a kernel. `acts` are other faults in its place, as
+    in a `Theatre`. The view opens at the last step before `at_ms`. `kafka` is `minikafka.tiny` or
+    your own Kafka, whose nodes then hold the election.
     """
 
-    shown = ("scenes", "fork", "at_ms")
+    shown = ("quorum", "at_ms")
+    quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    at_ms = traitlets.Int(0, min=0).tag(sync=True)
 
     def __init__(
         self,
+        sim: Simulator | None = None,
         *,
-        at_ms: float = 2_900,
-        acts: Sequence[str | Act] = (),
-        seed: int = 1,
+        topic: None = None,
+        partition: None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        at_ms: float | None = None,
+        acts: Sequence[str | Act] | None = None,
+        seed: int | None = None,
         kafka: Any = None,
         title: str = "Who leads now?",
     ) -> None:
@@ -39,13 +59,47 @@ class Election(FirstView, Theatre, files="election"):
             kafka.cluster(sim, brokers=3)
             sim.run(25_000)
 
+        refuse(NO_PARTITION, topic=topic, partition=partition)
+        super().__init__(title=title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, at_ms=at_ms, acts=acts, seed=seed, kafka=kafka)
+            self._draw(Run(sim, since_ms=since_ms, until_ms=until_ms))
+            return
+        refuse(ONLY_OWN, since_ms=since_ms, until_ms=until_ms)
         tiny_election.__qualname__ = "tiny_election"  # the token shows this name
-        story = "election" if kafka is None else tiny_election
-        super().__init__(story, seed=seed, acts=acts, at_ms=at_ms, view="raft", title=title)
-        if not acts and (leaders := self._leaders_before(CRASH_MS)):
-            self.act(f"{CRASH_MS} ms: kill {leaders[-1]}")
+        self._theatre = partial(
+            Theatre,
+            "election" if kafka is None else tiny_election,
+            seed=1 if seed is None else seed,
+            acts=acts or (),
+            at_ms=OPENING_MS if at_ms is None else at_ms,
+        )
+        theatre = self._open_instrument()
+        roles = [each for each in theatre.sim.trace.of("quorum_role") if each.time < CRASH_MS * MS]
+        leaders = [each.node for each in roles if each.what["role"] == "Leader"]
+        if leaders and not acts:
+            theatre.act(f"{CRASH_MS} ms: kill {leaders[-1]}")
+        self._draw(Run(theatre.sim))
+        theatre.observe(self._on_fork, ["fork", "forks"])
 
-    def _leaders_before(self, ms: int) -> list[str]:
-        assert self.sim is not None and self.sim.trace is not None
-        roles = [each for each in self.sim.trace.of("quorum_role") if each.time < ms * MS]
-        return [each.node for each in roles if each.what["role"] == "Leader"]
+    @property
+    def sim(self) -> Simulator:
+        """The simulator of the run in the picture."""
+        return self._drawn.sim
+
+    def __repr__(self) -> str:
+        return repr(self._made) if self.is_built_in else f"Election({self.sim!r})"
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        return read_quorum(run, is_whole=self.is_built_in)
+
+    def _make_instrument(self) -> Theatre:
+        if self.is_built_in:
+            return self._theatre(view="raft")
+        view = "auto" if self.missing else "raft"
+        return Auditorium(self.sim, view=view, at_ms=self.quorum.get("since", 0) // MS)
+
+    def _on_fork(self, _: object) -> None:
+        theatre = self._made
+        if theatre.fork < len(theatre.forks) and theatre.sim is not self.sim:
+            self._draw(Run(theatre.sim))

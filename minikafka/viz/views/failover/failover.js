@@ -1,129 +1,209 @@
-// The first view of a failover: the leader fails, another broker takes over, and the orders survive or are lost.
+// The view of a failover: the leader fails, another broker takes over, and the records survive or are lost.
 
 import { button, fitting } from "../../widgets/drawing.js";
 import { choice } from "../view.controls.js";
-import { firstOrMore, stillOf } from "../first.js";
-import { straightArrow } from "../view.shapes.js";
-import { cut, GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/theatre/theatre.js";
-import { inWordsOf, valueAt } from "../../instruments/theatre/theatre.state.js";
-import { capital, logOf, quoted, ROW, ThreeLogs, ThreeLogsView, timelineOf } from "../three_logs.js";
+import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { clipped, pointAlong, straightArrow } from "../view.shapes.js";
+import { cut, timerRing } from "../../widgets/glyphs.js";
+import theatre from "../../instruments/theatre/theatre.js";
+import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
+import {
+  cellsAt,
+  elapsed,
+  faultSteps,
+  filmSteps,
+  harmOf,
+  isCut,
+  isCutOff,
+  isInSync,
+  isServer,
+  JUST,
+  leaderAt,
+  named,
+  namedAre,
+  producerOf,
+  replicaSteps,
+  sentences,
+  who,
+  whoOf,
+  writeSteps,
+} from "../three_logs.steps.js";
 
-const runOf = ({ runs, acks, fault }) => runs[`${acks}:${fault}`];
-const seconds = us => `${(us / 1e6).toFixed(1)} s`;
-const isOrAre = orders => (orders.length > 1 ? "are" : "is");
+const runOf = ({ runs, acks, fault }) => runs[""] ?? runs[`${acks}:${fault}`];
 
-// Without a fault, the picture shows the moment at which one would strike.
-function factsOf(state) {
-  const run = runOf(state);
-  const [[, old], takeover] = run.leaders;
-  const [tookOver = Infinity, successor] = takeover ?? [];
-  const [failed = state.fault_ms * 1000, how] = run.faults[0] ?? [];
-  const trips = run.trips.filter(trip => trip.kind !== "fetch" && trip.arrived > failed);
-  const holds = [failed, tookOver, ...Object.values(run.acknowledged)].filter(at => failed <= at && at < Infinity);
-  const timeline = timelineOf(
-    [failed + 1000, ...trips.flatMap(trip => [Math.max(failed, trip.left), trip.arrived])],
-    holds,
-  );
-  return { run, old, successor, tookOver, failed, how, trips, timeline };
+// Each leader that has had a `fault` or a `successor`. Its last fault counts, but a cut link to a client explains no
+// takeover. A broker that stops cleanly hands over first.
+function failuresOf(run) {
+  const faults = faultSteps(run).filter(each => each.past);
+  return run.leaders.flatMap(([since, old], i) => {
+    const [tookOver = Infinity, successor] = run.leaders[i + 1] ?? [];
+    const own = faults.filter(({ time, nodes }) => since < time && nodes.includes(old));
+    const next = own.find(({ time }) => time > tookOver);
+    const isWell = !harmOf(run, old, tookOver) && !isCutOff(run, old, tookOver);
+    const stops = isWell && next && harmOf(run, old, next.time) === "stopped";
+    const earlier = own.filter(({ time, isLink }) => time < tookOver && !(isLink && harmOf(run, old, time)));
+    const serious = earlier.findLast(({ nodes }) => nodes.every(name => isServer(run, name)));
+    const fault = !stops && (serious ?? (!successor && earlier.at(-1)));
+    const failed = fault ? fault.time : tookOver;
+    return failed < Infinity && tookOver >= run.since ? [{ old, successor, fault, failed, tookOver, stops }] : [];
+  });
 }
 
-// The orders that have left the shop by this time.
-const ordersAt = (run, time) => Object.keys(run.sent).filter(order => run.sent[order] <= time);
-
-export function sentenceOf(state) {
-  const facts = factsOf(state);
-  const { run, old, successor, tookOver, failed, how } = facts;
-  if (!how) return sentenceBefore(facts);
-  const orders = Object.keys(run.sent);
-  const lost = Object.keys(run.lost);
-  const late = orders.filter(order => run.acknowledged[order] > tookOver && !run.lost[order]);
-  const waiting = orders.filter(order => !run.acknowledged[order]);
-  return [
-    `${capital(inWordsOf(old))} was ${how === "cut" ? "cut off from the other brokers" : "killed"},`,
-    successor ? `and ${inWordsOf(successor)} took over after ${seconds(tookOver - failed)}.` : "and nobody took over.",
-    lost.length
-      ? `${quoted(lost)} ${isOrAre(lost)} lost: acknowledged, but not in the new leader’s log.`
-      : "No acknowledged order is lost.",
-    late.length && `The shop kept ${quoted(late)} until the new leader answered.`,
-    waiting.length && `${quoted(waiting)} ${isOrAre(waiting)} not acknowledged.`,
-  ]
-    .filter(Boolean)
-    .join(" ");
+function isAlone(run, broker, time, { offset, write }) {
+  const others = Object.keys(run.logs).filter(name => name !== broker);
+  const copies = others.flatMap(name => cellsAt(run, name, time));
+  return others.length > 0 && !copies.some(each => each.offset === offset && each.write === write);
 }
 
-function sentenceBefore({ run, old, failed }) {
-  const orders = ordersAt(run, failed);
-  const acknowledged = orders.filter(order => run.acknowledged[order] <= failed);
-  const copied = Object.keys(run.logs).flatMap(name => (name === old ? [] : logOf(run, name, failed)));
-  const alone = logOf(run, old, failed).filter(order => !copied.includes(order));
-  const risk = alone.length ? ` Only the leader has ${quoted(alone)}.` : "";
-  return `${capital(inWordsOf(old))} leads, and has acknowledged ${quoted(acknowledged)}.${risk} What if it fails now?`;
+// The records that no follower has.
+function riskOf(run, time) {
+  const leader = leaderAt(run, time);
+  const alone = cellsAt(run, leader, time).filter(cell => isAlone(run, leader, time, cell));
+  const hasMore = alone.some(({ offset }) => offset === run.first + run.columns || (offset && offset === run.first));
+  const names = hasMore
+    ? "the latest records"
+    : named({ count: alone.length, records: alone.map(each => each.record) });
+  return alone.length && `only ${harmOf(run, leader, time) ? who(leader) : "the leader"} has ${names}`;
 }
 
-const motionOf = state => (state.fault ? { key: `${state.acks}:${state.fault}`, ...factsOf(state).timeline } : null);
-
-function pictureOf(state, width, progress = 1) {
-  const facts = factsOf(state);
-  const { run, old, tookOver, failed, how, trips, timeline } = facts;
-  const time = how ? timeline.at(progress).time : failed;
-  const p = new ThreeLogs(run, time, width, { top: 62, gap: 54, slots: 4 });
-  const leader = valueAt(run.leaders, time);
-  const isBroken = how && leader === old;
-
-  drawController(p, facts);
-  for (const name of p.brokers) {
-    const hasFailed = how && name === old;
-    const isDead = hasFailed && how === "killed";
-    const leads = name === leader && !isDead;
-    let roles = ["follower"];
-    if (leads) roles = time >= tookOver ? ["new leader", "leader"] : ["leader"];
-    else if (hasFailed) roles = isDead ? ["killed"] : ["cut off, replaced", "replaced"];
-    const isAlone = order => p.brokers.every(other => other === name || !logOf(run, other, time).includes(order));
-    const lookOf = offset => (isAlone(logOf(run, name, time)[offset]) ? GROUNDS.landing : null);
-    p.broker(name, { roles, leads, isDead, lookOf });
-    if (name !== old) drawLink(p, old, name, how);
+function changeOf(run, failures) {
+  const { old, successor, fault, failed, tookOver, stops } = failures.at(-1);
+  const changes = failures.filter(each => each.successor);
+  const unclean = changes.some(each => run.unclean.includes(each.tookOver)) ? " in an unclean election" : "";
+  if (!successor) {
+    const isDown = harmOf(run, old, run.end);
+    if (changes.length && !isDown) return changeOf(run, changes);
+    const nobody = Object.keys(run.logs).length > 1 ? "nobody has taken over" : "there is no other replica";
+    return `${fault.past}, and ${isDown ? nobody : harmOf(run, old, failed) ? "it is back" : `${who(old)} still leads`}`;
   }
-  p.shop(ordersAt(run, time), 136);
-  const target = run.trips.findLast(trip => trip.kind === "order" && trip.left <= time).to;
-  const isGone = target === old && (how === "killed" || leader !== old);
-  if (!isGone) straightArrow(p, ...p.wayTo(target).flat(), "write");
-  if (isBroken || time >= tookOver) for (const trip of trips) p.trip(trip);
+  if (changes.length > 1)
+    return `the leader changed ${changes.length} times${unclean && ", with an unclean election"}, and ${who(successor)} leads now`;
+  if (!fault) return `${who(successor)} took over from ${who(old)}${stops ? ", which then stopped" : unclean}`;
+  return `${fault.past}, and ${who(successor)} took over${unclean || ` after ${elapsed(failed, tookOver)}`}`;
+}
+
+function summaryOf(run, failures) {
+  const { lost, twice, recognised, abandoned, waiting } = run.totals;
+  const promised = run.writes[run.focus].acks ? "acknowledged" : "sent";
+  const leader = leaderAt(run, run.end);
+  const isOpen = harmOf(run, leader, run.end) || isCutOff(run, leader, run.end); // the next leader decides what is lost
+  const [, broker, , deleted] =
+    run.deletions.findLast(([time, , isTruncation]) => isTruncation && time > run.since) ?? [];
+  const outcomes = [
+    lost.count && `${namedAre(lost)} lost: ${promised}, but not in the leader’s log`,
+    twice.count && `${namedAre(twice)} written twice, after a retry`,
+    isOpen ? riskOf(run, run.end) : !lost.count && `no ${promised} record is lost${run.since ? " in this span" : ""}`,
+    recognised.count && `${namedAre(recognised)} written only once, despite a retry`,
+    abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}`,
+    waiting.count && `${namedAre(waiting)} not acknowledged`,
+    broker && `later, ${who(broker)} deleted ${named(deleted)}`,
+  ];
+  return sentences(failures.length && changeOf(run, failures), ...outcomes.filter(Boolean).slice(0, 2));
+}
+
+export function filmOf(state) {
+  const run = runOf(state);
+  const failures = failuresOf(run);
+  const key = state.is_built_in && `${state.acks}:${state.fault}`;
+  const events = replicaSteps(run, 4);
+  const earliest = Math.min(run.writes[run.focus].tries[0].left, ...events.map(each => each.time));
+  const time = state.is_built_in ? state.fault_ms * 1000 : Math.max(run.since, run.leaders[0][0], earliest - JUST);
+  const middle = leaderAt(run, time);
+  const leads = `${who(middle)} ${harmOf(run, middle, time) ? "has failed" : "leads"}`;
+  if (state.is_built_in && !state.fault) {
+    const records = run.listed.filter(([number]) => run.writes[number].acknowledged <= time).map(([, each]) => each);
+    const said = sentences(
+      `${leads}, and has acknowledged ${named({ count: records.length, records })}`,
+      riskOf(run, time),
+    );
+    return { key, middle, failures: [], steps: [{ time, sentence: `${said} What if it fails now?` }] };
+  }
+  for (const number of new Set(run.listed.map(([each]) => each)))
+    events.push(...writeSteps(run, run.writes[number], number === run.focus ? 1.5 : 3));
+  const steps = filmSteps(
+    run,
+    { time, sentence: sentences(leads, riskOf(run, time)) },
+    events,
+    summaryOf(run, failures),
+  );
+  return { key, middle, failures, steps, from: 1 };
+}
+
+function pictureOf(state, width, { time, part }, { middle, failures }) {
+  const run = runOf(state);
+  const hasController = Object.keys(run.logs).length > 1;
+  const p = new ThreeLogs(run, time, width, { top: hasController ? 54 : 6, gap: 34, middle });
+  if (hasController)
+    drawController(
+      p,
+      failures.findLast(each => each.failed <= time),
+    );
+  for (const name of p.brokers) {
+    p.broker(name, cell => isAlone(run, name, time, cell));
+    drawDeletion(p, name);
+    const gap = p.follows(name) && p.gapOf(p.leader, name);
+    if (!gap) continue;
+    straightArrow(p, p.left + 16, gap[0], p.left + 16, gap[1], "write");
+    p.text(p.left + 28, (gap[0] + gap[1]) / 2 + 4, "copies", "write-text", 12);
+  }
+  p.producer();
+  const isUsed = run.listed.some(([number]) =>
+    run.writes[number].tries.some(({ to, left }) => to === p.leader && left <= time),
+  );
+  if (isUsed && !harmOf(run, p.leader, time)) p.arrow(p.wayTo(p.leader), "write");
+  if (isUsed && isCut(run, run.producer, p.leader, time)) cut(p, ...pointAlong(p.wayTo(p.leader), 0.5));
+  if (part) p.trips();
   return p;
 }
 
-// The controller's timer runs from the fault until another broker leads.
-function drawController(p, { old, successor, tookOver, failed, how }) {
-  const waited = Math.min(p.time, tookOver) - failed;
-  const hasChosen = p.time >= tookOver;
+// The ring runs from the fault until another broker leads, if that takes more than a second.
+function drawController(p, { old, successor, fault, failed, tookOver } = {}) {
+  const { run, time } = p;
+  const until = Math.min(time, tookOver);
+  const isSilent =
+    old &&
+    (harmOf(run, old, until) ||
+      (run.voters.length > 1 && run.voters.every(each => each === old || isCut(run, old, each, until))));
+  const down = run.voters.filter(name => harmOf(run, name, time));
+  const others = p.brokers.filter(name => name !== old);
   let words = ["hears the brokers’ heartbeats, and chooses the leader", "chooses the leader"];
-  if (how) words = [`misses the heartbeats of ${inWordsOf(old)}, and waits`, `misses ${inWordsOf(old)}`];
-  if (hasChosen)
-    words = [`gave up on ${inWordsOf(old)}, and chose ${inWordsOf(successor)}`, `chose ${inWordsOf(successor)}`];
-  p.rect(0, 0, p.width - 7, 52, { rx: 8, fill: "raised" });
-  p.text(10, 31, "controller", "rule-text", 14, { bold: 1 });
-  if (how) timerRing(p, 120, 26, 20, Math.min(0.999, waited / (tookOver - failed)), seconds(waited));
-  p.text(how ? 154 : 100, 31, fitting(words, p.width - 164, 14), "ink", 14);
+  if (time >= tookOver) {
+    const chose = `chose ${who(successor)}`;
+    words = [isSilent ? `gave up on ${who(old)}, and ${chose}` : `${chose} in place of ${who(old)}`, chose];
+    if (run.unclean.includes(tookOver))
+      words = [`${chose}, which was out of sync: an unclean election`, `${chose}: unclean`, chose];
+  } else if (down.length && 2 * down.length >= run.voters.length)
+    words = [`cannot decide: no majority without ${whoOf(down)}`, "has no majority"];
+  else if (isSilent && !others.some(name => isInSync(run, name, time)))
+    words = [`misses ${who(old)}, and no other replica is in sync`, "finds no replica in sync"];
+  else if (isSilent) words = [`misses the heartbeats of ${who(old)}`, `misses ${who(old)}`];
+  const hasRing = fault && isSilent && successor && tookOver - failed > 1e6;
+  const left = hasRing ? 148 : 100;
+  p.rect(0, 0, p.width - 7, 48, { rx: 8, fill: "raised" });
+  p.text(10, 29, "controller", "rule-text", 14, { bold: 1 });
+  if (hasRing)
+    timerRing(
+      p,
+      116,
+      24,
+      21,
+      Math.min(0.999, (until - failed) / (tookOver - failed)),
+      `${((until - failed) / 1e6).toFixed(until - failed < 1e7 ? 1 : 0)} s`,
+    );
+  p.text(left, 29, fitting(words, p.width - left - 10, 14), "ink", 14);
 }
 
-// The link on which a follower fetches from the first leader.
-function drawLink(p, leader, follower, how) {
-  const side = Math.sign(p.yOf(follower) - p.yOf(leader));
-  const x = p.left + 40;
-  const from = p.yOf(leader) + (side * ROW) / 2;
-  const to = p.yOf(follower) - (side * ROW) / 2;
-  const y = (from + to) / 2;
-  if (how === "killed") return;
-  if (!how) straightArrow(p, x, from, x, to, "write");
-  else {
-    p.line(x, from, x, to, { stroke: "edge", stroke_width: 2, stroke_dasharray: "3 4" });
-    cut(p, x, y);
-  }
-  p.text(x + 14, y + 4, how ? "link cut" : "copies", how ? "lost-text" : "write-text", 13);
+// Below a log: what has gone from its end.
+function drawDeletion(p, name) {
+  const [, , isTruncation, group] = p.run.deletions.findLast(([time, each]) => each === name && time <= p.time) ?? [];
+  if (!group) return;
+  const words = `↑ ${isTruncation ? "truncated: it deleted" : "its disk lost"} ${named(group)}`;
+  p.text(p.logLeft, p.yOf(name) + p.row / 2 + 12, clipped(words, p.width - p.logLeft, 12), "lost-text", 12);
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf, runOf };
+const VIEW = { filmOf, pictureOf, runOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Failover extends ThreeLogsView {
   constructor(model, el) {
@@ -154,4 +234,4 @@ class Failover extends ThreeLogsView {
   }
 }
 
-export default firstOrMore(Failover, detailed);
+export default firstOrMore(Failover, { theatre });

@@ -1,4 +1,4 @@
-"""The first view of a failover: choose `acks`, break the leader, and see which orders survive."""
+"""The view of a failover: the leader fails, and the records survive or are lost."""
 
 from __future__ import annotations
 
@@ -7,7 +7,12 @@ from typing import Any
 
 import traitlets
 
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.views.replicas import Replicas
+from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.writes import Write
 
 ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
@@ -15,16 +20,23 @@ TIMES_MS = (4_000, 4_080, 4_600, 12_000)
 FAULT_MS = 4_160
 """By then, the followers have the second order, but their next fetch has not reached the leader."""
 FAULTS = ("cut off", "kill")
+NO_FAILURE = (
+    "No leader has failed here. Call kill() on the leader's broker, and then sim.run(…). "
+    "Replication(sim) shows a follower that fails."
+)
 
 
 class Failover(ThreeLogs, files="failover"):
-    """The leader fails, and another broker takes over. With `acks=1`, orders can be lost.
+    """The leader fails, and another broker takes over. With `acks=1`, records can be lost.
 
         Failover(acks="all", fault="kill")
 
-    `acks` is 1 or "all". `fault` is "cut off", "kill", or "" for the moment before. A broker that
-    is silent for 3 s counts as dead. `kafka` is a package such as `minikafka.tiny`, whose brokers
-    and producer make the run in place of the engine's.
+    `Failover(sim)` draws your own run: the partition that has lost or repeated a record, or else
+    one whose leader has failed. `topic`, `partition`, `since_ms` and `until_ms` overrule that.
+
+    The other arguments change the built-in story. `acks` is 1 or "all". `fault` is "cut off",
+    "kill", or "" for the moment before. A broker that is silent for 3 s counts as dead. `kafka` is
+    a package such as `minikafka.tiny`, whose brokers and producer then make the run.
     """
 
     shown = ("runs", "acks", "fault", "fault_ms")
@@ -34,12 +46,28 @@ class Failover(ThreeLogs, files="failover"):
 
     def __init__(
         self,
+        sim: Simulator | None = None,
         *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
         kafka: Any = None,
-        acks: int | str = 1,
-        fault: str = "",
-        title: str = "The leader fails. Which orders survive?",
+        acks: int | str | None = None,
+        fault: str | None = None,
+        title: str | None = None,
     ) -> None:
+        usual = (
+            "The leader fails. Which orders survive?" if sim is None else "Which records survive?"
+        )
+        super().__init__(title=usual if title is None else title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, kafka=kafka, acks=acks, fault=fault)
+            self._draw(Run(sim, topic, partition, since_ms, until_ms))
+            return
+        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        self.acks = 1 if acks is None else acks
+        self.fault = fault or ""
         plans = {}
         for name, value in ACKS.items():
             story = partial(shop, kafka=kafka, acks=value, delays_ms=DELAYS_MS, times_ms=TIMES_MS)
@@ -47,16 +75,30 @@ class Failover(ThreeLogs, files="failover"):
             for each in FAULTS:
                 act = f"{FAULT_MS} ms: {each} the leader of orders-0"
                 plans[f"{name}:{each}"] = Plan(story, [act])
-        super().__init__(plans, title=title)
-        with self.hold_trait_notifications():
-            self.acks = acks
-            self.fault = fault
+        self._play(plans)
         self._on_choice()
 
     def __repr__(self) -> str:
+        if not self.is_built_in:
+            return f"Failover({self.settings})"
         return f"Failover(acks={self.acks!r}, fault={self.fault!r})"
+
+    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
+        for fate in "lost", "twice", "recognised":
+            for each in partitions:
+                if writes := each.having(fate):
+                    return each, writes[0], each.offset_of(writes[0], 0)
+        run = partitions[0].run
+        failures = [(at, each) for each in partitions for at in each.changes(each.partition.leader)]
+        for at, event in run.events("killed", "crashed", "stopped", "paused", "cut"):
+            failures += [(at, it) for it in partitions if it.partition.leader.at(at) == event.node]
+        failures = [(at, each) for at, each in failures if each.partition.leader.at(at)]
+        if not failures and not self.is_built_in:
+            raise Missing(NO_FAILURE)
+        moment, chosen = failures[0] if failures else (run.last, partitions[0])
+        focus = chosen.unanswered_at(moment)
+        return chosen, focus, chosen.offset_of(focus, 0)
 
     @traitlets.observe("acks", "fault")
     def _on_choice(self, _: object = None) -> None:
-        self._stage(f"{self.acks}:{self.fault}")
-        self.at_ms = FAULT_MS
+        self._stage(f"{self.acks}:{self.fault}", FAULT_MS)

@@ -1,141 +1,257 @@
-// The first view of replication: one order on its way to three logs, and the acknowledgement on its way back.
+// The view of replication: one batch on its way to each log, and the acknowledgement on its way back.
 
 import { button, fitting, textWidth } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
-import { firstOrMore, stillOf } from "../first.js";
-import { between, CENTRED, smooth, straightArrow } from "../view.shapes.js";
-import { callOut, GROUNDS } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/theatre/theatre.js";
-import { inWordsOf, valueAt } from "../../instruments/theatre/theatre.state.js";
-import { capital, CELL_TALL, logOf, ROW, ThreeLogs, ThreeLogsView, timelineOf } from "../three_logs.js";
+import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { between, CENTRED, straightArrow } from "../view.shapes.js";
+import { callOut } from "../../widgets/glyphs.js";
+import theatre from "../../instruments/theatre/theatre.js";
+import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
+import {
+  cellsAt,
+  elapsed,
+  filmSteps,
+  harmOf,
+  isInSync,
+  itOf,
+  JUST,
+  leaderAt,
+  named,
+  namedAre,
+  producerOf,
+  replicaSteps,
+  sentences,
+  who,
+  whoOf,
+  writeSteps,
+} from "../three_logs.steps.js";
 
-const runOf = ({ runs, delay_ms }) => runs[delay_ms];
+const SLOWER_US = 5000;
 
-// When each thing has happened to the chosen order. A time is undefined if it never has.
-function factsOf(state) {
-  const run = runOf(state);
-  const [[, leader]] = run.leaders;
-  const orders = Object.keys(run.sent).slice(0, state.offset + 1);
-  const order = orders.at(-1);
-  const storedAt = broker => run.logs[broker].find(([, log]) => log.includes(order))?.[0];
-  const followers = Object.keys(run.logs).filter(name => name !== leader);
-  const sent = run.sent[order];
-  const trips = run.trips.filter(trip => trip.orders?.includes(order));
-  return {
-    ...{ run, leader, orders, order, sent, trips },
-    written: storedAt(leader),
-    copies: followers.map(name => [name, storedAt(name)]),
-    committed: run.high.find(([, offset]) => offset >= orders.length)?.[0],
-    answer: trips.find(trip => trip.kind === "acknowledgement"),
-    after: time => `after ${Math.round((time - sent) / 1000)} ms`,
-  };
+// The built-in story is shown one order at a time.
+function runOf({ runs, delay_ms, offset }) {
+  if (runs[""]) return runs[""];
+  const run = runs[delay_ms];
+  const focus = Math.min(offset, run.writes.length - 1);
+  const [since, end = run.end] = run.writes.slice(focus).map(({ tries }) => tries[0].left - JUST);
+  return { ...run, focus, since, end };
 }
 
-export function sentenceOf(state) {
-  const { order, copies, committed, answer, after } = factsOf(state);
-  const [first, second] = copies.map(([name, time]) =>
-    time ? `${inWordsOf(name)} fetched “${order}” ${after(time)}` : `${inWordsOf(name)} never fetched “${order}”`,
+// When each thing has happened to the chosen batch. A time is undefined if it never has.
+function factsOf(run) {
+  const write = run.writes[run.focus];
+  const sent = write.tries[0].left;
+  const stored = Object.entries(run.logs).flatMap(([name, cells]) =>
+    cells.filter(cell => cell.write === run.focus && cell.since <= run.end).map(cell => ({ ...cell, name })),
   );
-  const moved = committed ? `moved past it ${after(committed)}` : "never moved past it";
-  const ending = !answer
-    ? "The shop got no acknowledgement."
-    : committed <= answer.left
-      ? `Only then did the leader acknowledge it: the shop knew ${after(answer.arrived)}.`
-      : `The leader did not wait for that: the shop had its acknowledgement ${after(answer.arrived)}.`;
-  return `${capital(first)}, and ${second.replace(`“${order}”`, "it")}. The high watermark ${moved}. ${ending}`;
+  const [original] = stored.filter(cell => !cell.source).sort((a, b) => b.since - a.since);
+  const same = stored.filter(cell => cell.offset === original?.offset);
+  const fetched = same.filter(cell => cell.source && cell.since > original.since && cell.name !== original.name);
+  const copies = fetched.filter((cell, i) => cell.name !== fetched[i - 1]?.name);
+  // A broker may move its high watermark just before it reports that it leads.
+  const takeover = at => run.leaders.find(([time]) => Math.floor(time) === Math.floor(at))?.[0] ?? 0;
+  const passes = same.flatMap(({ name, offset, since, until }) =>
+    run.high[name]
+      .map(([at, high]) => [Math.max(at, takeover(at)), high])
+      .filter(([at, high]) => high > offset && since <= at && at < (until ?? run.end) && leaderAt(run, at) === name),
+  );
+  const [committed] = passes.map(([at]) => at).sort((a, b) => a - b);
+  const middle = original?.name ?? leaderAt(run, sent);
+  return { run, write, sent, original, copies, committed, middle, after: time => `after ${elapsed(sent, time)}` };
 }
 
-function timelineFor({ sent, written, copies, committed, answer }) {
-  const holds = [written, ...copies.map(([, time]) => time), committed].filter(Boolean);
-  return timelineOf([sent, answer?.arrived ?? sent + 1e6], holds);
+// The replicas that have left the ISR.
+function absenceOf(run) {
+  const times = [run.since, ...run.isr.map(([time]) => time).filter(time => run.since < time && time <= run.end)];
+  const left = Object.keys(run.logs).filter(name => times.some(time => !isInSync(run, name, time)));
+  const back = left.filter(name => isInSync(run, name, run.end));
+  const returns = back.length ? `, and ${back.length < left.length ? `${whoOf(back)} ` : ""}rejoined` : "";
+  const gone = times.find(time => !isInSync(run, left[0], time));
+  const [, kind] = run.faults.findLast(([time, , name]) => name === left[0] && time <= gone) ?? [];
+  const why = left.length === 1 && back.length && (harmOf(run, left[0], gone) || (kind === "cut" && "link cut"));
+  return left.length && `${whoOf(left)}${why ? ` (${why})` : ""} left the in-sync replicas${returns}`;
 }
 
-const motionOf = state => ({ key: `${state.offset} ${state.delay_ms}`, ...timelineFor(factsOf(state)) });
+function summaryOf({ run, write, original, copies, committed, after }) {
+  const [name, it, producer] = [named(write), itOf(write), producerOf(run)];
+  const { answered, error } = write.tries.at(-1);
+  const isAcknowledged = write.acknowledged <= run.end;
+  const absence = absenceOf(run);
+  const lost = run.totals.lost.count ? run.totals.lost : write;
+  if (write.lost) return sentences(absence, `${namedAre(lost)} lost: the leader does not have ${itOf(lost)}`);
+  if (write.refused)
+    return sentences(
+      absence,
+      `the leader refused ${name}: too few replicas were in sync`,
+      isAcknowledged && `a retry was acknowledged ${after(write.acknowledged)}`,
+    );
+  if (!original) return sentences(absence, `${namedAre(write)} in no log`, error && `the answer was ${error}`);
 
-function pictureOf(state, width, progress = 1) {
-  const facts = factsOf(state);
-  const { run, leader, orders, copies, committed, answer, after } = facts;
-  const { time, held } = timelineFor(facts).at(progress);
-  const p = new ThreeLogs(run, time, width, { top: 30, gap: 72, slots: width < 760 ? 5.2 : 6.5 });
-  const high = valueAt(run.high, time);
-  const lookOf = offset => (offset < high ? null : GROUNDS.landing);
+  const times = copies.map(({ name: each, since }, i) => `${who(each)} ${i ? "" : `fetched ${name} `}${after(since)}`);
+  let copying = listOf(times) || `no follower has fetched ${name}`;
+  if (copies.length > 2)
+    copying = `${copies.length} followers fetched ${name}, the last ${after(Math.max(...copies.map(each => each.since)))}`;
+  const isSole = Object.keys(run.logs).length === 1;
+  if (isSole) copying = `${who(original.name)} is the only replica, so nobody copies ${name}`;
+  const object = absence ? name : it;
+  const moving = `the high watermark ${committed ? `passed ${object} ${after(committed)}` : `has not passed ${object}`}`;
+  let ending = `${producer} has no acknowledgement`;
+  if (!write.acks) ending = `${producer} asked for no acknowledgement`;
+  else if (isAcknowledged && !(committed <= answered))
+    ending = `the leader did not wait: acknowledged ${after(write.acknowledged)}`;
+  else if (isAcknowledged)
+    ending = `${write.acks < 0 && !isSole ? "only then" : "then"} came the acknowledgement, ${after(write.acknowledged)}`;
+  return sentences(absence || copying, moving, ending);
+}
 
+export function filmOf(state) {
+  const facts = factsOf(runOf(state));
+  const { run, write, sent, copies, committed } = facts;
+  const events = [...replicaSteps(run, 1), ...writeSteps(run, write, 0)];
+  for (const { name, since } of copies)
+    events.push({ time: since, rank: 2, sentence: sentences(`${who(name)} fetches ${named(write)} from the leader`) });
+  events.push({
+    time: committed,
+    rank: 0,
+    sentence: sentences(`the high watermark moves: ${namedAre(write)} committed`),
+  });
+  const time = Math.max(run.since, run.leaders[0][0], Math.min(sent, ...events.map(each => each.time ?? sent)) - JUST);
+  const leader = leaderAt(run, time);
+  const leads = `${who(leader)} ${harmOf(run, leader, time) ? "has failed" : "leads"}`;
+  const opening = {
+    time,
+    sentence: sentences(leads, state.is_built_in && state.offset === 1 && "press “send an order”"),
+  };
+  const steps = filmSteps(run, opening, events, summaryOf(facts));
+  if (!state.is_built_in) return { facts, steps };
+  const sending = steps.findIndex((step, i) => i && step.sentence);
+  steps.splice(1, sending, { ...steps[sending], isEarly: true }); // a click has its effect at once
+  return { facts, steps, key: state.offset, opensAt: 0 };
+}
+
+// Whether the copy for a healthy follower has taken much longer than the quickest message.
+function isSlow({ run, write, copies }, name) {
+  const took = ({ left, since, arrived }) => (since ?? arrived) - left;
+  const own = copies.find(each => each.name === name);
+  const quickest = Math.min(...(copies.length > 1 ? copies : write.tries).map(took));
+  return own && took(own) > 2 * quickest + SLOWER_US && !run.faults.some(row => row.includes(name));
+}
+
+function pictureOf(_, width, { time, part }, { facts }) {
+  const { run, write, copies, middle, after } = facts;
+  const p = new ThreeLogs(run, time, width, { top: 26, gap: 44, middle, spare: 50 });
+  const high = valueAt(run.high[p.leader], time, run.first);
+  for (const name of p.brokers)
+    p.broker(name, cell => cell.offset >= high, isSlow(facts, name) ? ["slow follower", "slow"] : ["follower"]);
+  p.producer();
+  drawHighWatermark(p, high, facts);
+  const { to, answered, known, error } = write.tries.findLast(each => each.left <= time) ?? {};
+  if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, ["sends"], "write");
+  if (write.acks && answered < time && known) {
+    const words = time < known ? [] : [error ? "error" : "acknowledged", after(known)];
+    drawExchange(p, orderOf(facts, known), p.wayTo(to, 10).reverse(), 18, words, error ? "lost" : "commit");
+  }
   for (const name of p.brokers) {
-    const isSlow = name === p.brokers[2] && state.delay_ms > +Object.keys(state.runs)[0];
-    const roles = name === leader ? ["leader"] : isSlow ? ["slow follower", "slow"] : ["follower"];
-    p.broker(name, { roles, leads: name === leader, lookOf });
+    const copy = copies.find(each => each.name === name && each.since <= time);
+    const right = copy ? drawCopy(p, copy, facts) : p.xOf(Math.max(high, run.first + 1));
+    if (p.leader === middle) drawFetch(p, name, right);
   }
-  p.shop(orders, 160);
-  drawExchange(p, 1, p.wayTo(leader, -12), -22, ["sends"], "write");
-  if (answer && time > answer.left) {
-    const words = time < answer.arrived ? [] : ["acknowledged", after(answer.arrived)];
-    drawExchange(p, 4, p.wayTo(leader, 12).reverse(), 22, words, "commit");
-  }
-  for (const [name, copied] of copies) {
-    drawFetch(p, leader, name);
-    if (copied <= time) drawCopy(p, leader, name, orders.length - 1, after(copied));
-  }
-  const moved = time === committed ? smooth(held) : 1;
-  const cause = copies.every(([, copied]) => copied <= committed) ? "all three have it, so the " : "";
-  drawHighWatermark(p, between(valueAt(run.high, time - 1), high, moved), committed <= time && after(committed), cause);
-  for (const trip of facts.trips) p.trip(trip);
+  if (part) p.trips();
   return p;
 }
 
-// A numbered arrow between the shop and the leader. Its number is `away` from it, and its `lines` are beyond that.
-function drawExchange(p, number, [from, to], away, lines, idea) {
-  const x = (from[0] + to[0]) / 2;
-  straightArrow(p, ...from, ...to, idea);
-  callOut(p, `${number}`, x, from[1] + away);
+// The number on a disc. Sending is 1. The copies, the commit and the answer follow in the order in which they happen.
+function orderOf({ write, copies, committed }, time) {
+  const stages = [Math.min(...copies.map(each => each.since)), committed, write.tries.at(-1).known];
+  return 2 + stages.filter(each => each < time).length;
+}
+
+// An arrow between the producer and the leader. Its number is `away` from it, and its `lines` are beyond that.
+function drawExchange(p, number, way, away, lines, idea) {
+  const [x, y] = [0, 1].map(axis => (way[0][axis] + way[1][axis]) / 2);
+  p.arrow(way, idea);
   if (!p.isWide) return;
-  lines.forEach((words, i) => p.text(x, from[1] + 2 * away + 4 + 16 * i, words, `${idea}-text`, 13, CENTRED));
-}
-
-// A follower's latest fetch travels to the leader, and waits there until the leader answers it.
-function drawFetch(p, leader, follower) {
-  const fetch = p.run.trips.findLast(trip => trip.kind === "fetch" && trip.from === follower && trip.left <= p.time);
-  const side = Math.sign(p.yOf(follower) - p.yOf(leader));
-  const from = p.yOf(follower) - (side * ROW) / 2;
-  const to = p.yOf(leader) + (side * ROW) / 2;
-  straightArrow(p, p.left + 16, from, p.left + 16, to, "read");
-  if (!fetch || fetch.answered < p.time) return;
-  const last = logOf(p.run, follower, fetch.left).at(-1);
-  const words = fitting([`I have ${last}. More?`, `after ${last}?`], p.xOf(1.5) - p.left - 48, 13);
-  const y = between(
-    from - side * 15,
-    to + side * 15,
-    Math.min(1, (p.time - fetch.left) / (fetch.arrived - fetch.left)),
+  callOut(p, `${number}`, x, y + away);
+  lines.forEach((words, i) =>
+    p.text(x, y + 2 * away + 4 + 16 * i, words, `${idea}-text`, p.width < 760 ? 11 : 13, CENTRED),
   );
+}
+
+// A follower's fetch travels to the leader, and waits there for the next record. Its words end before `right`.
+function drawFetch(p, follower, right) {
+  const { run, time, left } = p;
+  const gap = p.follows(follower) && p.gapOf(follower, p.leader);
+  if (!gap) return;
+  straightArrow(p, left + 16, gap[0], left + 16, gap[1], "read");
+  const last = cellsAt(run, follower, time).at(-1);
+  const fetch = run.fetches.find(
+    ([at, , from, to, offset]) => at <= time + 1 && from === follower && to === p.leader && offset === last?.offset + 1,
+  );
+  if (!fetch || p.gap < 30 || run.logs[follower].some(cell => cell.left <= time && time < cell.since)) return;
+  const words = fitting([`I have ${last.record[1]}. More?`, "More?"], right - left - 46, 13);
+  const inset = 13 * Math.sign(gap[1] - gap[0]);
+  const y = between(gap[0] + inset, gap[1] - inset, Math.min(1, (time - fetch[0]) / (fetch[1] - fetch[0])));
   const wide = textWidth(words, 13) + 10;
-  p.rect(p.left + 28, y - 12, wide, 24, { rx: 12, fill: "read-soft", stroke: "read" });
-  p.text(p.left + 28 + wide / 2, y + 4.5, words, "read-text", 13, CENTRED);
+  if (words) p.rect(left + 28, y - 11, wide, 22, { rx: 11, fill: "read-soft", stroke: "read" });
+  p.text(left + 28 + wide / 2, y + 4.5, words, "read-text", 13, CENTRED);
 }
 
-function drawCopy(p, leader, follower, offset, when) {
-  const side = Math.sign(p.yOf(follower) - p.yOf(leader));
+// A follower's copy and its time, in the gap on the leader's side. Returns its left edge.
+function drawCopy(p, { name, source, offset, since }, facts) {
   const x = p.xOf(offset + 0.5);
-  const y = (p.yOf(leader) + p.yOf(follower)) / 2;
+  const y = p.yOf(name) + (Math.sign(p.yOf(facts.middle) - p.yOf(name)) * (p.row + p.gap)) / 2;
+  const gap = source === facts.middle && p.gapOf(source, name);
+  if (gap) straightArrow(p, x, gap[0], x, gap[1], "write");
+  const isLate = since > facts.committed;
+  const verb = isLate ? "caught up" : "fetched";
+  if (p.isWide && !isLate)
+    callOut(p, `${orderOf(facts, Math.min(...facts.copies.map(each => each.since)))}`, x - 16, y);
+  const when = facts.after(since);
+  const wordings = gap
+    ? [`${verb} ${when}`, when, when.slice(6)]
+    : [`${who(name)} ${verb} ${when}`, `${who(name)}: ${when.slice(6)}`];
   const right = p.xOf(offset + 1) + 8;
-  straightArrow(p, x, p.yOf(leader) + (side * CELL_TALL) / 2, x, p.yOf(follower) - (side * CELL_TALL) / 2, "write");
-  callOut(p, "2", x, y);
-  p.text(right, y + 4, fitting([`fetched ${when}`, when, when.slice(6)], p.width - right, 13), "write-text", 13);
+  const edge = x - (p.isWide ? 28 : 8);
+  const fitted = fitting(wordings, p.width - right, 13);
+  const words = fitted || fitting(wordings, edge - p.left - 78, 13);
+  const left = fitted ? right : edge - textWidth(words, 13);
+  p.text(left, y + 4, words, "write-text", 13, { halo: "surface" });
+  return Math.min(left, edge);
 }
 
-// The leader's high watermark, as a line through all three logs.
-function drawHighWatermark(p, offset, when, cause) {
+// The leader's high watermark, as a line through all logs.
+function drawHighWatermark(p, offset, facts) {
+  const { write, committed, after } = facts;
   const x = p.xOf(offset);
-  const wordings = when ? [`${cause}high watermark moved ${when}`, `high watermark moved ${when}`] : [];
-  const words = fitting([...wordings, "high watermark"], x - 40, 13, true);
-  p.line(x, 4, x, p.height, { stroke: "commit", stroke_width: 3 });
-  p.text(x - 8, 18, words, "commit-text", 13, { bold: 1, text_anchor: "end" });
-  if (when) callOut(p, "3", x + 16, 13);
-  p.height += 18;
-  p.text(x - 8, p.height - 6, "committed: readers may see it", "commit-text", 12, { text_anchor: "end" });
-  p.text(x + 8, p.height - 6, fitting(["not committed yet", "not yet"], p.width - x - 8, 12), "ink-2", 12);
+  const hasMoved = committed <= p.time;
+  const wordings = hasMoved ? [`high watermark: passed ${named(write)} ${after(committed)}`] : [];
+  const ending = { text_anchor: "end" };
+  p.line(x, p.top - 22, x, p.bottom + 4, { stroke: "commit", stroke_width: 3 });
+  const room = x - 8 - (p.isWide && p.brokers.length < 3 ? p.left : 0);
+  p.text(
+    Math.max(x - 6, 108),
+    p.top - 9,
+    fitting(wordings, room, 13, true) || "high watermark",
+    "commit-text",
+    x < 120 ? 12 : 13,
+    { bold: 1, ...ending },
+  );
+  if (hasMoved && p.isWide) callOut(p, `${orderOf(facts, committed)}`, Math.min(x + 14, p.width - 9), p.top - 13);
+  p.text(
+    x - 8,
+    p.bottom + 15,
+    fitting(["committed: readers may see it", "committed"], room - 16, 12),
+    "commit-text",
+    12,
+    ending,
+  );
+  p.text(x + 8, p.bottom + 15, fitting(["not committed yet", "not yet"], p.width - x - 8, 12), "ink-2", 12);
 }
 
-const VIEW = { pictureOf, sentenceOf, motionOf, runOf };
+const VIEW = { filmOf, pictureOf, runOf };
 export const still = state => stillOf(VIEW, state);
+export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Replication extends ThreeLogsView {
   constructor(model, el) {
@@ -143,21 +259,24 @@ class Replication extends ThreeLogsView {
   }
 
   get isLast() {
-    return this.model.get("offset") >= Object.keys(runOf(this.state).sent).length - 1;
+    return this.model.get("offset") >= runOf(this.state).writes.length - 1;
   }
 
+  // The view opens before its order has left, so the first click sends that one.
   send() {
+    const { motion } = this;
+    if (motion.position === 0) return motion.reducedMotion.matches ? motion.stopAt(motion.end) : motion.play(0);
     const offset = this.isLast ? 1 : this.model.get("offset") + 1;
-    this.choose({ offset, at_ms: Math.floor(factsOf({ ...this.state, offset }).sent / 1000) });
+    this.choose({ offset, at_ms: Math.floor(runOf({ ...this.state, offset }).since / 1000) });
   }
 
   buildControls() {
-    const runs = this.model.get("runs");
-    const slow = factsOf({ runs, delay_ms: this.model.get("delay_ms"), offset: 1 }).copies[1][0];
+    const run = runOf(this.state);
+    const slow = Object.keys(run.logs).findLast(name => name !== leaderAt(run, 0));
     this.sendButton = button("", () => this.send(), { class: "mk-steady" });
     const delay = slider({
-      stops: Object.keys(runs).map(Number),
-      wordsOf: ms => `delay to ${inWordsOf(slow)}: ${ms} ms`,
+      stops: Object.keys(this.model.get("runs")).map(Number),
+      wordsOf: ms => `delay to ${who(slow)}: ${ms} ms`,
       value: () => this.model.get("delay_ms"),
       choose: delay_ms => this.choose({ delay_ms }),
     });
@@ -169,4 +288,4 @@ class Replication extends ThreeLogsView {
   }
 }
 
-export default firstOrMore(Replication, detailed);
+export default firstOrMore(Replication, { theatre });

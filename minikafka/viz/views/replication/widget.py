@@ -1,4 +1,4 @@
-"""The first view of replication: send an order, and see when it is acknowledged."""
+"""The view of replication: a record is copied, committed and acknowledged."""
 
 from __future__ import annotations
 
@@ -7,20 +7,29 @@ from typing import Any
 
 import traitlets
 
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.views.replicas import Replicas
+from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.writes import Write
 
 DELAYS_MS = (20, 50, 100, 200)
 TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
 
 
 class Replication(ThreeLogs, files="replication"):
-    """Two followers fetch each order. Then the high watermark moves, and the leader acknowledges.
+    """The followers fetch a record. Then the high watermark moves, and the leader acknowledges.
 
         Replication(delay_ms=200)
 
-    `delay_ms` is how long a message to or from the second follower takes: 20, 50, 100 or 200.
-    `offset` is that of the order in the picture, from 1 to 4. `kafka` is a package such as
-    `minikafka.tiny`, whose brokers and producer make the run in place of the engine's.
+    `Replication(sim)` follows one batch of your own run: the first that was refused, or the one at
+    which the ISR changed, or else the last. `topic`, `partition`, `since_ms` and `until_ms`
+    overrule that.
+
+    In the built-in story, `delay_ms` is how long a message to or from the second follower takes:
+    20, 50, 100 or 200. `offset` is that of the order in the picture, from 1 to 4. `kafka` is a
+    package such as `minikafka.tiny`, whose brokers and producer then make the run.
     """
 
     shown = ("runs", "delay_ms", "offset")
@@ -28,18 +37,49 @@ class Replication(ThreeLogs, files="replication"):
     offset = traitlets.Int(1, min=1, max=len(TIMES_MS) - 1).tag(sync=True)
 
     def __init__(
-        self, *, kafka: Any = None, delay_ms: int = 20, title: str = "When is an order safe?"
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        kafka: Any = None,
+        delay_ms: int | None = None,
+        title: str | None = None,
     ) -> None:
+        usual = "When is an order safe?" if sim is None else "When is a record safe?"
+        super().__init__(title=usual if title is None else title, is_built_in=sim is None)
+        if sim is not None:
+            refuse(ONLY_BUILT_IN, kafka=kafka, delay_ms=delay_ms)
+            self._draw(Run(sim, topic, partition, since_ms, until_ms))
+            return
+        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        self.delay_ms = DELAYS_MS[0] if delay_ms is None else delay_ms
         story = partial(shop, kafka=kafka, acks=-1, times_ms=TIMES_MS)
         plans = {str(ms): Plan(partial(story, delays_ms=(DELAYS_MS[0], ms))) for ms in DELAYS_MS}
-        super().__init__(plans, title=title)
-        self.delay_ms = delay_ms
+        self._play(plans)
         self._on_choice()
 
     def __repr__(self) -> str:
+        if not self.is_built_in:
+            return f"Replication({self.settings})"
         return f"Replication(offset {self.offset}, delay_ms={self.delay_ms})"
+
+    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
+        ranked = sorted(partitions, key=lambda it: (-len(it.partition.logs), -len(it.writes)))
+        choices = [(it, write) for it in ranked for write in it.having("refused")]
+        choices += [
+            (it, it.unanswered_at(at)) for it in ranked for at in it.changes(it.partition.isr)[:1]
+        ]
+        choices += [
+            (it, it.writes[-1]) for it in ranked if it.writes[-1].tries[-1]["left"] >= it.run.since
+        ]
+        if not choices:
+            raise Missing("No record was sent in this span. Choose an earlier since_ms.")
+        chosen, focus = choices[0]
+        return chosen, focus, chosen.offset_of(focus, -1)
 
     @traitlets.observe("delay_ms", "offset")
     def _on_choice(self, _: object = None) -> None:
-        self._stage(str(self.delay_ms))
-        self.at_ms = TIMES_MS[self.offset - 1]
+        self._stage(str(self.delay_ms), TIMES_MS[self.offset - 1])

@@ -1,0 +1,413 @@
+"""Election: each sentence, arrow and number is in the trace."""
+
+import random
+import re
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.node import Request, Response
+from minikafka.viz import Election
+from minikafka.viz.engine import run, still
+from minikafka.viz.index import exchange_of
+from minikafka.wire.messages.fetch import FetchResponse
+from minikafka.wire.messages.vote import VoteResponse
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from ..opened import ADVANCE, STOP_CLOCK
+
+either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+@pytest.mark.slow
+def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority():
+    view = Election()
+    for acts in (["3 s: kill node-3"], ["3 s: kill node-1", "4 s: kill node-2"]):
+        view.play(acts)
+        steps = run("election", "electionOf", **view._shown)["steps"]
+        assert all(arrow["words"] for step in steps for arrow in step["arrows"])
+        roles = [event.what["role"] for event in view.sim.trace.of("quorum_role")]
+        assert sum(", a majority" in step["sentence"] for step in steps) == roles.count("Leader")
+
+
+@pytest.mark.slow
+def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
+    view = Election()
+    kills = ["4.2 s: kill node-1", "4.3 s: kill node-2", "4.4 s: kill node-3"]
+    view.play(["3 s: kill node-1", "3.001 s: restart node-1", *kills])
+    steps = run("election", "electionOf", **view._shown)["steps"]
+    said = {step["ms"]: step["sentence"] for step in steps}
+    assert said[4_201].endswith("The leader still has a majority.")  # also a quiet moment
+    assert said[4_301].endswith("One node of three is not a majority.")
+    assert said[4_401].endswith("No node is left.")
+
+
+@pytest.mark.slow
+def test_a_refused_fetch_does_not_reset_a_timer():
+    """Node 1 last hears from the leader at 2.98 s. Node 2 refuses its fetches after that."""
+    assert "timer: 0.4 s left" in Election(at_ms=4_600).svg()
+
+
+@pytest.mark.slow
+def test_a_reader_kills_two_leaders_and_restarts_one(show):
+    view = Election()
+    page = show(view)
+    page.evaluate(STOP_CLOCK)
+    page.locator(".mk-picture").get_by_text("node 3").click()
+    says(page, "Node 3 is dead")
+    for _ in range(7):
+        page.get_by_role("button", name="next step").press("ArrowRight")
+    finish_motion(page)
+    says(page, "Node 1 is the leader")
+    page.get_by_role("button", name="kill the leader").press("Enter")
+    says(page, "Node 1 is dead")
+    click(page, "next step")
+    click(page, "next step")
+    finish_motion(page)
+    says(page, "No answer arrives")
+    click(page, "restart node 1")
+    says(page, "Node 1 has restarted")
+    assert [act[-2:] for act in view.acts] == ["k3", "k1", "m1"]
+
+
+def finish_motion(page):
+    page.evaluate("clockMs += 10_000")
+    page.evaluate(ADVANCE, 200)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+@pytest.mark.parametrize("motion", ["no-preference", "reduce"])
+def test_a_kill_plays_on_until_there_is_a_leader_or_no_majority(show, kafka, motion):
+    page = show(Election(kafka=kafka))
+    page.emulate_media(reduced_motion=motion)
+    page.evaluate(STOP_CLOCK)
+    for outcome in ("has won term", "No answer arrives"):
+        click(page, "kill the leader")
+        says(page, outcome if motion == "reduce" else "is dead")
+        for _ in range(10):
+            finish_motion(page)
+        says(page, outcome)
+        assert page.locator(".mk-first").get_attribute("data-progress") == "1"
+    click(page, "back")
+    click(page, "back")
+    finish_motion(page)
+    says(page, "One node of three is not a majority")
+
+
+@pytest.mark.slow
+def test_a_refusal_has_the_reason_of_the_rules_call():
+    """Node 2 is a follower with a running timer, but of a leader that died long ago."""
+    view = Election(acts=["3 s: kill node-3", "6.3 s: kill node-1", "16 s: restart node-3"])
+    steps = run("election", "electionOf", **view._shown)["steps"]
+    said = next(step["sentence"] for step in steps if step["ms"] > 16_001 and step["arrows"])
+    assert said == "Node 2 says no to node 3: its own log is ahead."
+
+
+@pytest.mark.slow
+def test_a_win_lists_the_rounds_that_led_to_it():
+    roles = Election().sim.trace.of("quorum_role")
+    won = [each for each in roles if each.what["role"] == "Leader"][1]
+    picture = Election(at_ms=won.time // 1000 + 100).svg()
+    assert re.findall(r">(\d\. .*?|node \d said .*?)<", picture) == [
+        "1. the timer of node 2 ran out",
+        "node 1 said no: “my timer still runs”",
+        "2. the timer of node 1 ran out",
+        "node 2 said yes",
+        "3. node 1 got 2 of 3 votes, a majority",
+    ]
+
+
+@pytest.mark.slow
+def test_a_tiny_leader_that_restarts_is_not_drawn_as_the_leader():
+    roles = Election(kafka=tiny).sim.trace.of("quorum_role")
+    leader = next(each.what["leader"] for each in roles if each.what["role"] == "Leader")
+    acts = [f"3 s: kill node-{leader}", f"3.1 s: restart node-{leader}"]
+    view = Election(kafka=tiny, acts=acts, at_ms=3_101)
+    assert view.text() == f"Node {leader} has restarted. It remembers its term, 1."
+    assert ">leader<" not in view.svg()
+
+
+class Facts:
+    """What the trace and the rules' calls say at one step of an election."""
+
+    def __init__(self, view, time):
+        self.time = time
+        # A round's step is 1 µs before the answer that ends it, while the node has its role.
+        self.events = [each for each in view.sim.trace if each.time <= time + 1]
+        self.calls = [
+            each for each in view._made._sides[0].decisions[view._made._acts] if each.time <= time
+        ]
+        self.alive, self.roles, self.earlier = set(), {}, {}
+        for each in [each for each in self.events if each.time <= time]:
+            node = each.node.removeprefix("broker-")
+            if each.kind == "killed":
+                self.alive.discard(node)
+            elif each.kind == "started":
+                self.alive.add(node)
+                term = self.roles.get(node, ("", 0))[1]
+                self.roles[node] = "", term, each.time
+            elif each.kind == "quorum_role":
+                role = each.what["role"], each.what["epoch"]
+                if role != self.roles[node][:2]:
+                    self.earlier[node] = self.roles[node][0]
+                    self.roles[node] = *role, each.time
+
+    def has(self, node, role, term=None):
+        own_role, own_term, _ = self.roles[node]
+        return node in self.alive and own_role == role and term in (None, str(own_term))
+
+    def responses(self, kind, receiver, since):
+        """The delivery of the last response from each node."""
+        delivered = [each for each in self.events if each.kind == "delivered" and each.time > since]
+        return {
+            each.what.channel.server.partition(":")[0][-1]: each
+            for each in delivered
+            if each.node == f"broker-{receiver}"
+            and isinstance(each.what, Response)
+            and isinstance(each.what.body, kind)
+        }
+
+    def asked_at(self, answer):
+        """A late answer to a pre-vote is no vote."""
+        sent = (each for each in self.events if each.kind == "sent")
+        return next(it.time for it in sent if exchange_of(it.what) == exchange_of(answer.what))
+
+    def votes(self, asker, granted):
+        answers = self.responses(VoteResponse, asker, self.roles[asker][2])
+        parts = {
+            node: each.what.body.topics[0].partitions[0]
+            for node, each in answers.items()
+            if each.what.body.topics and self.asked_at(each) >= self.roles[asker][2]
+        }
+        return {node for node, part in parts.items() if part.vote_granted == granted}
+
+    def is_reason(self, asker, voter, why):
+        answer = self.responses(VoteResponse, asker, self.roles[asker][2])[voter]
+        place = self.events[answer.cause].time, f"broker-{voter}"
+        calls = [
+            each for each in self.calls if each[1:3] == place and each.rule.startswith("grants")
+        ]
+        if not calls:
+            return (
+                why
+                == f"it is already in term {answer.what.body.topics[0].partitions[0].leader_epoch}"
+            )
+        if calls[-1].rule == "grants_pre_vote":
+            candidate_log, own_log, hears_leader = calls[-1].given
+            if why in ("it is the leader", "its own timer still runs"):
+                return hears_leader
+        else:
+            _, candidate_log, own_log, voted_for, knows_leader = calls[-1].given
+            if voted_for is not None:
+                chosen = "itself" if str(voted_for) == voter else f"node {voted_for}"
+                return why == f"it has voted for {chosen}"
+            if knows_leader:
+                return why == "it knows the leader of this term"
+        return candidate_log < own_log and why == "its own log is ahead"
+
+    def has_announced(self, leader):
+        sent = [
+            each
+            for each in self.events
+            if each.kind == "sent" and each.time >= self.roles[leader][2]
+        ]
+        return any(
+            isinstance(each.what, Request) and "BeginQuorum" in type(each.what.body).__name__
+            for each in sent
+        )
+
+    def fetches(self, follower, leader):
+        return leader in self.responses(FetchResponse, follower, self.time - 700_000)
+
+
+def ids(words):
+    return {*re.findall(r"\d", words)}
+
+
+# Each sentence, and its test. `who` is the first node that the step names.
+CLAIMS = {
+    r"Node \d is the leader": lambda f, who: f.has(who, "Leader"),
+    r"Each answer resets a follower’s timer": lambda f, who: any(
+        f.has(each, "Follower") and f.fetches(each, who) for each in f.alive
+    ),
+    r"The timer of node \d has run out, so it asks .*": lambda f, who: (
+        f.has(who, "Prospective") and f.earlier[who] == "Follower"
+    ),
+    r"Node \d has (?:no leader|not won), so it asks .*": lambda f, who: f.has(who, "Prospective"),
+    r"(.*) would vote for node (\d)": lambda f, who, nodes, asker: (
+        ids(nodes) == f.votes(asker, True)
+    ),
+    r"Node \d says no to node (\d): (.*)": lambda f, who, asker, why: (
+        who in f.votes(asker, False) and f.is_reason(asker, who, why)
+    ),
+    r"No answer arrives at node \d": lambda f, who: not f.votes(who, True) | f.votes(who, False),
+    r"Node \d starts term (\d+), and has (\d) of 3 votes, .*": lambda f, who, term, count: (
+        f.has(who, "Candidate", term) and int(count) == 1 + len(f.votes(who, True))
+    ),
+    r"Node \d has won term (\d+)(, and says so)?": lambda f, who, term, says: (
+        f.has(who, "Leader", term) and (not says or f.has_announced(who))
+    ),
+    r"Node (\d) still thinks that it leads": lambda f, who, node: f.has(node, "Leader"),
+    r"Node \d has not heard from a majority, .*": lambda f, who: f.has(who, "Resigned"),
+    r"Node \d has restarted": lambda f, who: who in f.alive,
+    r"It remembers its term, (\d+)": lambda f, who, term: f.roles[who][1] == int(term),
+    r"Node \d is dead": lambda f, who: who not in f.alive,
+    r"It answers no more fetches": lambda f, who: f.roles[who][0] == "Leader",
+    r"The leader still has a majority": lambda f, who: (
+        len(f.alive) == 2 and any(f.has(each, "Leader") for each in f.alive)
+    ),
+    r"No leader has a majority": lambda f, who: not any(f.has(each, "Leader") for each in f.alive),
+    r"One node of three is not a majority": lambda f, who: len(f.alive) == 1,
+    r"No node is left": lambda f, who: not f.alive,
+}
+
+
+@pytest.mark.slow
+@either_kafka
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_random_clicks(kafka, seed):
+    view, draw = Election(kafka=kafka), random.Random(seed)
+    for _ in range(30):
+        election = run("election", "electionOf", **view._shown)
+        step, later = election["step"], election["steps"][election["at"] + 1 :]
+        facts = Facts(view, step["time"])
+        who = re.search(r"ode (\d)", step["sentence"])[1]
+        for sentence in view.text().removesuffix(".").split(". "):
+            ((found, is_true),) = [
+                (found, test)
+                for claim, test in CLAIMS.items()
+                if (found := re.fullmatch(claim, sentence))
+            ]
+            assert is_true(facts, who, *found.groups()), (view.token, sentence)
+        silent = [it["to"][-1] for it in step["arrows"] if it["words"] == ["no answer"]]
+        assert facts.alive.isdisjoint(silent)
+        labels = [shape.text for shape in still("election", width=810, **view._shown).shapes]
+        terms = [f"term {facts.roles[node][1]}" for node in sorted(facts.alive)]
+        assert [each for each in labels if re.fullmatch(r"term \d+", each)] == terms
+        assert labels.count("dead") == 3 - len(facts.alive)
+        assert labels.count("leader") == sum(facts.has(node, "Leader") for node in "123")
+        if later and draw.random() < 0.75:
+            view.at_ms = later[0]["ms"]
+        else:
+            node = draw.choice([*"123", *sorted({*"123"} - facts.alive) * 2])
+            view.act(f"{step['ms'] + 1}{'k' if node in facts.alive else 'm'}{node}")
+            view.at_ms = step["ms"] + 2
+
+
+@pytest.mark.slow
+def test_a_split_vote_and_a_leader_that_is_cut_off():
+    acts = [
+        "3 s: align the election timers",
+        "4 s: kill node-1",
+        "10 s: spread the election timers",
+    ]
+    split = Election(acts=acts, seed=7, at_ms=7_100)
+    assert split.token == "election.7.7100.3000a.4000k1.10000t"
+    assert {"1 of 3 votes", "no: I have voted"} <= {*steps_of(split)[-1]["labels"]}
+    assert "Nobody won term 2. Node 2 won term 3" in Election(split.sim).text()
+    alone = Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000)
+    for view in alone, Election(alone.sim):
+        assert "Node 1 still thinks that it leads." in view.text()
+
+
+@pytest.mark.slow
+def test_without_a_kernel_the_first_crash_plays_at_a_readers_pace(show):
+    page = show(Election(), is_live=False)
+    page.evaluate(STOP_CLOCK)
+    click(page, "kill the leader")
+    page.evaluate(ADVANCE, 4_000)
+    says(page, "Node 3 is dead")
+    for _ in range(4):
+        finish_motion(page)
+    says(page, "Node 1 has won")
+    click(page, "kill the leader")
+    says(page, "This is a recording")
+
+
+@pytest.mark.slow
+def test_a_round_that_another_node_overtakes_has_no_false_silence():
+    """Node 3 times out first, but node 2 becomes a candidate before its answer arrives."""
+    steps = steps_of(Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000))
+    assert re.findall(r"timer of node (\d)", " ".join(it["sentence"] for it in steps)) == ["3", "2"]
+    arrows = [arrow for step in steps for arrow in step["goal"]["arrows"]]
+    assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-1"}
+
+
+def wins(sim):
+    return [each for each in sim.trace.of("quorum_role") if each.what["role"] == "Leader"]
+
+
+@pytest.mark.parametrize("is_fast", [True, False])
+def test_a_timer_runs_out_only_without_fast_failover(is_fast):
+    sim = mk.Simulator(seed=3)
+    hosts = sim.cluster(3, fast_failover_enable=is_fast)
+    assert "won term 1" in Election(sim).text()
+    next(each for each in hosts if each.name == wins(sim)[0].node).kill()
+    sim.run(8_000)
+    said = Election(sim).text()
+    assert ("did not wait for its timer" in said) == ("Fast failover is on" in said) == is_fast
+    assert any("has run out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
+    assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
+    assert "no election in this span" in Election(sim, since_ms=9_000).text()
+
+
+def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
+    sim = mk.Simulator()
+    sim.broker()
+    assert "sim.cluster(brokers=3)" in Election(sim).text()
+    with pytest.raises(TypeError, match="one leader for the whole cluster"):
+        Election(sim, topic="orders")
+    with pytest.raises(TypeError, match="seed= changes the built-in story"):
+        Election(sim, seed=2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+def test_a_random_run(seed):
+    draw = random.Random(seed)
+    sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=draw.choice([200, 20_000])))
+    count = draw.choice([2, 3, 3, 4, 5, 5])
+    if seed % 3 == 0:
+        voters = tiny.cluster(sim, count)
+    else:
+        voters = sim.cluster(1, controllers=count, fast_failover_enable=seed % 3 == 1)[1:]
+    for _ in range(draw.randint(0, 4)):
+        leader = next(each for each in voters if each.name == wins(sim)[-1].node)
+        host = draw.choice([leader, leader, draw.choice(voters)])
+        fault = draw.choice(["kill", "crash", "close", "pause", "cut"]) if host.alive else "restart"
+        for other in voters:
+            if fault == "cut" and other is not host:
+                sim.cut(host.name, other.name)
+        if fault != "cut":
+            getattr(host, fault)()
+        sim.run(draw.choice([0, 300, 6_000, 6_000]))
+    view = Election(sim)
+    steps_of(view, 370)
+    *steps, last = steps_of(view)
+    assert len(steps) <= 11
+    winner = wins(sim)[-1]
+    if found := re.search(r"Node (\d) (?:won|still leads, in) term (\d+)", last["sentence"]):
+        assert found.groups() == (winner.node[-1], str(winner.what["epoch"]))
+    if found := re.search(r"with (\d) of (\d) votes", last["sentence"]):
+        assert count / 2 < int(found[1]) <= int(found[2]) == count
+    asks = [
+        (it.time, it.node) for it in sim.trace.of("quorum_role") if it.what["role"] == "Prospective"
+    ]
+    told = [(it["time"], it["goal"]["name"]) for it in steps if "cause" in it["goal"]]
+    assert {*told} <= {*asks} and told == sorted(told)
+    answers = [
+        it
+        for it in sim.trace.of("delivered")
+        if isinstance(getattr(it.what, "body", None), VoteResponse)
+    ]
+    for arrow in [it for step in steps for it in step["goal"]["arrows"] if it["idea"] == "edge"]:
+        for answer in answers:
+            sent = sim.trace.events[answer.cause]
+            is_soon = arrow["sent"] < sent.time and answer.time < arrow["arrived"] + 1_000_000
+            assert not (is_soon and (answer.node, sent.node) == (arrow["from"], arrow["to"]))

@@ -1,0 +1,185 @@
+"""Failover says what its run did. The tests count in the trace and on the disks."""
+
+import random
+import re
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+from playwright.sync_api import expect
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.lab.course.scratch.kafka import Kafka, texts_with
+from minikafka.simulator.losses import Tally, total
+from minikafka.viz import Election, Failover, Replication
+from minikafka.viz.views.run import text_of
+from minikafka.viz.views.three_logs import ORDERS
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from . import replicated
+from .replicated import events, stored
+
+either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+@pytest.mark.slow
+@either_kafka
+def test_the_survivors_of_a_failover_are_those_on_the_new_leaders_disk(kafka):
+    view = Failover(kafka=kafka)
+    choices = [(acks, fault) for acks in (1, "all") for fault in ("kill", "cut off")]
+    random.Random(8).shuffle(choices)
+    for acks, fault in choices:
+        view.acks, view.fault = acks, fault
+        old, new = events(view.sim, "leads")
+        acknowledged = sum(it.what["records"] for it in events(view.sim, "batch_acknowledged"))
+        assert acknowledged == 4
+        (host,) = [each for each in view.sim.broker_hosts() if each.name == new.node]
+        lost = [order for order in ORDERS[:4] if order not in stored(host)]
+        assert len(lost) == view.price.lost and bool(lost) == (acks == 1)
+
+        who, losses, *_ = re.split(r"\. ", view.text())
+        failed = view.sim.trace.of("killed", "cut")[0]
+        assert re.findall(r"roker (\d)", who) == [old.node[-1], new.node[-1]]
+        assert who.endswith(f"after {round((new.time - failed.time) / 1e6, 1):g} s")
+        assert ("killed" in who) == (fault == "kill")
+        assert re.findall(r"“(\w+)”", losses) == lost
+        assert steps_of(view)[-1]["labels"].count("but lost") == len(lost)
+        assert "but lost" not in steps_of(view)[1]["labels"]
+
+        view.fault = ""
+        early = [it for it in events(view.sim, "batch_acknowledged") if it.time <= failed.time]
+        count = sum(it.what["records"] for it in early)
+        assert re.findall(r"“(\w+)”", view.text().split(".")[0]) == list(ORDERS[:count])
+
+
+@pytest.mark.slow
+def test_a_learners_hasty_leader_is_not_said_to_wait():
+    texts = texts_with({})
+    waits = "self.rules.acknowledges(acks, end_offset, self.high_watermark)"
+    assert waits in texts["broker"]
+    kafka = Kafka(texts | {"broker": texts["broker"].replace(waits, "True")})
+    assert "The leader did not wait" in Replication(kafka=kafka).text()
+    assert "“pie” is lost" in Failover(kafka=kafka, acks="all", fault="kill").text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_live", [True, False])
+def test_a_reader_breaks_the_leader_and_more_shows_that_run(show, is_live):
+    page = show(Failover(acks="all"), is_live=is_live)
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "kill the leader")
+    says(page, "No acknowledged record is lost")
+    page.get_by_role("radio", name="all").press("ArrowLeft")
+    says(page, "“pie” is lost")
+    page.get_by_role("button", name="cut off the leader").press("Enter")
+    says(page, "“pie” and “soup” are lost")
+    click(page, "more")
+    page.locator(".mk-theatre .mk-picture text").first.wait_for()
+    page.locator(".mk-theatre").press("End")
+    expect(page.locator(".mk-numbers")).to_contain_text("2 lost")
+
+
+@pytest.mark.slow
+def test_the_buttons_of_a_failover_keep_their_places(show):
+    page = show(Failover())
+    kill = page.get_by_role("button", name="kill the leader")
+    before = kill.bounding_box()
+    click(page, "cut off the leader")
+    says(page, "is cut off")
+    assert kill.bounding_box() == before
+
+
+@pytest.mark.parametrize(
+    ("program", "argument", "words", "label"),
+    [
+        (replicated.lost, False, "“cake” is lost: acknowledged", "but lost"),
+        (replicated.lost, True, "broker 2 deleted “cake”", "↑ truncated: it deleted “cake”"),
+        (replicated.retried, False, "“cake” is written twice", "written twice"),
+        (replicated.retried, True, "“cake” is written only once", "after a retry"),
+        (replicated.last_replica_fails, True, "unclean election. “cake” is lost", "but lost"),
+        (replicated.last_replica_fails, False, "nobody has taken over", "out of sync"),
+    ],
+)
+def test_it_draws_what_its_chapter_teaches(program, argument, words, label):
+    view = Failover(program(argument))
+    assert words in view.text()
+    for width in 370, 810:
+        first, *_, last = steps_of(view, width)
+        assert label in last["labels"] and label not in first["labels"]
+
+
+def test_equal_values_are_different_records():
+    labels = steps_of(Failover(replicated.lost(False, [b"tea", b"tea"])))[-1]["labels"]
+    assert (labels.count("but lost"), labels.count("acknowledged")) == (1, 2)
+
+
+def test_a_lone_broker_loses_a_record_in_a_power_failure():
+    sim = mk.Simulator(seed=1)
+    broker = sim.broker()
+    producer = sim.producer(acks=1)
+    producer.send("orders", None, key=b"\xff").result()
+    broker.crash()
+    broker.restart()
+    producer.send("orders", b"\0").result()
+    view = Failover(sim)
+    assert "lost power, and it is back. A tombstone for “0xff” is lost" in view.text()
+    assert steps_of(view)[-1]["labels"].count("but lost") == 1
+
+
+def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
+    assert "No record has left" in Failover(mk.Simulator()).text()
+    sim = replicated.lost(False)
+    assert (
+        "No leader has failed"
+        in Failover(sim, until_ms=sim.trace.of("cut")[0].time / 1_000 - 1).text()
+    )
+    with pytest.raises(TypeError, match="acks= changes the built-in story"):
+        Failover(sim, acks=1)
+    with pytest.raises(TypeError, match="topic= chooses a part"):
+        Failover(topic="orders")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("view", [Failover, Replication, Election])
+@pytest.mark.parametrize("seed", [3, 4], ids=["tiny", "engine"])
+def test_more_shows_a_readers_run_and_never_plays_it(show, monkeypatch, view, seed):
+    sim, *_ = replicated.random_run(seed)
+    before = sim.now, len(sim.trace), len(sim.recording.calls)
+    monkeypatch.delattr(mk.Simulator, "run_until")
+    page = show(shown := view(sim))
+    click(page, "more")
+    page.locator(".mk-theatre .mk-picture text").first.wait_for()
+    assert shown.sim is sim and (sim.now, len(sim.trace), len(sim.recording.calls)) == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(9))
+def test_a_random_run(seed):
+    sim, brokers, futures = replicated.random_run(seed)
+    view = Failover(sim)
+    if view.missing:
+        assert len({each.node for each in events(sim, "leads")}) == 1
+        return
+    steps_of(view, 370)
+    *steps, last = steps_of(view)
+    assert len(steps) <= 10
+
+    def count(what):
+        found = re.search(rf"(?:^|\. )([^.]*) (?:is|are) {what}", last["sentence"])
+        return found[1].count("“") or int(found[1].split()[0]) if found else 0
+
+    tally = Tally(sim.trace)
+    assert count("lost:") == total(tally.lost)
+    assert bool(count("written twice")) == bool(tally.duplicates)
+    drawn = view.runs[""]
+    values = {text_of(value.encode()): value for value in futures}
+    for number, (_, value) in drawn["listed"]:
+        future, write = futures[values[value]], drawn["writes"][number]
+        assert ("acknowledged" in write) == (future.done() and not future.error())
+        assert ("abandoned" in write) == bool(future.done() and future.error())
+    for host in [each for each in brokers if each.alive]:
+        cells = [each["record"][1] for each in drawn["logs"][host.name] if not each["until"]]
+        assert [values[each] for each in cells] == stored(host)[drawn["first"] :][:6]

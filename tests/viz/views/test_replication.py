@@ -1,0 +1,149 @@
+"""Replication says what its run did. The tests count in the trace themselves."""
+
+import random
+import re
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+from playwright.sync_api import expect
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.viz import Replication
+from minikafka.viz.views.run import text_of
+from minikafka.viz.views.three_logs import ORDERS
+
+from ..first_views import click, says, steps_of
+from ..first_views import show as show
+from . import replicated
+from .replicated import events
+
+either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+
+@pytest.mark.slow
+@either_kafka
+def test_the_times_of_replication_are_those_of_the_trace(kafka):
+    view, draw = Replication(kafka=kafka), random.Random(6)
+    for _ in range(12):
+        view.delay_ms = draw.choice([20, 50, 100, 200])
+        view.offset = offset = draw.randint(1, 4)
+        began = events(view.sim, "batch_opened")[offset].time
+        leader, *copies = [
+            it for it in events(view.sim, "append") if it.what["base_offset"] == offset
+        ]
+        copies.sort(key=lambda event: event.node)
+        rises = [it for it in events(view.sim, "high_watermark") if it.node == leader.node]
+        committed = next(it for it in rises if it.what["offset"] > offset)
+        happened = [*copies, committed, events(view.sim, "batch_acknowledged")[offset]]
+        expected = [int((event.time - began) / 1_000 + 0.5) for event in happened]
+
+        said = view.text()
+        assert [int(ms) for ms in re.findall(r"(\d+) ms", said)] == expected
+        assert re.findall(r"roker (\d)", said) == [event.node[-1] for event in copies]
+        assert f"“{ORDERS[offset]}”" in said and "Only then" in said
+        drawn = re.findall(r"(\d+) ms", " ".join(steps_of(view)[-1]["labels"][:-2]))
+        assert set(map(int, drawn)) == set(expected)
+        assert expected[2] >= 2 * view.delay_ms  # the copy, and the next fetch
+
+
+@pytest.mark.slow
+def test_the_high_watermark_is_drawn_after_the_copies_and_before_the_acknowledgement():
+    steps = steps_of(Replication(delay_ms=200))
+    discs = ["".join(sorted(filter(str.isdigit, step["labels"]))) for step in steps]
+    assert discs == ["", "1", "12", "122", "1223", "12234", "12234"]
+
+
+@pytest.mark.slow
+def test_a_reader_sends_and_slows_a_follower(show):
+    view = Replication()
+    page = show(view)
+    says(page, "Press “send an order”")
+    expect(page.get_by_text("cake")).to_have_count(0)
+    click(page, "send an order")
+    says(page, "The shop sends “cake”")
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "send an order")
+    says(page, "fetched “pie”")
+    page.get_by_role("slider").press("End")
+    expect(page.get_by_text("slow follower")).to_be_visible()
+    page.get_by_role("button", name="send an order").press("Enter")
+    says(page, "fetched “soup”")
+    page.wait_for_function("document.querySelector('.mk-first').dataset.progress === '1'")
+    assert (view.delay_ms, view.offset, view.at_ms) == (200, 3, 6_400)
+    says(page, view.text())
+
+
+@pytest.mark.parametrize(
+    ("program", "arguments", "words", "label"),
+    [
+        (
+            replicated.copied,
+            ["all"],
+            "Only then came the acknowledgement, after 40 ms",
+            "after 40 ms",
+        ),
+        (replicated.copied, [1], "did not wait: acknowledged after 20 ms", "after 20 ms"),
+        (replicated.copied, [0], "asked for no acknowledgement", "sent"),
+        (replicated.copied, ["all", 1], "is the only replica", "leader"),
+        (replicated.copied, ["all", 5], "4 followers fetched “cake”", "broker 5"),
+        (replicated.copied, ["all", 3, 200], "broker 3 after 210 ms", "slow follower"),
+        (replicated.paused_follower, [False], "left the in-sync replicas.", "paused, out of sync"),
+        (replicated.paused_follower, [True], "and rejoined", "caught up after 7.5 s"),
+        (replicated.refused, [], "refused “cake”: too few replicas", "refused"),
+    ],
+)
+def test_it_draws_what_its_chapter_teaches(program, arguments, words, label):
+    view = Replication(program(*arguments))
+    steps_of(view, 370)
+    assert words in view.text() and label in steps_of(view)[-1]["labels"]
+
+
+def test_the_isr_shrinks_before_the_high_watermark_moves():
+    said = " ".join(
+        it["sentence"] for it in steps_of(Replication(replicated.paused_follower(True)))
+    )
+    assert re.findall("leaves|moves|acknowledges|joins", said) == [
+        "leaves",
+        "moves",
+        "acknowledges",
+        "joins",
+    ]
+
+
+@pytest.mark.slow
+def test_a_large_run_is_shown_in_part():
+    sim = mk.Simulator(seed=1)
+    sim.cluster(3, default_replication_factor=3, num_partitions=12)
+    producer = sim.producer()
+    for number in range(10_000):
+        producer.send("orders", b"order %d" % number, partition=number % 12)
+    producer.flush()
+    view = Replication(sim)
+    assert "11 other partitions, 829 other offsets. The list has 5 of 834 records" in view.note
+    assert len(str(view.runs)) < 10_000
+    assert Replication(sim, partition=7).settings == "orders-7, acks = all"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [*range(10, 18), 211])
+def test_a_random_run(seed):
+    sim, _, futures = replicated.random_run(seed)
+    view = Replication(sim)
+    steps_of(view, 370)
+    *steps, last = steps_of(view)
+    kinds = {" fetches ": "append", "moves:": "high_watermark", "(ISR)": "isr_changed leads"}
+    kinds |= {"acknowledges": "batch_acknowledged", "takes over": "leads", "deletes": "truncate"}
+    for step in steps:
+        for kind in [kind for words, kind in kinds.items() if words in step["sentence"]]:
+            assert int(step["time"]) in [each.time for each in events(sim, *kind.split())]
+    drawn = view.runs[""]
+    (_, value), *_ = drawn["writes"][drawn["focus"]]["records"]
+    (future,) = [it for name, it in futures.items() if text_of(name.encode()) == value]
+    if re.search("came the acknowledgement|acknowledged after", last["sentence"]):
+        assert future.done() and not future.error()
+    if "has no acknowledgement" in last["sentence"]:
+        assert not future.done() or future.error()
+    assert not ("acks = all" in view.settings and "did not wait" in last["sentence"])
