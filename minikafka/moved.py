@@ -34,7 +34,7 @@ _FOLDERS = {
     ("viz", "viz.instruments.segment_browser"): "directory",
     ("viz", "viz.instruments.wire_explorer"): "corruption",
     ("viz", "viz.instruments.compaction"): "compaction",
-    ("viz.widgets", "viz.views"): "first three_logs",
+    ("viz.widgets", "viz.views"): "three_logs",
 }
 
 # The modules that have moved to another folder.
@@ -48,6 +48,7 @@ MODULES["minikafka.viz.story"] = "minikafka.viz.instruments.log_strip.log_events
 MODULES["minikafka.lab.story"] = "minikafka.lab.chaos.schedules"
 MODULES["minikafka.lab.workers"] = "minikafka.lab.experiments.parallel"
 MODULES["minikafka.runtime.timeouts"] = "minikafka.simulator.faults"
+MODULES["minikafka.viz.widgets.first"] = "minikafka.viz.views.view"
 MODULES["minikafka.viz.widgets.theatre_stage"] = "minikafka.viz.instruments.theatre.stage"
 
 # The widgets that have got a folder of their own, by its parent.

@@ -345,7 +345,7 @@ class History:
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)
         if node == partition.leader.last:
-            partition.isr.set(moment, _isr_of(what))
+            partition.isr.set(moment, _isr_of(node, what))
 
     def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
         key = what["topic"], what["partition"]
@@ -432,12 +432,13 @@ def _is_produce(event: Event) -> bool:
     return isinstance(getattr(event.what, "body", None), ProduceRequest)
 
 
-def _isr_of(what: dict[str, Any]) -> list[str]:
-    return [f"broker-{node_id}" for node_id in sorted(what.get("isr", ()))]
+def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
+    prefix = node.rpartition("-")[0]  # "broker", or "west-broker" in a named cluster
+    return [f"{prefix}-{node_id}" for node_id in sorted(what.get("isr", ()))]
 
 
 def _find_replicas(trace: Trace) -> dict[Key, list[str]]:
     found: dict[Key, set[str]] = defaultdict(set)
     for _, node, _, _, what in trace.of("leads", "isr_changed", "follows"):
-        found[what["topic"], what["partition"]].update([node, *_isr_of(what)])
+        found[what["topic"], what["partition"]].update([node, *_isr_of(node, what)])
     return {key: sorted(brokers) for key, brokers in found.items()}

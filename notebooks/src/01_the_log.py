@@ -224,15 +224,14 @@ producer.send("orders", b"no cake", key=b"carol").result()
 #
 # ## Try it: your own simulation
 #
-# Copy this cell and change it. `LiveChart` calls a function whenever a slider moves. (On the
-# website, edit the sliders' first numbers instead.) Each line is a partition that gets orders. How
-# many customers does it take to use eight partitions?
+# Copy this cell and change it. `LiveChart` calls a function whenever a slider moves. Each line is a
+# partition that gets orders. How many customers does it take to use eight partitions?
 
 # %%
 from ipywidgets import IntSlider
 from plotly.graph_objects import Figure
 
-from minikafka.lab.course.live import LiveChart
+from minikafka.lab import LiveChart
 
 
 def offsets(partitions: int, customers: int) -> Figure:

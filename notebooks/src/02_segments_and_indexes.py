@@ -13,11 +13,8 @@
 # %% [markdown]
 # # 02 · Segments and indexes: what is on the disk
 #
-# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 50
-# minutes.
-#
-# A log keeps growing, but a disk does not. So a broker cuts each log into files, which it can
-# delete one at a time.
+# A log keeps growing, but a disk does not. So a broker cuts each log into files, and deletes the
+# old ones.
 
 # %%
 from minikafka.viz import Segments
@@ -25,6 +22,9 @@ from minikafka.viz import Segments
 Segments()
 
 # %% [markdown]
+# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 50
+# minutes.
+#
 # Press **append a record** twice. The first record fills the file. The second does not fit, so the
 # broker starts a new file: the log *rolls*. Then move the slider. The broker never reads the whole
 # log to find an offset. A small index takes it close, and it walks the rest.

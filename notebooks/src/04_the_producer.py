@@ -13,11 +13,8 @@
 # %% [markdown]
 # # 04 · The producer: how a request is made
 #
-# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 45
-# minutes.
-#
-# `send` returns before the record has left the producer. Records for the same partition wait in a
-# [batch](glossary.ipynb#batch), and leave together.
+# After `send`, records for the same partition wait in a [batch](glossary.ipynb#batch), and leave
+# together.
 
 # %%
 from minikafka.viz import Batching
@@ -25,6 +22,11 @@ from minikafka.viz import Batching
 Batching()
 
 # %% [markdown]
+# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 45
+# minutes.
+#
+# `send` returns before the record has left the producer.
+#
 # A batch leaves when its first record has waited for `linger.ms`, or when it is full: the next
 # record would make it larger than `batch.size`. `flush` and `close` end the wait too.
 #

@@ -13,11 +13,8 @@
 # %% [markdown]
 # # 05 · The fetcher: how a record is read
 #
-# **You need:** chapters [09](09_groups.ipynb) and [04](04_the_producer.ipynb). **Time:** 45
-# minutes.
-#
 # A broker never pushes records. The consumer asks for them with a [fetch](glossary.ipynb#fetch),
-# and that request can wait at the broker.
+# which can wait at the broker.
 
 # %%
 from minikafka.viz import Fetching
@@ -25,9 +22,12 @@ from minikafka.viz import Fetching
 Fetching()
 
 # %% [markdown]
-# Each blue box is one fetch, and each record adds 200 bytes to it. A fetch returns when it has
-# `fetch.min.bytes`, or when it has waited for `fetch.max.wait.ms`. Then the consumer sends the
-# next.
+# **You need:** chapters [09](09_groups.ipynb) and [04](04_the_producer.ipynb). **Time:** 45
+# minutes.
+#
+# Press **play**. Each blue box is one fetch, and each record adds 200 bytes to it. A fetch returns
+# when it has `fetch.min.bytes`, or when it has waited for `fetch.max.wait.ms`. Then the consumer
+# sends the next.
 #
 # Move `fetch.min.bytes` to 1, which is Kafka's default. No record waits now, but each needs a fetch
 # of its own. Then move `fetch.max.wait.ms` to 5, and look for the fetches that return empty.

@@ -13,12 +13,8 @@
 # %% [markdown]
 # # 06 · Replication: in-sync replicas, the high watermark, acks
 #
-# **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
-# 50 minutes.
-#
 # Machines fail, so Kafka keeps each partition on several brokers. Each copy is a
-# [replica](glossary.ipynb#replica). One is the [leader](glossary.ipynb#leader), and the
-# [followers](glossary.ipynb#follower) copy its log. Here, a shop writes orders to three replicas.
+# [replica](glossary.ipynb#replica).
 
 # %%
 from minikafka.viz import Replication
@@ -26,6 +22,12 @@ from minikafka.viz import Replication
 Replication()
 
 # %% [markdown]
+# **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
+# 50 minutes.
+#
+# One replica is the [leader](glossary.ipynb#leader), and the [followers](glossary.ipynb#follower)
+# copy its log. Here, a shop writes orders to three replicas.
+#
 # Press **send an order**. Then press **step** to see the same again, one event at a time.
 #
 # 1. The shop sends its order only to the leader.

@@ -13,12 +13,8 @@
 # %% [markdown]
 # # 07 · Who leads? Raft and KRaft
 #
-# **You need:** chapter [06](06_replication.ipynb). **Time:** 50 minutes.
-#
-# The [controller](glossary.ipynb#controller) replaces a failed leader. But a controller can fail
-# too, so a cluster has several, and they elect their own leader. Here are three. Press **kill the
-# leader**, and watch until there is a new one. Then go through it again at your own pace, with
-# **back** and **next step**.
+# The [controller](glossary.ipynb#controller) replaces a failed leader. But who replaces a failed
+# controller?
 
 # %%
 from minikafka.viz import Election, Theatre
@@ -26,6 +22,12 @@ from minikafka.viz import Election, Theatre
 Election()
 
 # %% [markdown]
+# **You need:** chapter [06](06_replication.ipynb). **Time:** 50 minutes.
+#
+# A cluster has several controllers, and they elect their own leader. Here are three. Press **kill
+# the leader**, and watch until there is a new one. Then go through it again at your own pace, with
+# **back** and **next step**.
+#
 # 1. Each follower keeps asking the leader for news: it sends a *fetch*. The leader answers within
 #    half a second, even if it has none. Each answer resets that follower's timer of 2 s.
 # 2. When the leader is dead, no answers come. Node 2's timer runs out first, and it asks whether it

@@ -13,12 +13,7 @@
 # %% [markdown]
 # # 08 · Failover: brokers die, records don’t
 #
-# **You need:** chapters [06](06_replication.ipynb) and [07](07_who_leads.ipynb). **Time:** 50
-# minutes.
-#
-# In a [failover](glossary.ipynb#failover), another replica takes over from a failed leader. The new
-# leader's log is the truth from then on. An order that is not in it is gone, unless the shop still
-# has it and sends it again.
+# In a [failover](glossary.ipynb#failover), another replica takes over from a failed leader.
 
 # %%
 from minikafka.viz import Failover
@@ -26,6 +21,12 @@ from minikafka.viz import Failover
 Failover()
 
 # %% [markdown]
+# **You need:** chapters [06](06_replication.ipynb) and [07](07_who_leads.ipynb). **Time:** 50
+# minutes.
+#
+# The new leader's log is the truth from then on. An order that is not in it is gone, unless the
+# shop still has it and sends it again.
+#
 # Leave `acks` at 1, and **kill the leader**. It has acknowledged "pie", so the shop has forgotten
 # that order. But no follower had fetched it yet, so it is lost.
 #

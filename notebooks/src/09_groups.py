@@ -13,12 +13,8 @@
 # %% [markdown]
 # # 09 · Groups: who reads what
 #
-# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 60
-# minutes.
-#
 # A shop gets more orders than one consumer can bill. So several consumers form a
-# [group](glossary.ipynb#group), and these [members](glossary.ipynb#member) share the topic's
-# partitions.
+# [group](glossary.ipynb#group).
 
 # %%
 from minikafka.viz import Groups
@@ -26,8 +22,13 @@ from minikafka.viz import Groups
 Groups()
 
 # %% [markdown]
+# **You need:** chapters [00](00_the_whole_game.ipynb) and [01](01_the_log.ipynb). **Time:** 60
+# minutes.
+#
+# The group's [members](glossary.ipynb#member) share the topic's partitions.
+#
 # **A partition has at most one owner in a group**, so its records are processed in order. C has
-# just joined. Kill it. Then add a consumer, and stop it. Why is the lag so much smaller now?
+# just joined. Kill it. Then add a consumer, and stop it. Why is the pause so much shorter now?
 #
 # A member that stops calls `close()`, which tells the group. A killed process cannot do that. The
 # group notices only that its [heartbeats](glossary.ipynb#heartbeat) are missing: the small requests

@@ -1,1 +1,1 @@
-"""The eight views. Each shows one idea in plain words; first.py says how they work."""
+"""The eight views. Each shows one idea in plain words; view.py says how they work."""

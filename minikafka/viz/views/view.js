@@ -138,7 +138,7 @@ export class FirstView {
   // Ask the kernel to act. A busy kernel has not answered the greeting yet, so the request is sent anyway.
   ask(act) {
     if (!this.isLive) this.say(NO_KERNEL);
-    this.save({ click: { id: Math.random(), act } });
+    this.save({ request: { id: Math.random(), act } });
   }
 
   // "more" has been pressed, but there is no instrument yet.

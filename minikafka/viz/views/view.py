@@ -41,8 +41,6 @@ class FirstView(Widget):
     """Why there is nothing to draw, if so."""
     behind: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
     """After **more**: the "files" of the instrument, or the "error" that has prevented it."""
-    click: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """A button that needs the kernel: `ask` in view.js calls `act`."""
     greeting = traitlets.Unicode().tag(sync=True)
     greeted = traitlets.Unicode().tag(sync=True)
     _made: Any = None  # the instrument
@@ -126,13 +124,19 @@ class FirstView(Widget):
         except Exception as error:  # JupyterLab would show it only in its log console
             self.behind = {"error": f"The details cannot be shown: {error}"}
 
-    @traitlets.observe("click")
-    def _on_click(self, _: object = None) -> None:
-        self.act(self.click["act"])
-
     @traitlets.observe("greeting")
     def _confirm_kernel(self, _: object = None) -> None:
         self.greeted = self.greeting
+
+
+class ClickedView(FirstView):
+    """A view whose buttons need the kernel: `ask` in view.js calls its `act`."""
+
+    request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+
+    @traitlets.observe("request")
+    def _on_request(self, _: object = None) -> None:
+        self.act(self.request["act"])
 
 
 def of_instrument(name: str) -> Any:

@@ -2,7 +2,7 @@
 
 from minikafka.viz.views.batching.widget import Batching
 from minikafka.viz.views.election.widget import Election
-from minikafka.viz.views.first import FirstView
 from minikafka.viz.views.offsets.widget import Offsets
+from minikafka.viz.views.view import FirstView
 
 __all__ = ["Batching", "Election", "FirstView", "Offsets"]

@@ -46,7 +46,7 @@ def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
     def stop() -> None:
         hidden.unobserve(on_hidden)
         shown.unobserve(on_shown)
-        vars(hidden).pop("hold_sync", None)
+        hidden.__dict__.pop("hold_sync", None)
 
     hidden.hold_sync = lambda: shown.hold_sync()  # what changes together is sent together
     hidden.observe(on_hidden)

@@ -44,6 +44,7 @@ def test_a_full_buffer_takes_less_than_one_and_a_half_times_its_size(
         b.answer(request, produced(request))
     assert not b.node.accumulator.busy
     node, kept = b.node, list[Any]()
+    node.trace = None  # a trace also records each send
     values = [(b"%d " % number * size_bytes)[:size_bytes] for number in range(97)]
     tracemalloc.start()
     try:

@@ -1,7 +1,6 @@
 """The first views say only what is true of a learner's Kafka, however its functions are written."""
 
 import pickle
-import re
 import sys
 
 import pytest
@@ -14,7 +13,7 @@ from minikafka.lab.course.scratch import TASKS
 from minikafka.lab.course.scratch.kafka import Kafka, our_code, texts_with
 from minikafka.lab.course.scratch.stories.failover import shop
 from minikafka.lab.course.scratch.way import follow_record
-from minikafka.viz.static import still_svg
+from tests.viz.first_views import steps_of
 
 from .attempts import ANSWERS
 from .test_own_kafka import beginning_with
@@ -45,9 +44,7 @@ def searches_with(name, code):
     for offset in range(23):
         view.offset = offset
         sentences.append(view.text())
-        for part in 0.4, 1:
-            drawn = still_svg(view.files, width=720, progress=part, **view._shown)
-            assert not re.search("NaN|undefined", drawn)
+        assert steps_of(view)
     return sentences
 
 
@@ -168,7 +165,7 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
     (lane,) = view.story["lanes"]
     assert lane["members"][2]["states"][-1] == (*times, "gone")
     assert [at for at, _, words in lane["events"] if "removes C" in words] == times
-    assert f"without it after {(times[0] - 1_000) / 1_000:.1f} s" in view.text()
+    assert f"without it after {(times[0] - view.run.acts[0][0]) / 1_000:.1f} s" in view.text()
     assert lane["generations"][-1][0] > times[0] + 500, "the next generation begins much later"
 
 

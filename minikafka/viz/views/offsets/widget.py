@@ -14,7 +14,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
 from minikafka.viz.views.offsets.story import Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
 LOG = ("orders", 0)
@@ -71,7 +71,7 @@ class _TinyClients:
             reader.move(0, 0)
 
 
-class Offsets(FirstView, instrument=LogStrip, files="offsets"):
+class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     """Logs with their records, the position of each reader, and each group's committed offset.
 
         sim = mk.Simulator(seed=7)

@@ -17,7 +17,7 @@ from minikafka.tiny.tasks import Tasks
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.segments.files import MOST_BOXES, MOST_ENTRIES, Files, Json, walk
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions
@@ -29,7 +29,7 @@ SEGMENT_BYTES = 12_000
 FIRST_RECORDS, MOST_RECORDS = 23, 36
 
 
-class Segments(FirstView, instrument=SegmentBrowser, files="segments"):
+class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
     """A log's files: how they fill, roll and are deleted, and how the broker finds an offset.
 
         sim = mk.Simulator(seed=7)

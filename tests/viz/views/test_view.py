@@ -1,0 +1,118 @@
+"""What all eight views promise."""
+
+from functools import cache
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+import minikafka as mk
+from minikafka import viz
+from minikafka.viz.views.run import text_of
+from tests.viz.first_views import show as show
+from tests.viz.first_views import steps_of
+from tests.viz.javascript import evaluated
+
+VIEWS = [viz.Offsets, viz.Segments, viz.Batching, viz.Fetching]
+VIEWS += [viz.Groups, viz.Replication, viz.Election, viz.Failover]
+each_view = pytest.mark.parametrize("view", VIEWS)
+
+
+def eventful():
+    sim = mk.Simulator(seed=7)
+    brokers = sim.cluster(3, default_replication_factor=3)
+    producer = sim.producer(client_id="<i>가게")
+    consumer = sim.consumer(group_id="<b>", auto_offset_reset="earliest")
+    consumer.subscribe(["menu"])
+    for broker, value in zip(brokers, ["김치".encode(), b"<img src=x>", None], strict=True):
+        producer.send("menu", value, key=b"\0\xff").result()
+        consumer.poll(10_000)
+        broker.kill()
+        sim.run(1_000)
+        broker.restart()
+        sim.run(3_000)
+    return sim
+
+
+shared_run = cache(eventful)
+
+
+@pytest.mark.slow
+def test_drawing_a_run_does_not_change_what_it_does_next():
+    drawn, untouched = eventful(), eventful()
+    for view in VIEWS:
+        widget = view(drawn)
+        assert not widget.missing and not widget.behind and steps_of(widget)
+        widget.more = True
+        assert "files" in widget.behind
+    for sim in drawn, untouched:
+        sim.producer().send("menu", b"tea").result()
+    assert [*drawn.trace.lines()] == [*untouched.trace.lines()]
+
+
+@each_view
+def test_an_empty_run_says_what_is_missing(view):
+    widget = view(mk.Simulator())
+    assert widget.text() == widget.missing != "" and repr(widget).startswith(view.__name__)
+    assert widget.missing.split()[0] in widget.svg()
+
+
+@each_view
+def test_a_wrong_argument_is_named(view):
+    with pytest.raises(ValueError, match="without trace=False"):
+        view(mk.Simulator(trace=False))
+    with pytest.raises(TypeError, match="draws a Simulator"):
+        view(eventful)
+    with pytest.raises(ValueError, match="since_ms=5 is after the end of the run"):
+        view(mk.Simulator(), since_ms=5)
+    with pytest.raises(ValueError, match="until_ms must be a number"):
+        view(mk.Simulator(), until_ms="5 s")
+
+
+@pytest.mark.parametrize(
+    ("data", "text"),
+    [
+        (None, None),
+        (b"", ""),
+        ("김치찌개".encode(), "김치찌개"),
+        (b"a\nb", "a\\nb"),
+        (b"\0\0\0\7", "0x00000007"),
+        (b"\xff", "0xff"),
+        (b"a very long order, number 17", "a very long o…ber 17"),
+    ],
+)
+def test_the_words_for_a_value(data, text):
+    assert text_of(data) == text
+
+
+# How long each sentence stays while a film plays.
+SHOWN_MS = """state => {
+  const film = filmOf(state), ms = {};
+  for (const [from, to, takes] of scheduleOf(film, 0, false)) {
+    const { sentence } = momentOf(film, (from + to) / 2);
+    ms[sentence] = (ms[sentence] ?? 0) + takes;
+  }
+  delete ms[momentOf(film).sentence];
+  return ms;
+}"""
+
+
+@pytest.mark.slow
+@each_view
+def test_a_reader_has_half_a_second_for_each_word(view):
+    shown = evaluated(view.files, SHOWN_MS, **view(shared_run())._shown)
+    assert shown and all(round(ms) >= 500 * len(words.split()) for words, ms in shown.items())
+
+
+@each_view
+@pytest.mark.parametrize("is_own", [False, True])
+def test_it_fits_a_laptop_and_more_opens_the_instrument(show, view, is_own):
+    """A built-in story needs no kernel for that."""
+    page = show(view(shared_run()) if is_own else view(), is_live=is_own)
+    assert page.locator(".mk-widget").bounding_box()["height"] <= (560 if is_own else 440)
+    assert page.locator(".mk-controls :is(button, input)").count() <= 4
+    assert not page.locator(".mk-widget :is(img, i, b)").count()
+    page.get_by_role("button", name="more").press("Enter")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+    page.keyboard.press("Enter")
+    page.locator(".mk-first .mk-picture text").first.wait_for()
