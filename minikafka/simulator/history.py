@@ -333,6 +333,8 @@ class History:
             if what.get("topic_id") not in self._deleted:
                 partition.leader.set(moment, "")
                 partition.epoch.set(moment, 0)
+                for offsets in *partition.commits.values(), *partition.positions.values():
+                    offsets.set(moment, ABSENT)
         self._deleted.add(what.get("topic_id", ""))
 
     def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:

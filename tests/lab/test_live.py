@@ -2,6 +2,7 @@
 
 import gc
 import weakref
+from functools import cache
 from xml.etree import ElementTree
 
 import pytest
@@ -75,6 +76,15 @@ def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
     assert screen.story["lanes"][0]["log_end"]["value"][-1] == 4
     stage.close()
     assert {*open_widgets} == before
+
+
+def test_a_function_may_return_an_earlier_box_again():
+    count = IntSlider(2)
+    stage = LiveChart(cache(compared), count=count)._box()
+    for count.value in (3, 2):
+        _, problem, shown = stage.children
+        assert problem.value == "" and shown.children[1].model_id in open_widgets
+        assert shown.children[1].value == f"{count.value} of 5"
 
 
 def test_views_are_saved_as_one_picture():

@@ -11,7 +11,7 @@ from minikafka.viz.page import MOUNT, own_state
 from .javascript import evaluated
 
 CONNECT = """async ([source, state]) => {
-  const model = createModel(state, async changes => model.update(await kernel(changes)));
+  globalThis.model = createModel(state, async changes => model.update(await kernel(changes)));
   await mount(source, state, document.querySelector("main"), model);
 }"""
 

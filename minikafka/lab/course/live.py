@@ -158,6 +158,9 @@ class Stage(VBox):  # type: ignore[misc]
             box.children = [self._place(it, (*place, i)) for i, it in enumerate(picture.children)]
             return box
         if not isinstance(picture, FirstView):
+            if picture.comm is None:  # the function has kept it since an earlier call
+                cells.reopen(picture)
+                self._undo.append(partial(cells.close, picture))
             return picture
         screen = self._keep((place, picture.files, picture.is_built_in), partial(_screen, picture))
         if picture.is_built_in:

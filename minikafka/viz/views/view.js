@@ -152,7 +152,8 @@ export class FirstView {
     if (!this.room) return;
     const { state } = this;
     this.painted = { state, width: this.width, scale: enlarged(this.root) };
-    this.motion.follow(drawingOf(this.view, state).filmOf(state));
+    const film = drawingOf(this.view, state).filmOf(state);
+    this.motion.follow(this.isBuiltIn ? film : { ...film, key: "no button starts it" });
     this.root.querySelector("h2").textContent = this.model.get("title");
     this.note.textContent = smallPrint(state);
     for (const control of this.controls) control.show?.();
@@ -165,6 +166,8 @@ export class FirstView {
     const { state, width, scale } = this.painted;
     const { film, position, end } = this.motion;
     const picture = drawingOf(this.view, state).pictureOf(state, width, moment, film);
+    if (!state.missing) this.height = picture.height;
+    picture.height = this.height ?? 0; // under a slider, a run with nothing to draw leaves the room free
     const size = `${picture.width} ${picture.height} ${scale}`;
     if (size !== this.size) sizeTo(this.svg, picture.width, picture.height, scale); // this makes the page lay out again
     this.size = size;

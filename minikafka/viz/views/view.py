@@ -11,10 +11,13 @@ the browser has one model for both. The view also has the instrument's attribute
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import wraps
+from inspect import isfunction
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import traitlets
 
+from minikafka.node import MS
 from minikafka.viz import engine
 from minikafka.viz.static import still_svg
 from minikafka.viz.views.run import Missing, Run
@@ -53,7 +56,7 @@ class FirstView(Widget):
     def __init_subclass__(cls, *, instrument: type[Widget] = Widget, **more: Any) -> None:
         for name in {*dir(instrument)} - {*dir(cls)}:
             if not name.startswith("_"):
-                setattr(cls, name, of_instrument(name))
+                setattr(cls, name, of_instrument(name, getattr(instrument, name)))
         super().__init_subclass__(**more)
 
     def __init__(self, **traits: Any) -> None:
@@ -85,6 +88,9 @@ class FirstView(Widget):
             traits = {"missing": "", **self._read(run)}
         except Missing as why:
             traits = {"missing": str(why)}
+        if run.has_span and not self.is_built_in:
+            span = f"Only the time from {run.since / MS:,.0f} to {run.until / MS:,.0f} ms is shown."
+            traits["note"] = f"{span} {traits.get('note', '')}".rstrip()
         with self.hold_sync():
             for name, value in traits.items():
                 setattr(self, name, value)
@@ -139,12 +145,20 @@ class ClickedView(FirstView):
         self.act(self.request["act"])
 
 
-def of_instrument(name: str) -> Any:
-    """An attribute of a view that reads and writes its instrument's."""
-    return property(
-        lambda view: getattr(view._open_instrument(), name),
-        lambda view, value: setattr(view._open_instrument(), name, value),
-    )
+def of_instrument(name: str, member: object = None) -> Any:
+    """A method or an attribute of a view that stands for this `member` of its instrument."""
+
+    def read(view: FirstView) -> Any:
+        """The instrument's attribute of the same name."""
+        return getattr(view._open_instrument(), name)
+
+    def write(view: FirstView, value: object) -> None:
+        setattr(view._open_instrument(), name, value)
+
+    def call(view: FirstView, /, *arguments: object, **named: object) -> Any:
+        return read(view)(*arguments, **named)
+
+    return wraps(member)(call) if isfunction(member) else property(read, write)
 
 
 def refuse(why: str, **given: object) -> None:

@@ -153,6 +153,8 @@ def publish(forms: dict[str, Any], metadata: dict[str, Any]) -> None:
 
 
 def _display_box(box: Any) -> None:
+    if boxes.pictures_in(box):
+        cells.reopen(box)  # a function under sliders may return an earlier box again
     if hasattr(box, "_ipython_display_"):  # a subclass with its own way
         box._ipython_display_()
     elif boxes.pictures_in(box) and not cells.running_interact():

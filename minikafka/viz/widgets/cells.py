@@ -49,10 +49,24 @@ def running_interact() -> Any:
 
 
 def close(widget: Any) -> None:
-    """Close any widget of ipywidgets, and the widgets that hold its layout and its style."""
-    for each in widget, getattr(widget, "layout", None), getattr(widget, "style", None):
-        if each is not None and hasattr(each, "comm"):
-            each.close()
+    for each in _with_parts(widget):
+        each.close()
+
+
+def reopen(widget: Any) -> None:
+    for each in getattr(widget, "children", ()):
+        reopen(each)
+    for each in reversed(_with_parts(widget)):
+        if each.comm is None:
+            vars(each).pop("_repr_mimebundle_", None)  # ipywidgets has set it to None
+            each._model_id = None  # the browser may still be closing its old model
+            each.open()
+
+
+def _with_parts(widget: Any) -> list[Any]:
+    """Any widget of ipywidgets, and the widgets that hold its layout and its style."""
+    parts = widget, getattr(widget, "layout", None), getattr(widget, "style", None)
+    return [each for each in parts if hasattr(each, "comm")]
 
 
 def _close_replaced(sliders: Any) -> None:

@@ -85,6 +85,20 @@ def test_the_words_for_a_value(data, text):
     assert text_of(data) == text
 
 
+def test_a_span_is_named():
+    assert "from 0 to 6,000 ms is shown" in viz.Offsets(shared_run(), until_ms=6_000).text()
+
+
+def test_after_a_run_with_nothing_to_draw_a_slider_shows_the_result(show):
+    page = show(viz.Batching(shared_run()))
+    picture = page.locator(".mk-picture")
+    size = picture.bounding_box()
+    for missing in "Nothing was sent.", "":
+        page.evaluate("missing => model.update({ missing })", missing)
+        assert page.locator(".mk-first").get_attribute("data-progress") == "1"
+        assert picture.bounding_box() == size
+
+
 # How long each sentence stays while a film plays.
 SHOWN_MS = """state => {
   const film = filmOf(state), ms = {};
