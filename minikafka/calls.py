@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import fields
 from functools import wraps
-from inspect import signature
+from inspect import getattr_static, signature
 from typing import Any
 
 from minikafka.node import Node
@@ -86,24 +86,39 @@ def record_calls(client: Any) -> None:
         _record_polls(client)
 
 
+def _method(client: Any, name: str) -> Any:
+    """The method that the client's class has now. It may be a static method or a class method."""
+    found = getattr_static(type(client), name)
+    return found.__get__(client, type(client)) if hasattr(found, "__get__") else found
+
+
+def _as_bytes(given: object) -> bytes | None:
+    """A subclass's `send` may take any object, and serialize it. The entry then has its text."""
+    if isinstance(given, bytes | bytearray | memoryview):
+        return bytes(given)
+    return None if given is None else str(given).encode(errors="replace")
+
+
 def _record_sends(client: Any) -> None:
     trace, name = client.node.trace, client.node.name
+    parameters = [*signature(client.send).parameters]
+    value_name, key_name = sorted(parameters, key=lambda name: name == "key")
     chosen: dict[str, int] = {}
 
     @wraps(client.partition_for)
     def partition_for(*arguments: Any, **named: Any) -> int:
         chosen["after"] = len(trace) - 1  # the batch may leave before `send` returns
-        chosen["index"] = type(client).partition_for(client, *arguments, **named)
+        chosen["index"] = _method(client, "partition_for")(*arguments, **named)
         return chosen["index"]
 
     @wraps(client.send)
     def send(*arguments: Any, **named: Any) -> Any:
-        given = dict(zip(("value", "key"), arguments, strict=False), **named)
-        data = [given.get("key"), given.get("value")]
-        key, value = (each if isinstance(each, bytes | bytearray) else None for each in data)
-        what = send_fields(client.topic, None, key, value, trace.now)  # type: ignore[arg-type]
+        given = dict(zip(parameters, arguments, strict=False), **named)
+        key = _as_bytes(given.get(key_name, named.get("key")))
+        value = _as_bytes(given.get(value_name, named.get("value")))
+        what = send_fields(client.topic, None, key, value, trace.now)
         try:
-            result = type(client).send(client, *arguments, **named)
+            result = _method(client, "send")(*arguments, **named)
         except (KafkaError, TimeoutError) as error:
             code = error.code.name if isinstance(error, KafkaError) else "REQUEST_TIMED_OUT"
             trace.add_call(name, "send_failed", {**what, "error": code})
@@ -116,7 +131,7 @@ def _record_sends(client: Any) -> None:
     @wraps(client.flush)
     def flush(*arguments: Any, **named: Any) -> Any:
         trace.add_call(name, "flush", {})
-        return type(client).flush(client, *arguments, **named)
+        return _method(client, "flush")(*arguments, **named)
 
     client.flush = flush
     client.partition_for = partition_for
@@ -126,7 +141,7 @@ def _record_sends(client: Any) -> None:
 def _record_polls(client: Any) -> None:
     @wraps(client.poll)
     def poll(*arguments: Any, **named: Any) -> Any:
-        polled = type(client).poll(client, *arguments, **named)
+        polled = _method(client, "poll")(*arguments, **named)
         for index, records in polled.items() if isinstance(polled, dict) else ():
             # A wrong `poll` must fail in its own check, and not here.
             if isinstance(records, list) and records and hasattr(records[0], "offset"):

@@ -84,6 +84,22 @@ def test_tiny_clients(trace):
         assert sim.trace.events[send.after + 1].kind == "batch_opened"
 
 
+@pytest.mark.parametrize("choose", [staticmethod(lambda key: 0), classmethod(lambda cls, key: 0)])
+def test_a_subclass_that_serializes_and_chooses_its_partition(choose):
+    class Texts(tiny.Producer):
+        partition_for = choose
+
+        def send(self, key, order):
+            super().send(str(order).encode(), key)
+
+    sim = mk.Simulator()
+    tiny.cluster(sim, 1)
+    producer = Texts(sim, sim.address(), "t")
+    producer.send(b"al", "tea")
+    producer.send(None, order=7)
+    assert calls(sim, "send", "partition", "key", "value") == [(0, b"al", b"tea"), (0, None, b"7")]
+
+
 def test_settings_have_no_secrets(sim):
     jaas = 'PlainLoginModule required username="al" password="hunter2";'
     login = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN"}

@@ -6,6 +6,7 @@ the microscope stores also answer a view's sliders without a kernel.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
@@ -14,14 +15,16 @@ import traitlets
 from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Call
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.microscope import Arrivals
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, text_of
 from minikafka.viz.views.view import FirstView, of_instrument
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
 DEATHS = ("crashed", "killed", "stopped")
+PADDING = re.compile(r"(?<=.)(\D)\1*…\1+$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,10 +86,33 @@ class TimedView(FirstView, instrument=Microscope):
         self._made.store()
 
 
+def starts_of(run: Run, setting: str) -> dict[str, list[Call]]:
+    """The "configure" calls of the clients that have this setting, by node.
+
+    Raises Missing if two unlike clients have one name at once: a trace cannot tell them apart.
+    """
+    starts: dict[str, list[Call]] = {}
+    for call in run.trace.calls:
+        if call.kind != "configure" or setting not in call.what or call.time > run.until:
+            continue
+        earlier = starts.setdefault(call.node, [])
+        if earlier and earlier[-1].what != call.what:
+            between = run.trace.events[earlier[-1].after + 1 : call.after + 1]
+            if not any(it.node == call.node and it.kind in DEATHS for it in between):
+                raise Missing(f"Two clients are named {call.node!r}. Give each its own client_id.")
+        earlier.append(call)
+    return starts
+
+
 def settings_text(client: str, settings: dict[str, Any]) -> str:
     """Such as "shop: linger.ms = 20, acks = 1"."""
     parts = [f"{name.replace('_', '.')} = {value}" for name, value in settings.items()]
     return escaped(f"{client}: {', '.join(parts)}")
+
+
+def record_text(key: bytes | None, value: bytes | None) -> list[str | None]:
+    """A key and a value as short texts, without the padding of a long one."""
+    return [text and PADDING.sub("…", text) for text in (text_of(key), text_of(value))]
 
 
 def left_out(**counts: int) -> str:
@@ -106,6 +132,6 @@ def outages(run: Run, brokers: set[str]) -> list[dict[str, Any]]:
             current.pop(node)["until"] = time
         if kind not in ("started", "resumed"):
             state = "paused" if kind == "paused" else "down"
-            current[node] = {"words": f"{node} is {state}", "since": time, "until": None}
+            current[node] = {"broker": node, "state": state, "since": time, "until": None}
             found.append(current[node])
     return found

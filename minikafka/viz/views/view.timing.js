@@ -6,13 +6,12 @@ import microscope from "../instruments/microscope/microscope.js";
 import spaceTime from "../instruments/space_time/space_time.js";
 import { slider } from "./view.controls.js";
 import { FirstView } from "./view.js";
-import { between, CENTRED, duration } from "./view.shapes.js";
+import { between, clipped, duration, partOf } from "./view.shapes.js";
 
 export const INSTRUMENTS = { microscope, space_time: spaceTime };
 export const LEFT = 88;
 const MOST_STEPS = 8;
-const MOST_BREAKS = 4;
-const LONG_US = 50e3;
+const ROOMY = 120;
 
 export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 export const counted = (count, noun) =>
@@ -20,24 +19,32 @@ export const counted = (count, noun) =>
 export const were = count => (count === 1 ? "was" : "were");
 export const waitText = us => (us < 1e6 ? `${whole(us / 1e3)} ms` : duration(us));
 export const listed = parts => parts.map((part, i) => (i && i === parts.length - 1 ? `and ${part}` : part)).join(", ");
+export const joined = (...parts) => parts.filter(Boolean).join(" · ");
 export const recordText = ([key, value]) => (key === null ? (value ?? "null") : `${key}: ${value ?? "tombstone"}`);
 
-// The place of each time. If one of the durations in `details` would be too short to see, the longest pauses between
-// the `times` are drawn shorter. These are its `breaks`.
-export function scaleOf({ since, until, origin }, width, times, details) {
+// The place of each time. If one of the `spans` would be too narrow to read, the longest pauses between the `times`
+// are drawn shorter. These are its `breaks`. A pause of up to `keptUs` is never one.
+export function scaleOf({ since, until, origin }, width, times, spans, keptUs) {
   const length = Math.max(until - since, 1e3);
+  const right = width - (origin === undefined ? 48 : 16);
   const sorted = [since, ...times.filter(time => time > since && time < until), until].sort((a, b) => a - b);
   const pauses = sorted.slice(1).map((to, i) => ({ from: sorted[i], to, us: to - sorted[i] }));
-  const longest = pauses.sort((a, b) => b.us - a.us).slice(0, MOST_BREAKS);
-  const restWithout = count => length - sum(longest.slice(0, count).map(({ us }) => us));
-  const isCrowded = origin === undefined && details.some(us => us > 0 && us < length / 10);
-  const count = 1 + longest.findLastIndex(({ us }, i) => isCrowded && us > Math.max(LONG_US, 2 * restWithout(i + 1)));
-  const breaks = longest.slice(0, count);
-  const kept = Math.max(1, restWithout(count) / 2);
-  const saved = time => sum(breaks.map(({ from, us }) => Math.max(0, Math.min(us, time - from)) * (1 - kept / us)));
-  const right = width - (origin === undefined ? 48 : 16);
-  const x = time => between(LEFT, right, (Math.max(time, since) - since - saved(time)) / (length - saved(until)));
-  return Object.assign(x, { breaks, us: length });
+  function shortenedTo(most) {
+    const breaks = pauses.filter(({ us }) => us > most);
+    const saved = time => sum(breaks.map(({ from, to, us }) => partOf(time, from, to) * (us - most)));
+    const x = time => between(LEFT, right, (Math.max(time, since) - since - saved(time)) / (length - saved(until)));
+    return Object.assign(x, { breaks, us: length });
+  }
+  const narrowest = x => Math.min(...spans.filter(([from, to]) => from < to).map(([from, to]) => x(to) - x(from)));
+  const wanted = Math.min(ROOMY, (right - LEFT) / (1.5 * spans.length));
+  const least = Math.max(
+    narrowest(time => time),
+    ...pauses.map(({ us }) => us).filter(us => us <= keptUs),
+  );
+  let x = shortenedTo(length);
+  if (origin !== undefined || narrowest(x) >= wanted / 2) return x;
+  for (let most = length; most > least && narrowest(x) < wanted; most *= 0.7) x = shortenedTo(most);
+  return x;
 }
 
 // `put` draws the first of its wordings that fits into `room` and touches no earlier label, and says whether one did.
@@ -46,19 +53,20 @@ export function labelsOn(p) {
   const placed = [];
   function put(x, y, wordings, colour, { size = 11, align = 0, room = p.width, ground, ...more } = {}) {
     return wordings.filter(Boolean).some(words => {
-      const wide = textWidth(words, size, more.bold);
+      const wide = textWidth(words, size, more.bold) * (/[A-Z_]{6}/.test(words) ? 1.15 : 1); // capitals are wider
       const left = Math.max(0, Math.min(x - wide * align, p.width - wide));
       const touches = it => Math.abs(it.y - y) < 12 && left < it.right + 4 && it.left < left + wide + 4;
       if (wide > room || placed.some(touches)) return false;
       const text_anchor = ["start", "middle", "end"][2 * align];
       const draw = () => {
-        if (ground) p.rect(left - 1, y - 8, wide + 2, 8, { fill: ground }); // it hides a line, also between words
+        if (ground) p.rect(left - 1, y - 9, wide + 2, 11, { fill: ground }); // it hides a line, also between words
         p.text(left + wide * align, y, words, colour, size, { text_anchor, ...more });
       };
       return placed.push({ left, right: left + wide, y, draw });
     });
   }
-  return { put, finish: () => p.group(() => placed.forEach(({ draw }) => draw())) };
+  const heading = (y, words, size = 14) => put(0, y, [clipped(words, LEFT - 9, size, true)], "ink", { size, bold: 1 });
+  return { put, heading, finish: () => p.group(() => placed.forEach(({ draw }) => draw())) };
 }
 
 export function drawAxis({ p, x, put, scene }, y) {
@@ -71,8 +79,7 @@ export function drawAxis({ p, x, put, scene }, y) {
   };
   p.line(LEFT, y, x(end), y, { stroke: "edge" });
   put(0, y + 17, ["time, ms"], "ink-2", { size: 12 });
-  for (const { from, to } of x.breaks)
-    p.text(x((from + to) / 2), y + 4, "//", "ink", 13, { halo: "surface", ...CENTRED });
+  for (const { from, to } of x.breaks) put(x((from + to) / 2), y + 4, ["//"], "ink", { align: 0.5, ground: "surface" });
   if (x.breaks.length) return [since, end, ...x.breaks.flatMap(({ from, to }) => [from, to])].forEach(at => mark(at));
   const least = Math.max(100, (x.us * 44) / (x(end) - LEFT));
   const step = [1, 2, 5, 10].map(times => times * 10 ** Math.floor(Math.log10(least))).find(us => us >= least);
@@ -81,18 +88,27 @@ export function drawAxis({ p, x, put, scene }, y) {
 
 const outagesIn = scene => scene.outages.filter(it => it.since <= scene.until && (it.until ?? Infinity) > scene.since);
 
-export function drawOutages({ p, x, put, scene, now }, top, tall) {
-  for (const { since, until, words } of outagesIn(scene).filter(it => it.since <= now)) {
+export function outageText(scene) {
+  const told = new Set(outagesIn(scene).map(({ broker, state }) => `${broker} was ${state}`));
+  return told.size && `${listed([...told])}.`;
+}
+
+export function drawOutages({ p, x, put, scene, now }, topOf, tall) {
+  for (const { since, until, broker, state } of outagesIn(scene).filter(it => it.since <= now)) {
     const [left, right] = [x(since), x(Math.min(now, until ?? now))];
-    p.rect(left, top, Math.max(4, right - left), tall, { rx: 4, fill: "lost-soft", ...DEAD });
-    const look = { bold: 1, align: 0.5, halo: "lost-soft" };
-    put((left + right) / 2, top + tall / 2 + 4, [words], "lost-text", look);
+    p.rect(left, topOf(broker), Math.max(4, right - left), tall, { rx: 4, fill: "lost-soft", ...DEAD });
+    const look = { bold: 1, align: 0.5, ground: "lost-soft", room: Math.max(48, right - left) };
+    const middle = Math.max(left + 26, (left + right) / 2);
+    put(middle, topOf(broker) + tall / 2 + 4, [`${broker} is ${state}`, state], "lost-text", look);
   }
 }
 
 // A film of `events`, which are [time, kind, sentence]. If there are many, it tells the first of each kind.
 export function filmFrom(scene, events, summary) {
-  const down = outagesIn(scene).map(({ since, words }) => [since, "outage", `${words}.`]);
+  const down = outagesIn(scene).flatMap(({ since, until, broker, state }) => [
+    [since, "outage", `${broker} is ${state}.`],
+    [until ?? Infinity, "back", `${broker} runs again.`],
+  ]);
   const all = [...down, ...events]
     .map(([time, kind, sentence]) => ({ time: Math.max(time, scene.since), kind, sentence }))
     .filter(({ time }) => time <= scene.until)

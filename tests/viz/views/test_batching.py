@@ -4,6 +4,7 @@ import json
 import re
 from collections import Counter, defaultdict
 from contextlib import suppress
+from itertools import combinations
 from random import Random
 
 import pytest
@@ -21,6 +22,7 @@ from minikafka.wire.topics import partitions_of
 
 from ..first_views import click, says, steps_of
 from ..first_views import show as show
+from ..javascript import evaluated
 from .timed_runs import RandomStory, broker_down, lost_answer, messages, shop
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
@@ -28,6 +30,15 @@ on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
 def labels_of(view):
     steps_of(view, 370)
+    for width in 370, 810:
+        shapes = evaluated(view.files, "still", **view._shown, width=width)["shapes"]
+        boxes = [it["attributes"] for it in shapes if it["attributes"].get("rx") == 6]
+        assert len(boxes) == len(view.scene["batches"])
+        for a, b in combinations(boxes, 2):
+            assert any(
+                min(a[at] + a[size], b[at] + b[size]) <= max(a[at], b[at])
+                for at, size in [("x", "width"), ("y", "height")]
+            ), "two batches overlap"
     return steps_of(view)[-1]["labels"]
 
 
@@ -212,6 +223,84 @@ def test_batches_pile_up_until_send_blocks():
     assert "15 records were sent" in said and "blocked" in said and "raised" not in said
 
 
+def test_batches_that_wait_for_a_dead_broker_say_so():
+    view = Batching(broker_down(restarts=True))
+    said = " ".join(step["sentence"] for step in steps_of(view))
+    assert view.scene["total"]["reasons"]["down"] == 4 and "broker-1 was down" in view.text()
+    assert "runs again. A batch of 3 records leaves, now that a broker can take it" in said
+
+
+def test_a_record_that_expires_is_not_the_one_that_was_sent():
+    sim = shop(0)
+    producer = sim.producer(request_timeout_ms=100, delivery_timeout_ms=300)
+    producer.send("orders", b"tea").result()
+    sim.broker_hosts()[0].kill()
+    producer.send("orders", b"milk")
+    sim.run(500)
+    assert "broker-1 was down. The producer gave up on 1 unsent record" in Batching(sim).text()
+
+
+def test_a_burst_shows_each_value_each_wait_and_the_bytes():
+    sim = shop(0)
+    producer = sim.producer(linger_ms=30, batch_size=300)
+    for number in range(9):
+        producer.send("gps", (b"pos %d" % number).ljust(60, b"."))
+        sim.run(3 if number < 6 else 45)
+    rows = [f"pos {n}… · {ms} ms" for n, ms in enumerate([9, 6, 3, 9, 6, 3, 30, 30, 30])]
+    assert {*rows, "265 B"} <= {*labels_of(Batching(sim))}
+
+
+def test_a_short_setup_is_not_blamed_for_a_long_linger():
+    sim = mk.Simulator()
+    tiny.cluster(sim, 1)
+    tiny.Producer(sim, sim.address(), "orders", linger_ms=500).send(b"tea")
+    sim.run(900)
+    assert "it waited for linger.ms" in Batching(sim).text()
+
+
+def test_a_wait_for_a_producer_id_and_a_retry_at_another_broker():
+    sim = mk.Simulator(seed=4)
+    brokers = sim.cluster(3)
+    sim.admin().create_topics([mk.NewTopic("orders", 1, 3)])
+    sim.run(100)
+    producer = sim.producer()
+    producer.send("orders", b"tea").result()
+    view = Batching(sim)
+    assert "it waited for a producer id" in view.text()
+    (leader,) = [each for each in brokers if [each.name] == view.scene["brokers"]]
+    leader.pause()
+    sim.call_later(50, leader.kill)
+    producer.send("orders", b"milk").result()
+    view, other = Batching(sim), messages(sim.trace, "sent", "ProduceResponse")[-1].node
+    assert other != leader.name and {other, leader.name} <= {*labels_of(view)}
+    assert any(f"sent again, to {other}" in step["sentence"] for step in steps_of(view))
+
+
+def test_producers_with_one_name_keep_their_own_settings():
+    sim = shop(0)
+    for linger_ms, count in (5, 2), (50, 1):
+        sim.run(100)
+        with sim.producer(client_id="till", linger_ms=linger_ms) as producer:
+            for _ in range(count):
+                producer.send("orders", b"tea").result()
+    view = Batching(sim)
+    assert "linger.ms = 5," in view.settings and "1 other producer" in view.note
+    assert view.text().startswith("2 records")
+    assert "linger.ms = 50," in Batching(sim, since_ms=200).settings
+
+
+@pytest.mark.parametrize("closes", [False, True])
+def test_unlike_producers_that_share_a_name_are_not_mixed(closes):
+    sim = mk.Simulator()
+    tiny.cluster(sim, 1)
+    for linger_ms in 0, 40:
+        producer = tiny.Producer(sim, sim.address(), "orders", linger_ms=linger_ms)
+        producer.send(b"tea")
+        if closes:
+            producer.close()
+    assert ("1 other producer" if closes else "its own client_id") in Batching(sim).text()
+
+
 def test_a_retry():
     view = Batching(lost_answer())
     assert {"no answer", "sent again"} <= {*labels_of(view)}
@@ -241,6 +330,7 @@ def test_a_split_batch_and_a_record_that_is_too_large():
     producer.flush()
     view = Batching(sim)
     assert view.scene["total"]["outcomes"] == {"acknowledged": 4, "failed": 1}
+    assert "got the error MESSAGE_TOO_LARGE" in view.text()
     assert "send() raises MESSAGE_TOO_LARGE" in labels_of(view)
 
 

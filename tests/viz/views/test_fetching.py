@@ -130,6 +130,29 @@ def test_records_wait_in_the_consumer_for_poll():
     assert {"5 wait for poll()", "2 wait for poll()", "takes 2"} <= {*labels_of(view)}
 
 
+def test_fetches_that_follow_at_once_each_show_their_records():
+    view = Fetching(billing(6, work_ms=50, max_partition_fetch_bytes=150))
+    assert {f"order {number}" for number in range(6)} <= {*labels_of(view)}
+
+
+def test_a_span_says_nothing_about_the_time_before_it():
+    sim = billing(new=6, fetch_min_bytes=250, polls=2)
+    assert "No fetch has come back in this time" in Fetching(sim, since_ms=300, until_ms=400).text()
+
+
+def test_a_seek_and_a_later_consumer_with_the_same_name():
+    sim = shop(6)
+    for most, offsets in (500, [0, 4]), (1, [5]):
+        with sim.consumer(client_id="billing", max_poll_records=most) as consumer:
+            consumer.assign([("orders", 0)])
+            for offset in offsets:
+                consumer.seek(("orders", 0), offset)
+                consumer.poll(2_000)
+    view = Fetching(sim)
+    assert "got 8 records" in view.text() and "jumped from offset 6 to 4" in view.text()
+    assert "1 other consumer" in view.note and not re.search("poll|reset", view.settings)
+
+
 def test_a_reset():
     view = Fetching(billing(3, seek=99, polls=1))
     assert "Offset 99 was out of range, so it moved to 0" in view.text()
@@ -203,7 +226,7 @@ def test_random_stories(kafka, seed):
             reasons["empty"] += not data
         reasons["all"] += 1
     assert total["reasons"].get("time", 0) == reasons["time"] and total["empty"] == reasons["empty"]
-    assert "early" not in total["reasons"]
+    assert "early" not in total["reasons"] and "jumped" not in view.text()
     if reasons["all"]:
         assert re.search(rf"got {count} record.* with {reasons['all']} fetch", view.text())
     if not view.scene["has_other_brokers"]:

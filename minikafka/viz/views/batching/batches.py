@@ -14,17 +14,19 @@ from heapq import merge
 from typing import Any
 
 from minikafka.node import MS, Closed, Response
-from minikafka.simulator.history import History, Key
+from minikafka.simulator.history import Key
 from minikafka.trace import Call, Event
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.timing import DEATHS
+from minikafka.viz.views.timing import DEATHS, outages, starts_of
 from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.api_versions import ApiVersionsResponse
+from minikafka.wire.messages.init_producer_id import InitProducerIdResponse
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.types import uuid_text
 
 SLACK_US = 100
 """A busy machine handles a timer a little late."""
-SETUP = ("ApiVersionsResponse", "InitProducerIdResponse")
+SETUP = (ApiVersionsResponse, InitProducerIdResponse)
 
 
 @dataclass
@@ -44,23 +46,28 @@ class Batch:
     sends: list[Call] = field(default_factory=list)
     reason: str = ""  # why it takes no more records
     closed: int | None = None
+    size_bytes: int = 0  # in its request
     tries: list[Try] = field(default_factory=list)
     outcome: str = ""
     ended: int | None = None
 
     @property
     def is_in_trouble(self) -> bool:
+        """Whether it is lost, or a try has failed."""
         return self.outcome in ("failed", "dropped") or any(each.error for each in self.tries)
 
 
 class Sender:
     """What one producer has done."""
 
-    def __init__(self, history: History) -> None:
-        self.settings: dict[str, Any] = {}
+    def __init__(self, run: Run, configure: Call, down: list[dict[str, Any]]) -> None:
+        self.settings = configure.what
+        self.name = self.settings.get("client_id") or configure.node
         self.batches: list[Batch] = []
         self.blocks: list[dict[str, Any]] = []  # the sends that have waited or failed
-        self._history = history
+        self._history = run.history
+        self._down = down
+        self._got_id = 0  # the time at which a broker last answered a request for a producer id
         self._blocked: dict[tuple[Any, ...], dict[str, Any]] = {}
         self._open: dict[Key, Batch] = {}
         self._queues: dict[Key, list[Batch]] = defaultdict(list)  # those without an outcome
@@ -69,10 +76,9 @@ class Sender:
         self._flushed: set[Batch] = set()
 
     def on_call(self, call: Call) -> None:
+        """Follow a send or a flush."""
         kind, what = call.kind, call.what
-        if kind == "configure":
-            self.settings = what
-        elif kind == "flush":
+        if kind == "flush":
             self._flushed = {*self._open.values()}
         else:
             self._on_wait(call)
@@ -99,6 +105,7 @@ class Sender:
             self._blocked[send] = block
 
     def on_event(self, moment: int, event: Event) -> None:
+        """Follow an event of the producer's node."""
         time, _, kind, _, what = event
         if kind in DEATHS:
             for batch in [batch for queue in self._queues.values() for batch in queue]:
@@ -108,6 +115,8 @@ class Sender:
         elif kind == "sent" and isinstance(what.body, ProduceRequest):
             self._on_request(moment, event)
         elif kind != "dropped" and isinstance(what, Response):
+            if isinstance(what.body, InitProducerIdResponse):
+                self._got_id = time
             for batch in self._flying[what.channel].pop(what.correlation_id, ()):
                 self._answered[moment, batch.key] = batch
                 _end_try(batch, time, self._error_in(what.body, batch.key))
@@ -136,33 +145,45 @@ class Sender:
         request = event.what
         keys = self._history.produced(request.body)
         carried = self._flying[request.channel][request.correlation_id] = []
-        for key in keys:
+        for key, data in keys.items():
             for batch in self._queues[key]:
                 if batch.tries and batch.tries[-1].ended is None:
                     continue
                 if not batch.tries:
                     batch.reason = self._reason(batch, event, is_alone=len(keys) == 1)
                 batch.tries.append(Try(moment, request.channel.server.split(":")[0], event.time))
+                batch.size_bytes = len(data)
                 carried.append(batch)
                 break
 
     def _reason(self, batch: Batch, sent: Event, is_alone: bool) -> str:
         """Why a batch leaves now. Producers report "linger" for any batch that was still open."""
-        was_open = batch.reason in ("linger", "")
-        if batch.reason == "full" or (batch.closed == sent.time and not was_open):
-            return batch.reason
         linger_us = self.settings["linger_ms"] * MS
-        late_us = sent.time - batch.sends[0].time - linger_us
-        if late_us > SLACK_US:
-            cause = getattr(self._history.trace.events[sent.cause].what, "body", None)
-            return "setup" if sent.cause >= 0 and type(cause).__name__ in SETUP else "late"
-        if not was_open:
+        due = batch.sends[0].time + linger_us
+        late_us = sent.time - due
+        if self._was_leader_down(batch.key, min(due, batch.closed or due), sent.time):
+            return "down"
+        is_reported = batch.reason not in ("linger", "")
+        if batch.reason == "full" or (is_reported and (batch.closed == sent.time or late_us <= 0)):
             return batch.reason
+        cause = getattr(self._history.trace.events[sent.cause].what, "body", None)
+        setup_us = linger_us / 3 if isinstance(cause, SETUP) else 0  # a small part of the wait
+        if late_us > SLACK_US + setup_us:
+            return "id" if self._got_id > due + late_us / 2 else "late"
         if late_us >= 0:
             return "linger" if linger_us else "once"
         if batch in self._flushed:
             return "flush"
         return "early" if is_alone else "request"
+
+    def _was_leader_down(self, key: Key, since: int, until: int) -> bool:
+        """Whether the partition's leader, or any broker if it had none, was down in this time."""
+        leader = self._history.partitions[key].leader
+        return any(
+            max(since, it["since"]) + SLACK_US < min(until, it["until"] or until)
+            and leader.at(self._history.moment_at(since)) in (it["broker"], "")
+            for it in self._down
+        )
 
     def _error_in(self, response: Any, key: Key) -> str:
         for topic in response.responses if response else ():
@@ -194,17 +215,29 @@ def _end_try(batch: Batch, time: int, error: str) -> None:
         batch.tries[-1].error = error
 
 
-def senders_of(run: Run) -> dict[str, Sender]:
-    """The producers that record their calls, as they are at the end of the span."""
+def senders_of(run: Run) -> list[Sender]:
+    """The producers that record their calls, as they are at the end of the span.
+
+    One that starts again with the same name and settings counts as the same producer.
+    """
     calls = [call for call in run.trace.calls if call.time <= run.until and call.kind != "poll"]
-    senders = {call.node: Sender(run.history) for call in calls if "linger_ms" in call.what}
+    brokers = {host.name for host in run.sim.broker_hosts()}
+    down = [each for each in outages(run, brokers) if each["state"] == "down"]
+    starts = starts_of(run, "linger_ms")
+    senders = []
+    current: dict[str, Sender] = {}
     events = enumerate(run.trace.events[: run.last + 1])
     ordered: Any = merge(events, ((call.after, call) for call in calls), key=lambda pair: pair[0])
     for moment, entry in ordered:
-        if entry.node not in senders:
-            continue
-        if isinstance(entry, Call):
-            senders[entry.node].on_call(entry)
-        else:
-            senders[entry.node].on_event(moment, entry)
+        sender = current.get(entry.node)
+        if entry.kind == "configure":
+            if entry in starts.get(entry.node, ()) and not (
+                sender and sender.settings == entry.what
+            ):
+                current[entry.node] = Sender(run, entry, down)
+                senders.append(current[entry.node])
+        elif sender and isinstance(entry, Call):
+            sender.on_call(entry)
+        elif sender:
+            sender.on_event(moment, entry)
     return senders

@@ -1,15 +1,17 @@
 // Each record's wait, why each batch leaves, and the broker's answer. In its film, the time passes.
 
-import { actOn, element, hasModifier, Picture, whole } from "../../widgets/drawing.js";
+import { actOn, element, hasModifier, Picture, thousands, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, tick, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, NO_KERNEL, stillOf } from "../view.js";
 import { clipped, duration, nameOf, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
-import { recordText, scaleOf, TimedView, waitText, were } from "../view.timing.js";
+import { joined, outageText, recordText, scaleOf, TimedView, waitText, were } from "../view.timing.js";
 
 const LAST_MS = 59; // as in widget.py
 const DOTS_Y = 34;
 const ROW = 19;
+const LABELLED_ROW = 12;
+const LONG_US = 50e3;
 
 // Why a batch leaves: its label, its words in the summary, and the end of its step's sentence.
 const REASONS = {
@@ -21,7 +23,8 @@ const REASONS = {
   request: ["with another", "left with another batch", " in another batch’s request"],
   memory: ["no memory", "left to free memory", " to free memory"],
   split: ["too large", "came from a split batch", " as part of a larger one"],
-  setup: ["connected", "waited for the producer to connect", ", now that the producer is connected"],
+  id: ["id received", "waited for a producer id", ", now that the producer has its id"],
+  down: ["broker found", "waited for a broker", ", now that a broker can take it"],
   late: ["late", "waited longer than linger.ms", " later than linger.ms"],
   early: ["early", "left before linger.ms was over", " before linger.ms is over"],
 };
@@ -31,19 +34,24 @@ const BLOCKS = { memory: "buffer.memory is full", metadata: "it has not found th
 const recordsIn = batchSize => (batchSize - 61) / 100;
 const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
 
-function summaryOf({ total, blocks }) {
-  const { records, batches, requests, reasons, longest, retried, outcomes, blocked, raised } = total;
+function summaryOf(scene) {
+  const { total, blocks } = scene;
+  const { records, batches, requests, reasons, longest, retried, outcomes, unsent, errors, blocked, raised } = total;
   const { waiting, flying, failed, dropped, unconfirmed } = outcomes;
   const troubles = [
+    outageText(scene),
+    errors.length && `A batch got the error ${errors[0]}.`,
     retried && `${counted(retried, "batch")} ${were(retried)} sent again.`,
-    failed && `The producer gave up on ${counted(failed, "record")}.`,
+    failed && `The producer gave up on ${counted(failed, unsent === failed ? "unsent record" : "record")}.`,
     dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,
     waiting && `${counted(waiting, "record")} still ${waiting === 1 ? "waits" : "wait"} in the producer.`,
     flying && `${counted(flying, "sent record")} ${flying === 1 ? "is" : "are"} not acknowledged yet.`,
-    blocked && `send() blocked, because ${BLOCKS.memory.replace(" is ", " was ")}.`,
+    blocked && "send() blocked, because buffer.memory was full.",
     raised && `${counted(raised, "send")} raised an error.`,
+    blocks.some(({ until, reason }) => until === null && reason !== "memory") &&
+      `send() blocks, because ${BLOCKS.metadata}.`,
   ].filter(Boolean);
-  if (!batches) return troubles.join(" ") || `send() blocks, because ${BLOCKS[blocks[0].reason]}.`;
+  if (!batches) return troubles.join(" ");
 
   const order = Object.keys({ ...REASONS, ...reasons }).filter(reason => reasons[reason]);
   const who = count => (count === batches ? (count > 1 ? "each" : "it") : counted(count, "batch"));
@@ -64,11 +72,11 @@ function* eventsOf({ batches, blocks }) {
     const { times, records, count, reason, closed, tries, outcome, ended } = batch;
     const some = counted(count, "record");
     yield [times[0], "open", `The producer puts ${records[0] ? nameOf(records[0]) : "a record"} into a new batch.`];
-    if (reason === "full" && closed < endOfWait(batch))
-      yield [closed, "held", "A batch is full, but cannot leave yet."];
-    for (const [i, { left, ended, error }] of tries.entries()) {
-      if (i) yield [left, "retry", `The producer sends a batch of ${some} again.`];
-      else yield [left, reason, `A batch of ${some} leaves${wordsFor(reason)[2]}.`];
+    const isHeld = reason === "full" && closed < endOfWait(batch);
+    if (isHeld) yield [closed, "held", "A batch is full, but cannot leave yet."];
+    for (const [i, { left, ended, error, broker }] of tries.entries()) {
+      if (i) yield [left, "retry", `A batch of ${some} is sent again, to ${broker}.`];
+      else yield [left, reason, `A batch of ${some} leaves${isHeld ? " now" : wordsFor(reason)[2]}.`];
       if (error) yield [ended, "error", `A batch gets ${error === "no answer" ? error : `the error ${error}`}.`];
     }
     const endings = {
@@ -88,91 +96,95 @@ export const filmOf = ({ scene }) => filmFrom(scene, [...eventsOf(scene)], summa
 
 function scaleFor(scene, width) {
   const times = [...eventsOf(scene)].map(([time]) => time).concat(scene.batches.flatMap(({ times }) => times));
-  const details = scene.batches.map(
-    ({ times, closed, tries }) => (closed ?? times[0]) - times[0] || tries[0]?.ended - times[0],
-  );
-  return scaleOf(scene, width, times, details);
+  const spans = scene.batches.map(({ times: [at], closed, tries }) => [at, closed > at ? closed : tries[0]?.ended]);
+  return scaleOf(scene, width, times, spans, LONG_US);
 }
 
-// A lane's batches, each with its `top`, its `row` height and its free `room` on the right. Those that wait at the
-// same time pile up.
-function piled({ p, x }, batches, top, tall) {
+// Boxes that are closer than `gap` go to different levels.
+function levelsOf(boxes, gap) {
   const levels = [];
-  for (const batch of batches) {
-    const isFree = level => endOfWait(level.at(-1)) <= batch.times[0] && level.at(-1).times[0] < batch.times[0];
-    if (!levels.some(isFree)) levels.push([batch]);
-    else levels.find(isFree).push(batch);
+  for (const box of boxes) {
+    const free = levels.find(level => level.at(-1).end + gap <= box.start && level.at(-1).start + 8 < box.start);
+    if (free) free.push(box);
+    else levels.push([box]);
   }
-  const rows = Math.max(...batches.map(({ times }) => times.length));
-  const pitch = Math.min(rows * ROW + 8, tall / levels.length);
+  return levels;
+}
+
+// A lane's batches, each with its place. A box stays between `from` and `to`, and its labels end before `limit`.
+// Batches that wait at the same time pile up. So do narrow neighbours, if that makes room for their records' names.
+function piled({ p, x, scene }, lane, top, tall) {
+  const boxes = scene.batches
+    .filter(batch => batch.lane === lane)
+    .map(batch => ({ ...batch, start: x(batch.times[0]), end: x(Math.min(scene.until, endOfWait(batch))) }));
+  const rows = Math.max(...boxes.map(({ times }) => times.length));
+  const isCrowded = boxes.some(({ records, start }, i) => records.length > 1 && boxes[i + 1]?.start < start + 100);
+  const fits = gap => isCrowded && levelsOf(boxes, gap).length * (rows * LABELLED_ROW + 9) <= tall;
+  const levels = levelsOf(boxes, [120, 60].find(fits) ?? 0);
+  const pitch = Math.min(rows * ROW + 9, tall / levels.length);
+  const margin = Math.min(3, pitch / 6);
   return levels.flatMap((level, depth) =>
-    level.map((batch, i) => ({
-      ...batch,
+    level.map((box, i) => ({
+      ...box,
+      margin,
       top: top + depth * pitch,
-      row: Math.min(ROW, Math.max(1, pitch - 8) / batch.times.length),
-      limit: level[i + 1] ? x(level[i + 1].times[0]) - 6 : p.width,
+      row: Math.min(ROW, (pitch - 3 * margin) / box.times.length),
+      from: i ? (level[i - 1].end + box.start) / 2 + 2 : 0,
+      to: level[i + 1] ? (box.end + level[i + 1].start) / 2 - 2 : p.width,
+      limit: level[i + 1] ? level[i + 1].start - 6 : p.width,
     })),
   );
 }
 
 // A batch with its records so far, and how long each has waited.
 function drawBatch({ p, x, put, now, dotsY }, batch) {
-  const { times, records, count, top, row, limit, reason, closed, outcome, ended } = batch;
+  const { times, records, count, top, row, margin, from, to, limit, outcome, ended } = batch;
   const until = Math.min(now, endOfWait(batch));
   const arrived = times.filter(time => time <= now);
-  const [left, right, tall] = [x(times[0]), x(until), arrived.length * row + 6];
+  const [left, right] = [Math.max(from, x(times[0]) - 6), Math.min(to, x(until) + 6)];
+  const tall = arrived.length * row + 2 * margin;
   const isLost = ["failed", "dropped"].includes(outcome) && ended <= now;
-  const inside = { ground: "write-soft" };
-  const beside = { room: limit - right - 10, halo: "surface" };
-  const hasRows = row >= 12;
-  p.rect(left - 6, top, right - left + 12, tall, { rx: 6, fill: "write-soft", stroke: "write", ...(isLost && DEAD) });
-  if (isLost && !batch.tries.length) cross(p, right, top + tall / 2, 4);
-  const isHeld = reason === "full" && closed < until;
-  const size = !hasRows && arrived.length === times.length && counted(count, "record");
-  const about = [[isHeld && "full", size].filter(Boolean).join(": "), size];
-  if (!put(right - 8, top + tall / 2 + 4, about, "ink", { align: 1, room: right - left - 8, ...inside }))
-    if (size && !put(right + 9, top + tall / 2 + 4, [size], "ink", beside))
-      put(left - 3, top + tall - 3, [`${count}×`], "ink", { room: right - left, ...inside });
+  const within = (end, y, words, start = left) =>
+    put(end - 3, y, [words], "ink", { align: 1, room: end - start - 5, ground: "write-soft" });
+  const beside = (y, words) => put(right + 4, y, [words], "ink", { room: limit - right - 5, ground: "surface" });
+  const look = { rx: 6, fill: "write-soft", stroke: "write", ...(isLost && DEAD) };
+  p.rect(left, top, Math.max(1, right - left), tall, look);
+  if (isLost && !batch.tries.length) cross(p, x(until), top + tall / 2, 4);
+  const waitOf = time => until > times[0] && (until - times[0] < 1e3 ? duration : waitText)(until - time);
   arrived.forEach((time, i) => {
-    const y = top + 3 + (i + 0.5) * row;
-    p.line(x(time), y, right, y, { stroke: "write", stroke_width: Math.min(2.5, row / 3) });
-    p.circle(x(time), y, Math.min(3.5, 1 + row / 3), { fill: "write" });
-    const name = records[i] ? [recordText(records[i])] : [];
-    const before = { align: 1, room: x(time) - left - 4, ...inside };
-    const isNamed =
-      hasRows &&
-      (put(x(time) + 8, y + 4, name, "ink", { room: right - x(time) - 8, ...inside }) ||
-        put(x(time) - 7, y + 4, name, "ink", before) ||
-        (count > 1 && left === right && put(right + 9, y + 4, name, "ink", beside)));
-    if (!isNamed) put(x(time), dotsY - 12, name, "ink-2", { align: 0.5 });
-    if (until === times[0] || (i && !hasRows)) return;
-    const wait = [until - times[0] < 1e3 ? duration(until - time) : waitText(until - time)];
-    if (!put(right + 9, y + 4, wait, "ink-2", beside) && !put(x(time) - 7, y + 4, wait, "ink-2", before))
-      put(right + 3, y + 4, wait, "ink-2", { align: 1, room: right - x(time), ...inside });
+    const [at, y] = [Math.max(x(time), Math.min(left + 5, x(until))), top + margin + (i + 0.5) * row];
+    p.line(at, y, Math.min(right, x(until)), y, { stroke: "write", stroke_width: Math.min(2.5, row / 3) });
+    p.circle(at, y, Math.min(3.5, 1 + row / 3), { fill: "write" });
+    if (row < LABELLED_ROW) return;
+    const [name, wait] = [records[i] && recordText(records[i]), waitOf(time)];
+    const inside = words => within(right - 5, y + 4, words, at + 3) || within(at - 4, y + 4, words);
+    if (beside(y + 4, joined(name, wait)) || inside(joined(name, wait))) return;
+    if (!inside(name)) put(at, dotsY - 12, [name], "ink-2", { align: 0.5 });
+    if (!beside(y + 4, wait)) inside(wait);
   });
+  if (row >= LABELLED_ROW || tall < LABELLED_ROW || arrived.length < times.length) return;
+  const [some, y] = [counted(count, "record"), top + tall / 2 + 4];
+  const longest = until > times[0] && `up to ${waitOf(times[0])}`;
+  [joined(some, longest), some, `${count}×`].some(words => beside(y, words) || within(right, y, words));
 }
 
 // Each request of a batch is an arrow to the broker. Its answer is a tick or a cross.
-function drawTries({ p, x, now, brokerY }, { tries, times, top, row, reason, outcome, ended }) {
-  const low = top + times.length * row + 6;
+function drawTries({ p, x, put, now, yOf, scene }, { tries, times, top, row, margin, size, reason, outcome, ended }) {
+  const low = top + times.length * row + 2 * margin;
   const dashed = { stroke: "write", stroke_width: 1.3, stroke_dasharray: "3 3" };
   for (const [i, attempt] of tries.filter(({ left }) => left <= now).entries()) {
-    const [from, to] = [x(attempt.left), x(Math.min(now, attempt.ended ?? ended ?? now))];
+    const [from, to, y] = [x(attempt.left), x(Math.min(now, attempt.ended ?? ended ?? now)), yOf(attempt.broker)];
     if (i) p.line(x(tries[i - 1].left), low, from, low, dashed);
-    straightArrow(
-      p,
-      from,
-      low,
-      from,
-      brokerY - 7,
-      reason === "full" ? "ink" : "write",
-      i ? dashed : { stroke_width: 1.3 },
-    );
-    if (outcome !== "unconfirmed") p.line(from, brokerY, to, brokerY, { stroke: "edge", stroke_width: 2 });
-    if (attempt.error && attempt.ended <= now) cross(p, to, brokerY, 4);
+    straightArrow(p, from, low, from, y - 7, reason === "full" ? "ink" : "write", i ? dashed : { stroke_width: 1.3 });
+    if (outcome !== "unconfirmed") p.line(from, y, to, y, { stroke: "edge", stroke_width: 2 });
+    if (attempt.error && attempt.ended <= now) cross(p, to, y, 4);
+    const isAlone = scene.batches.filter(it => Math.abs(x(it.tries[0]?.left) - from) < 36).length === 1;
+    if (scene.has_sizes && !i && isAlone)
+      put(from, yOf(scene.brokers[0]) - 21, [`${thousands(size)} B`], "ink-2", { align: 0.5, ground: "surface" });
   }
-  if (outcome === "acknowledged" && ended <= now) tick(p, x(ended), brokerY);
-  if (["failed", "dropped"].includes(outcome) && tries.length && ended <= now) cross(p, x(ended), brokerY, 4);
+  if (!tries.length || ended > now) return;
+  if (outcome === "acknowledged") tick(p, x(ended), yOf(tries.at(-1).broker));
+  if (["failed", "dropped"].includes(outcome)) cross(p, x(ended), yOf(tries.at(-1).broker), 4);
 }
 
 // The words below the broker. Trouble comes first, because later labels give way.
@@ -229,40 +241,35 @@ function pictureOf({ scene: all, selected, dragged_ms }, width, { time: now, ste
   // A batch may open and leave in the same µs, but these are two steps.
   const isOpening = ({ times }) => step.kind === "open" && !part && times[0] === now;
   const scene = { ...all, batches: all.batches.map(batch => (isOpening(batch) ? { ...batch, tries: [] } : batch)) };
-  const { put, finish } = labelsOn(p);
+  const { put, heading, finish } = labelsOn(p);
   const isStory = "origin" in scene;
-  const [dotsY, tall] = isStory ? [DOTS_Y, 120] : [DOTS_Y + 14, 180];
+  const [dotsY, tall] = isStory ? [DOTS_Y, 120] : [DOTS_Y + 14, scene.brokers.length > 2 ? 140 : 180];
   const top = dotsY + 20;
-  const brokerY = top + tall + 18;
-  const frame = { p, x, put, now, scene, dotsY, brokerY };
-  const heading = (y, words, size = 14) => put(0, y, [clipped(words, LEFT - 9, size, true)], "ink", { size, bold: 1 });
+  const yOf = broker => top + tall + (isStory ? 18 : 30) + 28 * scene.brokers.indexOf(broker);
+  const brokerY = yOf(scene.brokers.at(-1));
+  const frame = { p, x, put, now, scene, dotsY, brokerY, yOf };
   drawLegend(frame);
   heading(dotsY + 5, "records");
   heading(top + 16, "batches");
-  heading(brokerY + 5, isStory ? "broker" : scene.broker);
+  for (const broker of scene.brokers) {
+    heading(yOf(broker) + 5, isStory ? "broker" : broker);
+    p.line(LEFT - 6, yOf(broker), width, yOf(broker), { stroke: "line" });
+  }
   drawAxis(frame, brokerY + 47);
-  p.line(LEFT - 6, brokerY, width, brokerY, { stroke: "line" });
-  p.group(() => drawOutages(frame, brokerY - 9, 18));
+  p.group(() => drawOutages(frame, broker => yOf(broker) - 9, 18));
 
   const laneTall = tall / scene.lanes.length;
   const lanes = scene.lanes.map((name, i) => {
     const y = top + i * laneTall;
     if (i) p.line(0, y - 2, width, y - 2, { stroke: "line" });
     if (!isStory) put(0, y + (i ? 16 : 32), [clipped(name, LEFT - 9, 12)], "ink-2", { size: 12 });
-    return piled(
-      frame,
-      scene.batches.filter(({ lane }) => lane === i),
-      y,
-      laneTall - 3,
-    );
+    return piled(frame, i, y, laneTall - 3);
   });
   const batches = lanes.flat().filter(({ times }) => times[0] <= now);
   const dots = batches.flatMap(({ times, top }) => times.filter(time => time <= now).map(time => [time, top]));
   const areFew = scene.batches.flatMap(({ times }) => times).length <= 24;
-  p.group(
-    () =>
-      areFew && dots.forEach(([time, y]) => p.line(x(time), dotsY, x(time), y, { stroke: "edge", stroke_width: 0.6 })),
-  );
+  const drawGuide = ([time, y]) => p.line(x(time), dotsY, x(time), y, { stroke: "edge", stroke_width: 0.6 });
+  if (areFew) p.group(() => dots.forEach(drawGuide));
   p.group(() => scene.blocks.forEach(block => block.since <= now && drawBlock(frame, block)));
   p.group(() => batches.forEach(batch => drawTries(frame, batch)));
   p.group(() => batches.forEach(batch => drawBatch(frame, batch)));

@@ -13,13 +13,14 @@ from minikafka.node import MS
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.batching.batches import Batch, Sender, senders_of
-from minikafka.viz.views.run import Missing, Run, text_of
+from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.timing import (
     TIMES_MS,
     ChosenArrivals,
     TimedView,
     left_out,
     outages,
+    record_text,
     settings_text,
 )
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
@@ -101,8 +102,7 @@ class Batching(TimedView, files="batching"):
 
     def _read(self, run: Run) -> dict[str, Any]:
         senders = _active_senders(run, self._topic)
-        name = max(senders, key=lambda name: _interest(senders[name]))
-        sender = senders[name]
+        sender = max(senders, key=_interest)
         blocks = _troubles(sender)
         batches = _worth_drawing(sender.batches, blocks)
         lanes = sorted({batch.key for batch in batches})
@@ -113,24 +113,31 @@ class Batching(TimedView, files="batching"):
         brokers = {attempt.broker for batch in batches for attempt in batch.tries}
         moment = run.history.moment_at(since)
         brokers |= {run.history.partitions[key].leader.at(moment) for key in lanes} - {""}
+        brokers = brokers or {host.name for host in run.sim.broker_hosts()[:MOST_LANES]}
+        given = sender.settings
+        is_compressed = given.get("compression_type", "none") != "none"
+        has_sizes = is_compressed or any(batch.reason in ("full", "split") for batch in batches)
         scene = {
+            "has_sizes": has_sizes and not self.is_built_in,
             "since": since,
             "until": until,
             "linger": sender.settings["linger_ms"] * MS,
             "lanes": [run.history.partitions[key].name for key in lanes],
-            "broker": min(brokers) if len(brokers) == 1 else "brokers",
+            "brokers": sorted(brokers),
             "batches": [self._plain(batch, lanes.index(batch.key)) for batch in batches],
             "blocks": [block for block in blocks if block["since"] <= max(starts)][:MOST_BATCHES],
-            "outages": outages(run, brokers or {host.name for host in run.sim.broker_hosts()}),
+            "outages": outages(run, brokers),
             "total": _total(sender.batches, blocks),
         }
-        given = sender.settings
         names = ["linger_ms", "batch_size"]
         names += [each for each, usual in USUAL.items() if given.get(each, usual) != usual]
         if any(block["reason"] == "memory" for block in blocks):
             names += ["buffer_memory", "max_block_ms"]
-        settings = settings_text(name, {each: given[each] for each in names if each in given})
-        notes = [*_notes(sender, batches), left_out(producer=len(senders) - 1)]
+        settings = settings_text(
+            sender.name, {each: given[each] for each in names if each in given}
+        )
+        notes = _notes(sender, batches) + ["Sizes are after compression."] * is_compressed
+        notes.append(left_out(producer=len(senders) - 1))
         return {"scene": scene, "settings": settings, "note": " ".join(notes).strip()}
 
     def _plain(self, batch: Batch, lane: int) -> dict[str, Any]:
@@ -142,17 +149,18 @@ class Batching(TimedView, files="batching"):
             **{name: getattr(batch, name) for name in ("reason", "closed", "outcome", "ended")},
             "lane": lane,
             "count": count,
+            "size": batch.size_bytes,
             "times": [send.time for send in sends],
-            "records": [[text_of(send.what["key"]), text_of(send.what["value"])] for send in named],
+            "records": [record_text(send.what["key"], send.what["value"]) for send in named],
             "tries": [vars(each) for each in batch.tries[:-1][:MOST_BATCHES] + batch.tries[-1:]],
         }
 
 
-def _active_senders(run: Run, topic: str | None) -> dict[str, Sender]:
+def _active_senders(run: Run, topic: str | None) -> list[Sender]:
     """The producers of the chosen part, each with only that part. Raises Missing."""
     keys = {(each.topic, each.index) for each in run.partitions}
     senders = senders_of(run)
-    for sender in senders.values():
+    for sender in senders:
         sender.batches = [
             batch
             for batch in sender.batches
@@ -163,13 +171,12 @@ def _active_senders(run: Run, topic: str | None) -> dict[str, Sender]:
             for block in sender.blocks
             if topic in (None, block["topic"]) and (block["until"] or run.until) >= run.since
         ]
-    if active := {name: each for name, each in senders.items() if each.batches or _troubles(each)}:
+    if active := [each for each in senders if each.batches or _troubles(each)]:
         return active
-    has_sends = any(call.kind == "send" for call in run.trace.calls)
-    if not has_sends and any(batch.data for batch in run.history.appended.values()):
-        raise Missing("This run's producer does not record its sends. Use sim.producer().")
-    if has_sends:
+    if any(call.kind == "send" for call in run.trace.calls):
         raise Missing("No record was sent in this part of the run. Choose another part.")
+    if any(batch.data for batch in run.history.appended.values()):
+        raise Missing("This run's producer does not record its sends. Use sim.producer().")
     raise Missing("No record was sent in this run. Call a producer's send() first.")
 
 
@@ -216,6 +223,8 @@ def _total(batches: list[Batch], blocks: list[dict[str, Any]]) -> dict[str, Any]
                 for _ in batch.sends
             )
         ),
+        "unsent": sum(len(it.sends) for it in batches if it.outcome == "failed" and not it.tries),
+        "errors": sorted({each.error for it in sent for each in it.tries} - {"", "no answer"}),
         "blocked": sum(block["reason"] == "memory" for block in blocks),
         "raised": sum(bool(block["error"]) for block in blocks),
     }

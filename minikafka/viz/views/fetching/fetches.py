@@ -17,7 +17,7 @@ from minikafka.record.batch import batches
 from minikafka.simulator.history import Batch, Key, Log
 from minikafka.trace import Event
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.timing import DEATHS
+from minikafka.viz.views.timing import DEATHS, starts_of
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.types import uuid_text
@@ -38,6 +38,7 @@ class Fetch:
     request: FetchRequest
     sent: int
     asked: dict[Key, Any]  # each partition's entry, which a session remembers between requests
+    settings: dict[str, Any]  # of its consumer, if that records its calls
     broker: str = ""
     since: int = 0
     until: int | None = None
@@ -45,8 +46,8 @@ class Fetch:
     reason: str = "waiting"
     error: str = ""
     limits: dict[str, int] = field(default_factory=dict)  # the settings that have kept records out
-    reset: tuple[int, int | None] | None = None  # an offset out of range, and the next one asked
-    reset_at: int | None = None
+    refused: int | None = None  # an offset that is out of range
+    jump: dict[str, int] | None = None  # if the next fetch does not go on where this one ends
     pieces: list[Piece] = field(default_factory=list)
     polls: list[list[int]] = field(default_factory=list)  # the time, and the number of records
     replaced: int | None = None  # from then on, the consumer may no longer have its records
@@ -54,6 +55,7 @@ class Fetch:
 
     @property
     def records(self) -> int:
+        """The number of its records that a poll can return."""
         return sum(piece.records for piece in self.pieces)
 
 
@@ -66,7 +68,8 @@ class Fetches:
         self._open: dict[Any, Fetch] = {}  # by channel and correlation id
         self._sessions: dict[tuple[str, str], dict[Key, Any]] = {}
         self._unread: dict[tuple[str, Key], list[Fetch]] = defaultdict(list)
-        self._resetting: dict[tuple[str, Key], Fetch] = {}
+        self._latest: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # by consumer
+        self._starts = starts_of(run, "max_poll_records")
         for moment, event in enumerate(run.trace.events[: run.last + 1]):
             self._on_event(moment, event)
         for fetch in self._open.values():
@@ -82,7 +85,7 @@ class Fetches:
         elif kind in ("partitions_revoked", "partitions_lost"):
             self._on_revoked(event)
         elif kind == "sent" and isinstance(what.body, FetchRequest):
-            self._on_request(event, what.body)
+            self._on_request(moment, event, what.body)
         elif kind in ("sent", "delivered") and isinstance(what, Request | Response):
             fetch = self._open.get((what.channel, what.correlation_id))
             if fetch and isinstance(what, Request) and not fetch.broker:
@@ -108,6 +111,8 @@ class Fetches:
                     fetch.until = event.time
                 fetch.reason = "closed" if dead == fetch.consumer else "lost"
                 del self._open[place]
+        if dead:
+            self._latest.pop(dead, None)
         for (consumer, _), fetches in self._unread.items():
             if consumer == dead and fetches:
                 fetches[-1].replaced = fetches[-1].replaced or event.time
@@ -120,30 +125,32 @@ class Fetches:
             if fetch.consumer == event.node and not names.isdisjoint(event.what["partitions"]):
                 fetch.replaced = fetch.replaced or event.time
 
-    def _on_request(self, event: Event, body: FetchRequest) -> None:
+    def _on_request(self, moment: int, event: Event, body: FetchRequest) -> None:
         if max(body.replica_id, body.replica_state.replica_id) >= 0:
             return
         if body.session_id and body.session_epoch < 0:  # the consumer is closing
-            self._on_end(self._run.history.moment_at(event.time), event._replace(kind="stopped"))
+            self._on_end(moment, event._replace(kind="stopped"))
             return
         session = event.node, event.what.channel.server
         asked = dict(self._sessions.get(session, {})) if body.session_epoch > 0 else {}
-        for topic in body.forgotten_topics_data:
-            for index in topic.partitions:
-                asked.pop((self._name(topic), index), None)
+        for forgotten in body.forgotten_topics_data:
+            for index in forgotten.partitions:
+                asked.pop((self._name(forgotten), index), None)
         for topic in body.topics:
             asked |= {(self._name(topic), each.partition): each for each in topic.partitions}
         self._sessions[session] = asked
         place = event.what.channel, event.what.correlation_id
-        self._open[place] = Fetch(event.node, body, event.time, asked)
+        given = [it.what for it in self._starts.get(event.node, ()) if it.after < moment] or [{}]
+        self._open[place] = Fetch(event.node, body, event.time, asked, given[-1])
         for key, entry in asked.items():
             for old in self._unread[event.node, key][-1:]:
                 if old.ends.keys() <= asked.keys():
                     old.replaced = old.replaced or event.time
-            failed = self._resetting.pop((event.node, key), None)
-            if failed and failed.asked[key].fetch_offset != entry.fetch_offset:
-                failed.reset = failed.asked[key].fetch_offset, entry.fetch_offset
-                failed.reset_at = event.time
+            if (before := self._latest[event.node].get(key)) and before.back:
+                end = before.ends.get(key, before.asked[key].fetch_offset)
+                if end != entry.fetch_offset and before.refused in (None, end):
+                    before.jump = {"time": event.time, "from": end, "to": entry.fetch_offset}
+            self._latest[event.node][key] = self._open[place]
 
     def _on_answer(self, fetch: Fetch, moment: int, event: Event) -> None:
         request, response = fetch.request, event.what.body
@@ -157,14 +164,13 @@ class Fetches:
         for key, result in results.items():
             code = code or result.error_code
             if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
-                fetch.reset = fetch.asked[key].fetch_offset, None
-                self._resetting[fetch.consumer, key] = fetch
+                fetch.refused = fetch.asked[key].fetch_offset
             elif result.records and key in fetch.asked:
                 self._add_records(fetch, key, result, moment, request.max_bytes - size_bytes)
         fetch.until = event.time
         if code:
             fetch.error = ErrorCode.of(code).name
-            fetch.reason = "range" if fetch.reset else "error"
+            fetch.reason = "error" if fetch.refused is None else "range"
         elif event.time - fetch.since >= request.max_wait_ms * MS > 0:
             fetch.reason = "time"
         elif fetch.limits:

@@ -5,7 +5,7 @@ import { cross, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { clipped, READ, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
-import { recordText, scaleOf, sum, TimedView, waitText } from "../view.timing.js";
+import { joined, outageText, recordText, scaleOf, sum, TimedView, waitText } from "../view.timing.js";
 
 const DOTS_Y = 32;
 const TOP = 62;
@@ -27,15 +27,19 @@ const REASONS = {
 const bytesIn = bars => sum(bars.map(({ size }) => size));
 const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
 
-function summaryOf({ total, fetches, start, broker, has_other_brokers, least }) {
+function summaryOf(scene) {
+  const { total, fetches, start, broker, has_other_brokers, least } = scene;
   const { records, reasons, empty, lost, longest, held, unpolled } = total;
   const who = count => (total.fetches === 1 ? "it" : thousands(count));
   const deeds = Object.keys(REASONS).flatMap(key => (reasons[key] ? [`${who(reasons[key])} ${REASONS[key][1]}`] : []));
-  const reset = fetches.find(({ reset_at }) => reset_at)?.reset;
+  const reset = fetches.find(({ jump, reason }) => jump && reason === "range")?.jump;
+  const jump = !reset && fetches.find(({ jump }) => jump)?.jump;
   const last = fetches.at(-1);
   const news = [
     start && `Reading began at offset ${start}.`,
-    reset && `Offset ${reset[0]} was out of range, so it moved to ${reset[1]}.`,
+    reset && `Offset ${reset.from} was out of range, so it moved to ${reset.to}.`,
+    jump && `The fetches jumped from offset ${jump.from} to ${jump.to}.`,
+    outageText(scene),
     lost && `${counted(lost, "fetch")} got no answer.`,
     last.until === null && `A fetch still waits, with ${thousands(bytesIn(last.bars))} of ${counted(least, "byte")}.`,
     last.reason === "waiting" && last.until !== null && "An answer is on its way.",
@@ -44,7 +48,7 @@ function summaryOf({ total, fetches, start, broker, has_other_brokers, least }) 
       : held >= HELD_US && `Records waited up to ${waitText(held)} for poll().`,
   ].filter(Boolean);
   const from = has_other_brokers ? ` from ${broker}` : "";
-  if (!total.fetches) return [`The consumer has got nothing${from} yet.`, ...news].join(" ");
+  if (!total.fetches) return [`No fetch has come back${from} in this time.`, ...news].join(" ");
   const usual = [
     empty && `${thousands(empty)} came back empty.`,
     longest !== null && `The longest wait of a record was ${longest < 500 ? "under 1 ms" : waitText(longest)}.`,
@@ -56,7 +60,7 @@ function summaryOf({ total, fetches, start, broker, has_other_brokers, least }) 
 
 function* eventsOf({ fetches, least }) {
   for (const fetch of fetches) {
-    const { since, until, back, reason, error, reset, reset_at, records, bars, polls, offset } = fetch;
+    const { since, until, back, reason, error, refused, jump, records, bars, polls, offset } = fetch;
     const some = counted(records, "record");
     if (fetch === fetches[0])
       yield [since, "ask", `A fetch asks the broker for records${offset === null ? "" : ` from offset ${offset}`}.`];
@@ -66,19 +70,17 @@ function* eventsOf({ fetches, least }) {
       yield [first, "few", `The fetch has only ${thousands(has)} of ${thousands(least)} bytes, so it waits.`];
     const because = REASONS[reason]?.[2];
     if (because) yield [until, `${reason} ${!records}`, `${because} returns ${bars.length ? some : "empty"}.`];
-    if (reason === "range") yield [until, reason, `The log has no offset ${reset[0]}, so the fetch fails.`];
+    if (reason === "range") yield [until, reason, `The log has no offset ${refused}, so the fetch fails.`];
     if (reason === "error") yield [until, reason, `The fetch gets the error ${error}.`];
     if (reason === "lost" || reason === "closed")
       yield [until, reason, "No answer to this fetch reaches the consumer."];
-    if (reset_at) yield [reset_at, "reset", `The consumer moves to offset ${reset[1]}.`];
+    if (jump) yield [jump.time, "jump", `The next fetch asks for offset ${jump.to} instead of ${jump.from}.`];
     if (!isHeld(fetch)) continue;
     if (polls[0]?.time !== back) yield [back, "held", `The consumer keeps ${some} until the program calls poll().`];
-    for (const { time, count, left } of polls)
-      yield [
-        time,
-        `poll ${!left}`,
-        `The program takes ${counted(count, "record")}, and leaves ${left || "none"} of this fetch.`,
-      ];
+    for (const { time, count, left } of polls) {
+      const taken = counted(count, "record");
+      yield [time, `poll ${!left}`, `The program takes ${taken}, and leaves ${left || "none"} of this fetch.`];
+    }
   }
 }
 
@@ -90,13 +92,12 @@ export function filmOf({ scene, is_built_in }) {
 }
 
 // A fetch at the broker. Its batches pile up from the floor, each as high as its bytes.
-function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch) {
+function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch, i) {
   const until = Math.min(now, fetch.until ?? now);
   const right = x(until);
-  const before = scene.fetches[scene.fetches.indexOf(fetch) - 1];
+  const [before, next] = [scene.fetches[i - 1], scene.fetches[i + 1]];
   const free = before ? right - x(before.until ?? before.since) - 4 : 8;
   const left = Math.min(x(fetch.since), right - Math.max(3, Math.min(8, free)));
-  const next = scene.fetches[scene.fetches.indexOf(fetch) + 1];
   // A fetch that does not wait is thin, so its labels stand on its right.
   const isThin = right - left <= 8;
   const beside = { room: (next ? x(next.since) - 8 : p.width) - right - 5, halo: "surface" };
@@ -116,19 +117,14 @@ function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch) {
     const wait = waitText(until - time);
     const amount = count === 1 ? "" : count ? counted(count, "record") : "not for the program";
     const name = records?.map(recordText).join(", ") || amount;
-    const wordings = isThin
-      ? [name, amount]
-      : name
-        ? [`${name} · ${wait}`, name, amount, wait]
-        : [`waits ${wait}`, wait];
-    if (tall >= 12 && !label(y + tall / 2 + 4, wordings, "ink", from))
-      put(from - 4, y + tall / 2 + 4, [name, amount], "ink", { align: 1, room: from - left - 6, halo: "read-soft" });
+    const timed = name ? [joined(name, wait)] : [`waits ${wait}`, wait];
+    const middle = y + tall / 2 + 4;
+    if (tall < 12 || label(middle, isThin ? [name, amount] : timed, "ink", from) || isThin) continue;
+    const isNamed = put(from - 4, middle, [name], "ink", { align: 1, room: from - left - 6, ground: "read-soft" });
+    label(middle, isNamed ? [wait] : [name, amount, wait], "ink", from);
   }
-  if (bars.length)
-    label(y - 5, [`${thousands(bytesIn(bars))} B`], "write-text", left, {
-      bold: 1,
-      halo: isThin ? "surface" : "read-soft",
-    });
+  const halo = isThin ? "surface" : "read-soft";
+  if (bars.length) label(y - 5, [`${thousands(bytesIn(bars))} B`], "write-text", left, { bold: 1, halo });
   const names =
     fetch.offset === null
       ? [!isThin && "a fetch waits", "fetch"]
@@ -138,18 +134,17 @@ function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch) {
 
 // The arrow with which a fetch returns, and the reason beside it.
 function drawReturn({ p, x, put, now, floor, scene }, fetch, i) {
-  const { until, reason, error, records, bars, back, reset, reset_at } = fetch;
+  const { since, until, reason, error, records, bars, back, jump } = fetch;
+  const isOnRight = x(until) - x(since) <= 8 && !("origin" in scene);
   const at = x(until);
   const hasFailed = error || back === null;
   const colour = hasFailed ? "lost" : reason === "time" ? "read" : "ink";
   if (back === null) cross(p, at, floor + 12, 4);
   else straightArrow(p, at, floor, at, floor + 38, colour, reason === "time" ? { stroke_dasharray: "3 2" } : {});
   const [before, after] = [scene.fetches[i - 1], scene.fetches[i + 1]];
-  const room = fetch.isOnRight
-    ? (after ? x(after.until ?? scene.until) : p.width) - at
-    : at - (before ? x(before.until ?? until) : 0);
-  const look = { bold: 1, align: fetch.isOnRight ? 0 : 1, room: hasFailed ? p.width : room - 9, halo: "surface" };
-  const side = at + (fetch.isOnRight ? 6 : -6);
+  const room = isOnRight ? (after ? x(after.since) : p.width) - at : at - (before ? x(before.until ?? until) : 0);
+  const look = { bold: 1, align: isOnRight ? 0 : 1, room: hasFailed ? p.width : room - 9, halo: "surface" };
+  const side = at + (isOnRight ? 6 : -6);
   const wordings = [
     reason === "time" && scene.wait > 1e3 && scene.wait !== 1e6 && `${waitText(scene.wait)} are over`,
     ...REASONS[reason][0],
@@ -157,11 +152,8 @@ function drawReturn({ p, x, put, now, floor, scene }, fetch, i) {
   put(side, floor + 15, wordings, colour === "ink" ? colour : `${colour}-text`, look);
   if (!hasFailed)
     put(side, floor + 28, [bars.length ? counted(records, "record") : "empty"], "ink-2", { ...look, bold: 0 });
-  if (reset_at && reset_at <= now)
-    put(Math.max(LEFT, at - 6), floor + 52, [`moves from offset ${reset[0]} to ${reset[1]}`], "read-text", {
-      bold: 1,
-      halo: "surface",
-    });
+  if (jump?.time <= now)
+    put(Math.max(LEFT, at - 6), floor + 52, [`moves from offset ${jump.from} to ${jump.to}`], "read-text", { bold: 1 });
 }
 
 // A response's records in the consumer: a pile that each poll makes lower.
@@ -178,7 +170,7 @@ function drawHeld({ p, x, put, now, scene }, { back, done, records, polls }, bas
     }
     if (!count) return;
     straightArrow(p, x(time), base, x(time), base + 15, "read");
-    put(x(time), base + 27, [`takes ${count}`, `${count}`], "read-text", { align: 0.5 });
+    put(Math.max(LEFT + 14, x(time)), base + 27, [`takes ${count}`, `${count}`], "read-text", { align: 0.5 });
   });
 }
 
@@ -190,13 +182,9 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
     ...bars.map(({ time }) => time),
     ...fetches.flatMap(({ since, until, polls }) => [since, until, ...(polls ?? []).map(({ time }) => time)]),
   ];
-  const x = scaleOf(
-    scene,
-    width,
-    times,
-    fetches.slice(1).map(({ until }, i) => until - fetches[i].until),
-  );
-  const { put, finish } = labelsOn(p);
+  const spans = fetches.map(({ since }, i) => [since, fetches[i + 1]?.since ?? scene.until]);
+  const x = scaleOf(scene, width, times, spans, 1e3);
+  const { put, heading, finish } = labelsOn(p);
   const isStory = "origin" in scene;
   const hasPile = !isStory && fetches.some(isHeld);
   const axisY = isStory ? 240 : 300;
@@ -207,7 +195,6 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
     bars.length ? BAR / Math.min(...bars.map(({ size }) => size)) : 0.1,
   );
   const frame = { p, x, put, now, scene, floor, perByte };
-  const heading = (y, words, size = 14) => put(0, y, [clipped(words, LEFT - 9, size, true)], "ink", { size, bold: 1 });
   const dot = bars.every(({ count }) => count === 1) ? "a record" : "a batch";
   const hints = [
     `A dot is ${dot} that reaches the broker. Records pile up until the consumer’s fetch returns.`,
@@ -218,16 +205,17 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
   heading(DOTS_Y + 5, "records");
   heading(TOP + 14, isStory ? "broker" : scene.broker);
   heading(floor + (hasPile ? 66 : 44), "consumer");
+  if (!isStory) put(0, floor + (hasPile ? 80 : 58), [clipped(scene.client, LEFT - 9, 12)], "ink-2", { size: 12 });
   if (hasPile) heading(floor + 103, "program");
   drawAxis(frame, axisY);
-  p.group(() => drawOutages(frame, TOP, floor - TOP));
+  p.group(() => drawOutages(frame, () => TOP, floor - TOP));
 
   const enough = floor - least * perByte;
   const firstDot = Math.min(width, ...bars.filter(({ time }) => time >= scene.since).map(({ time }) => x(time)));
   if (bars.some(({ time }) => time < scene.since))
     put(LEFT - 8, DOTS_Y + 4, ["already in the log", "older"], "write-text", { size: 12, room: firstDot - LEFT });
   const begun = fetches.filter(({ since }) => since <= now);
-  p.group(() => begun.forEach(fetch => drawFetch(frame, fetch)));
+  p.group(() => begun.forEach((fetch, i) => drawFetch(frame, fetch, i)));
   if (least > 1) {
     p.line(LEFT - 8, enough, width, enough, { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" });
     const look = { size: 12, bold: 1, halo: "surface" };
@@ -235,11 +223,9 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
     if (!put(width, enough - 6, words, "ink", { align: 1, ...look }) && !put(LEFT + 4, enough - 6, words, "ink", look))
       put(0, Math.max(enough + 4, TOP + 30), ["enough"], "ink", look);
   }
-  const isOnRight = fetches[0].until === fetches[0].since;
   begun.forEach((fetch, i) => {
     if (step.kind === "ask" && !part) return; // it may return in the same µs, but that is the next step
-    if (fetch.reason !== "waiting" && fetch.until <= now)
-      drawReturn(frame, { ...fetch, isOnRight: isOnRight && fetch.until === fetch.since }, i);
+    if (fetch.reason !== "waiting" && fetch.until <= now) drawReturn(frame, fetch, i);
     if (hasPile && fetch.polls) drawHeld(frame, fetch, floor + 76);
   });
   for (const { time } of bars.filter(({ time }) => scene.since <= time && time <= now))

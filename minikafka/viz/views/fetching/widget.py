@@ -6,11 +6,19 @@ from collections import Counter, defaultdict
 from math import ceil
 from typing import Any
 
+from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Piece
-from minikafka.viz.views.run import Missing, Run, text_of
-from minikafka.viz.views.timing import ChosenArrivals, TimedView, left_out, outages, settings_text
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.timing import (
+    ChosenArrivals,
+    TimedView,
+    left_out,
+    outages,
+    record_text,
+    settings_text,
+)
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
 from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
@@ -73,29 +81,31 @@ class Fetching(TimedView, files="fetching"):
         consumer, broker = max(links, key=lambda link: _interest(links[link]))
         fetches = links[consumer, broker]
         drawn = _worth_drawing(fetches)
-        given = _settings_of(run, consumer)
-        plain = [self._plain(fetch, run.until, has_polls=bool(given)) for fetch in drawn]
+        given = fetches[0].settings
+        client = given.get("client_id") or fetches[0].consumer
+        plain = [self._plain(fetch, run.until) for fetch in drawn]
         request = drawn[0].request
         keys = sorted({key for fetch in fetches for key in fetch.asked})
         names = [f"{topic}-{index}" for topic, index in keys]
-        is_start = len(keys) == 1 and fetches[0].sent >= run.since and not fetches[0].reset
+        is_start = len(keys) == 1 and not run.since and fetches[0].refused is None
         other_brokers = sum(name == consumer for name, _ in links) - 1
         scene = {
             "since": drawn[0].since,
             "until": max(fetch["done"] for fetch in plain),
             "broker": broker,
+            "client": escaped(client),
             "has_other_brokers": other_brokers > 0,
             "least": request.min_bytes,
             "wait": request.max_wait_ms * MS,
-            "start": fetches[0].asked[keys[0]].fetch_offset if is_start and not run.since else 0,
+            "start": fetches[0].asked[keys[0]].fetch_offset if is_start else 0,
             "fetches": plain,
             "outages": outages(run, {broker}),
-            "total": _total(fetches, has_polls=bool(given)),
+            "total": _total(fetches),
         }
         settings = {"fetch_min_bytes": request.min_bytes, "fetch_max_wait_ms": request.max_wait_ms}
         for fetch in fetches:
             settings |= fetch.limits
-        is_reset = any(fetch.reset for fetch in fetches)
+        is_reset = any(fetch.reason == "range" for fetch in fetches)
         is_reset |= bool(scene["start"]) and _has_looked_up(run, fetches[0])
         relevant = {
             "auto_offset_reset": is_reset,
@@ -114,24 +124,24 @@ class Fetching(TimedView, files="fetching"):
         ]
         return {
             "scene": scene,
-            "settings": settings_text(f"{consumer} reads {read}", settings),
+            "settings": settings_text(f"{client} reads {read}", settings),
             "note": " ".join(filter(None, notes)),
         }
 
-    def _plain(self, fetch: Fetch, end: int, has_polls: bool) -> dict[str, Any]:
+    def _plain(self, fetch: Fetch, end: int) -> dict[str, Any]:
         pieces = sorted(fetch.pieces, key=lambda piece: piece.time)
         step = ceil(len(pieces) / MOST_PIECES) or 1
         polls, left = [], fetch.records
         for time, count in fetch.polls:
             left -= count
             polls.append({"time": time, "count": count, "left": left})
-        times = [fetch.back or fetch.until or end, fetch.reset_at or 0]
+        times = [fetch.back or fetch.until or end, fetch.jump["time"] if fetch.jump else 0]
         times += [time for time, _ in fetch.polls[-1:]]
-        is_held = has_polls and fetch.back is not None
+        is_held = fetch.settings and fetch.back is not None
         if is_held and left > 0:
             times.append(fetch.replaced or end)
         offsets = [entry.fetch_offset for entry in fetch.asked.values()]
-        names = "since", "until", "back", "reason", "error", "reset", "reset_at", "records"
+        names = "since", "until", "back", "reason", "error", "refused", "jump", "records"
         return {
             **{name: getattr(fetch, name) for name in names},
             "offset": offsets[0] if len(offsets) == 1 and not self.is_built_in else None,
@@ -146,7 +156,7 @@ class Fetching(TimedView, files="fetching"):
         bar: dict[str, Any] = {"time": pieces[-1].time, "size": size_bytes, "count": count}
         if len(pieces) == 1 and pieces[0].batch and 0 < count <= 3 and not self.is_built_in:
             records = pieces[0].batch.records[-count:]
-            bar["records"] = [[text_of(each.key), text_of(each.value)] for each in records]
+            bar["records"] = [record_text(each.key, each.value) for each in records]
         return bar
 
 
@@ -158,7 +168,8 @@ def _links(run: Run) -> dict[tuple[str, str], list[Fetch]]:
     for fetch in every:
         last = fetch.polls[-1][0] if fetch.polls else fetch.until or run.until
         if last >= run.since and not keys.isdisjoint(fetch.asked):
-            links[fetch.consumer, fetch.broker].append(fetch)
+            consumer = f"{fetch.consumer} {fetch.settings}"  # another one may take its name later
+            links[consumer, fetch.broker].append(fetch)
     for fetches in links.values():  # a consumer has nearly always just sent its next fetch
         if fetches[:-1] and fetches[-1].reason in ("waiting", "closed") and not fetches[-1].pieces:
             fetches.pop()
@@ -170,7 +181,9 @@ def _links(run: Run) -> dict[tuple[str, str], list[Fetch]]:
 
 
 def _interest(fetches: list[Fetch]) -> tuple[bool, int]:
-    return any(fetch.reset for fetch in fetches), sum(fetch.records for fetch in fetches)
+    return any(fetch.reason == "range" for fetch in fetches), sum(
+        fetch.records for fetch in fetches
+    )
 
 
 def _worth_drawing(fetches: list[Fetch]) -> list[Fetch]:
@@ -182,11 +195,6 @@ def _worth_drawing(fetches: list[Fetch]) -> list[Fetch]:
     return fetches[first:end][:MOST_FETCHES]
 
 
-def _settings_of(run: Run, consumer: str) -> dict[str, Any]:
-    calls = (call for call in run.trace.calls if call.kind == "configure")
-    return {call.node: call.what for call in calls if call.time <= run.until}.get(consumer, {})
-
-
 def _has_looked_up(run: Run, first: Fetch) -> bool:
     """Whether the consumer has asked a broker where to start."""
     return any(
@@ -196,7 +204,7 @@ def _has_looked_up(run: Run, first: Fetch) -> bool:
     )
 
 
-def _total(fetches: list[Fetch], has_polls: bool) -> dict[str, Any]:
+def _total(fetches: list[Fetch]) -> dict[str, Any]:
     back = [fetch for fetch in fetches if fetch.back is not None]
     records = sum(fetch.records for fetch in back)
     waits = [(it.until or 0) - piece.time for it in back for piece in it.pieces if piece.records]
@@ -210,5 +218,5 @@ def _total(fetches: list[Fetch], has_polls: bool) -> dict[str, Any]:
         "lost": sum(fetch.reason in ("lost", "closed") for fetch in fetches),
         "longest": None if has_backlog else max(waits, default=None),
         "held": max((it.polls[-1][0] - (it.back or 0) for it in back if it.polls), default=0),
-        "unpolled": max(0, records - polled) if has_polls else 0,
+        "unpolled": max(0, records - polled) if fetches[0].settings else 0,
     }
