@@ -12,6 +12,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Groups, GroupView
+from minikafka.viz.instruments.group_view.group_run import ORDERS
 from minikafka.viz.views.groups.widget import SCENES
 from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
@@ -51,10 +52,10 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
             owners = before if event.time < 5_000_000 else after
             owners |= {index: event.node for _, index in partitions_of(data)}
         moved = {str(index): after[index] for index in range(3) if after[index] != before[index]}
-        assert dict(re.findall(r"partition (\d) to (\w)", said)) == moved
+        assert {index: who for who, index in re.findall(r"(\w) got partition (\d)", said)} == moved
         has_told = bool(messages(trace, "sent", "LeaveGroupRequest"))
         assert ("told the group" in said) == has_told == (what == "leave" and kafka is None)
-        assert ("went on without it" in said) == (what != "join" and not has_told)
+        assert ("group removed it" in said) == (what != "join" and not has_told)
 
         for step in view.film["steps"]:
             written, committed = 0, Counter()
@@ -72,11 +73,12 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
                 committed[n] for n in range(3)
             ]
         labels = labels_of(view)
-        assert labels.count("tea") == written, "reading removes nothing"
+        assert sum(it.decode() in labels for it in ORDERS) == written, "reading removes nothing"
+        assert kafka or len(labels) <= 52
         assert ("killed" in labels) == (what == "kill")
         assert ("1 record again" in said) == (what == "kill" and name in before.values())
         assert ("was healthy" in str(labels)) == any(before[int(it)] != name for it in moved)
-        if "went on without it" in said and name in before.values():
+        if "group removed it" in said and name in before.values():
             (died,) = [e.time for e in trace.of("killed", "stopped") if e.node == name]
             taken = messages(trace, "delivered", "SyncGroupResponse")[-1].time
             pause_s = float(re.search(r"no reader for ([\d.]+) s", str(labels[::-1]))[1])
@@ -130,9 +132,7 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
 def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
     view = Groups(kitchen("join", name, 6))
     paused = 6 if name == "eager" else 2
-    assert (
-        view.text().startswith("Cy joined.") and f"{paused} of 6 partitions paused" in view.text()
-    )
+    assert view.text().startswith("Cy joined.") and f"{paused} of 6 partitions." in view.text()
     assert labels_of(view).count("did not pause") == 6 - paused
 
 
@@ -156,9 +156,66 @@ def test_a_rebalance_without_a_new_member_has_its_own_cause():
     sim.admin().create_partitions({"meals": 3})
     sim.run(5_000)
     assert Groups(sim).text().startswith("meals got more partitions.") and labels_of(Groups(sim))
+    assert "Ann got partition 2." in Groups(sim).text()
     ann.consumer.enforce_rebalance()
     sim.run(5_000)
     assert "Ann asked for a rebalance. No partition changed hands." in Groups(sim).text()
+
+
+def two_cooks(**configs):
+    sim, _ = shop(8, 4)
+    cooks = Cook(sim, "Ann"), Cook(sim, "Bob", **configs)
+    sim.run(9_000)
+    return sim, *cooks
+
+
+def pause_until_ann_has_all(sim, ann):
+    since = sim.now
+    sim.run_until(lambda: len(ann.consumer.assignment()) == 4, timeout_ms=20_000)
+    return sim.now - since
+
+
+@pytest.mark.parametrize("fault", ["cut off from broker-1", "paused"])
+def test_a_pause_counts_from_the_fault(fault):
+    sim, ann, bob = two_cooks()
+    bob.process.pause() if fault == "paused" else sim.cut("Bob", "broker-1")
+    pause, view = pause_until_ann_has_all(sim, ann), Groups(sim)
+    assert view.text().startswith(f"Bob was {fault}.") and "session.timeout.ms" in view.settings
+    assert view.film["steps"][-1]["rows"][3]["pause"] == pause
+    assert {"topic meals", "no reader"} <= {*steps_of(view, 370)[-1]["labels"]}
+
+
+def test_a_slow_members_return_does_not_hide_its_pause():
+    sim, ann, bob = two_cooks(max_poll_interval_ms=4_000)
+    bob.sleep_ms = 8_000
+    pause = pause_until_ann_has_all(sim, ann)
+    bob.sleep_ms = 0
+    sim.run(8_000)
+    view = Groups(sim)
+    assert "Ann got partitions 2 and 3. Bob joined again." in view.text()
+    last = view.film["steps"][-1]
+    assert last["rows"][3]["pause"] == pytest.approx(pause, abs=300_000)  # one poll
+    assert "gave up partitions 2 and 3" in last["why"]
+
+
+def test_a_restarted_member_is_told_from_its_old_self():
+    sim, _, bob = two_cooks(client_id="Bob")
+    bob.process.kill()
+    sim.run(500)
+    bob.process.restart()
+    sim.run(9_000)
+    view = Groups(sim)
+    assert "It came back, and the group removed the old Bob after" in view.text()
+    assert "so the group removed the old Bob." in str(view.film)
+
+
+def test_a_deleted_topic_is_a_cause():
+    sim, *_ = two_cooks()
+    sim.admin().delete_topics(["meals"])
+    for ms in 0, 5_000:
+        sim.run(ms)
+        view = Groups(sim)
+        assert "The topic meals was deleted." in view.text() and labels_of(view)
 
 
 def test_it_says_what_is_missing():

@@ -213,6 +213,48 @@ def test_markers_and_aborted_records_are_not_read():
     assert "offsets 0–3 in 1 file" in Segments(sim).text()
 
 
+def test_the_built_in_story_has_a_plain_log_and_its_instruments_traits():
+    view, moments = Offsets(), []
+    assert view.has_trait("moment") and [*view.log] == ["orders", "positions", "last", "count"]
+    view.observe(lambda change: moments.append(change.new), "moment")
+    view.act("send")
+    assert moments == [view.moment]
+
+
+def test_the_losses_of_all_partitions_are_counted_and_marked():
+    sim, _ = shop(16, 2)
+    (broker,) = sim.broker_hosts()
+    broker.crash(torn=True)
+    broker.restart()
+    ends = [each.log_end_offset for each in broker.statistics().partitions]
+    view = Offsets(sim)
+    assert f"The logs lost {16 - sum(ends)} records in 2 partitions." in view.text()
+    marks = re.findall(r"(\d) records? lost at offset (\d)", str(labels_of(view)))
+    assert marks == [(str(8 - end), str(end)) for end in ends]
+
+
+def test_a_deleted_topic_takes_its_records_positions_and_commits_with_it():
+    sim, _ = shop(6, 2)
+    reader(sim, "cook", 3, group_id="kitchen").commit()
+    assert "cook (group kitchen) reads 3 next · lag 0" in labels_of(Offsets(sim))
+    sim.admin().delete_topics(["meals"])
+    assert labels_of(Offsets(sim)).count("3 records deleted with their topic") == 2
+    sim.producer().send("meals", b"new").result()
+    view = Offsets(sim)
+    assert "wrote 7 records" in view.text() and "topic meals was deleted with 6" in view.text()
+    assert not re.search("committed 3|reads 3", str(labels_of(view)))
+    assert "offset -1" not in str(view.film)
+
+
+def test_a_position_outside_the_log_is_reset():
+    sim, _ = shop()
+    sim.admin().delete_records({("meals", 0): 4})
+    cook = reader(sim, "cook", 0)
+    cook.seek(("meals", 0), 1)
+    cook.poll(1_000)
+    assert "Offset 1 was not in the log. cook reset its position to 4." in Offsets(sim).text()
+
+
 def test_it_says_what_is_missing():
     assert "no log yet" in Offsets(mk.Simulator()).text()
     assert "No record has reached" in Offsets(shop(0)[0]).text()
@@ -222,7 +264,8 @@ def test_it_says_what_is_missing():
 def test_a_large_run_has_a_small_picture():
     view = Offsets(large())
     assert view.text() == "till wrote 10000 records to 12 partitions. Left out: 6 partitions."
-    assert len(json.dumps(view.log)) < 30_000 and "more" in labels_of(view)
+    assert steps_of(view)[1]["sentence"] == "till wrote 10000 records to 12 partitions."
+    assert len(json.dumps(view.film)) < 30_000 and "more" in labels_of(view)
 
 
 @pytest.mark.slow
@@ -266,9 +309,9 @@ def test_random_programs_are_counted_as_they_count_themselves(kafka, seed):
         elif not kafka:
             consumers[name].commit()
     before, view = state_of(sim), Offsets(sim)
-    assert f"wrote {sent} records" in view.text() and "moved on" not in str(view.log)
+    assert f"wrote {sent} records" in view.text() and "moved on" not in str(view.film)
     assert all(f"{name} read {n} record" in view.text() for name, n in reads.items())
-    for lane, row in zip(view.log["lanes"], view.log["steps"][-1]["rows"], strict=True):
-        assert all(at == positions.get((name, lane["index"]), 0) for name, at, _ in row["readers"])
+    for lane, row in zip(view.film["lanes"], view.film["steps"][-1]["rows"], strict=True):
+        assert all(at == positions.get((name, lane["index"]), 0) for name, at, *_ in row["readers"])
     view.more = True
     assert labels_of(view) and view.behind == {"files": "log_strip"} and state_of(sim) == before

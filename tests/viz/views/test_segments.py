@@ -125,6 +125,33 @@ def test_a_power_failure_cuts_the_end():
     assert f"A power failure cut off offsets {end}–7" in labels_of(Segments(sim))
 
 
+def test_the_built_in_story_has_its_instruments_traits():
+    view, values = Segments(), []
+    view.observe(lambda change: values.append(change.new), "value")
+    view.offset = 3
+    assert values == [3]
+
+
+def test_deleted_records_stay_in_their_file():
+    sim, _ = shop()
+    sim.admin().delete_records({("meals", 0): 4})
+    view = Segments(sim)
+    assert "The records before offset 4 were deleted." in view.text()
+    assert {"offsets 4–5 · active: new records go here", "4: bun"} <= {*labels_of(view)}
+
+
+def test_compacted_files_are_told_as_the_past_and_are_not_searched():
+    sim, producer = shop(0, cleanup_policy="compact", segment_ms=1_000)
+    for _ in range(8):
+        producer.send("meals", b"tea", key=b"ann")
+        sim.run(600)
+    sim.run(40_000)
+    view = Segments(sim)
+    assert view.text().startswith("Before compaction") and "removed 5 records" in view.text()
+    view.offset = 1
+    assert view.text().startswith("Compaction has rewritten") and "found 1" not in labels_of(view)
+
+
 def test_it_says_what_is_missing_or_refused():
     assert "No log has a record" in Segments(mk.Simulator()).text()
     with pytest.raises(ValueError, match="never changes your run"):

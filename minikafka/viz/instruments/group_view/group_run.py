@@ -26,6 +26,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.tiny_runs import TinyConsumer, noting_expulsions
 
 TOPIC, GROUP = "orders", "billing"
+ORDERS = b"tea pie bun jam egg ham fig nut yam cod".split()
 NAMES = tuple("ABCDEFGH")
 VERBS = {
     "join": "joins",
@@ -147,14 +148,15 @@ class GroupRun:
 
     def _sender(self, sim: Simulator) -> Callable[[int], object]:
         """A function that sends an order to a partition."""
+        orders = cycle(ORDERS)
         if self.kafka is None:
             producer = sim.producer(client_id="shop")
-            return lambda index: producer.send(TOPIC, b"tea", partition=index)
+            return lambda index: producer.send(TOPIC, next(orders), partition=index)
         shop = self.kafka.Producer(sim, sim.address(), TOPIC, client_id="shop")
         # A tiny producer takes no partition, so find a key for each.
         candidates = (b"k%d" % n for n in reversed(range(200)))
         keys = {partition_of_key(key, self.partitions): key for key in candidates}
-        return lambda index: shop.send(b"tea", keys[index])
+        return lambda index: shop.send(next(orders), keys[index])
 
 
 class _World(Simulator):

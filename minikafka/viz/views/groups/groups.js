@@ -1,6 +1,6 @@
 // The first view of the group view: a group's members, and the logs whose positions and commits they hand over.
 
-import { button, fitting, Picture, plural, shortened, wrapped } from "../../widgets/drawing.js";
+import { button, fitting, Picture, shortened, wrapped } from "../../widgets/drawing.js";
 import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
 import { between, CENTRED, clipped, duration, smooth, straightArrow } from "../view.shapes.js";
 import { axesOf, commitPost, drawLog } from "../offsets/offsets.logs.js";
@@ -15,6 +15,8 @@ const STATES = {
   joining: ["wants to join", "joins"],
   killed: ["killed"],
   left: ["left the group", "left"],
+  cut: ["was cut off", "cut off"],
+  paused: ["was paused", "paused"],
   silent: ["stopped"],
   slow: ["polled too late", "too slow", "slow"],
   removed: ["removed", "out"],
@@ -26,7 +28,7 @@ export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film)
 function drawMember(p, [name, state, count], x, wide) {
   const isKilled = state === "killed";
   const isGrey = !isKilled && state !== "member" && state !== "joining";
-  const wordings = STATES[state] ?? (count ? [plural(count, "partition"), `has ${count}`] : ["no partition", "has 0"]);
+  const wordings = STATES[state] ?? (count ? [] : ["no partition", "has 0"]);
   const words =
     fitting(name.length > 1 ? [] : [`consumer ${name}`], wide - 12, 13, true) || clipped(name, wide - 8, 13, true);
   if (isGrey) p.rect(x + 1, 2, wide - 2, 22, { rx: 4, fill: "raised", stroke: "line" });
@@ -68,18 +70,18 @@ function drawOwner(p, { owner, hold, next }, x, y, isKilled) {
   p.text(x + 8, y + 15, words, colour, 12, { bold: 1 });
 }
 
-// Beside a log: whether it has changed hands, and how long nobody has read it.
-function drawHandOver(p, { owner, former, hold, pause }, x, top, hasPauses) {
+// Beside a log: how long nobody has read it, and its former owner, unless its records name that one.
+function drawHandOver(p, { owner, former, hold, pause, lacks, cells }, { columns }, [x, top], hasPauses) {
+  if (hold !== "read") return p.text(x, top + 18, "no reader", "ink", 12, { bold: 1 });
   const room = p.width - x;
-  const from = former && former !== owner ? fitting([`was ${former}’s`, `from ${former}`, "moved"], room) : "";
-  const paused = pause
-    ? [`no reader for ${duration(pause)}`, `${duration(pause)} pause`, "paused"]
-    : hasPauses
-      ? ["did not pause", "no pause"]
-      : [];
-  p.text(x, top + 10, from, "read-text", 12);
-  if (hold === "read") p.text(x, top + 25, fitting(paused, room), "ink-2", 12);
-  else p.text(x, top + 25, "no reader", "ink", 12, { bold: 1 });
+  const isNamed = former === owner || columns.some(at => columns.includes(at + 1) && `${cells[at]?.by}` === former);
+  if (former && !isNamed) p.text(x, top - 2, fitting([`was ${former}’s`, "moved"], room), "read-text", 12);
+  if (!pause) return hasPauses && p.text(x, top + 18, fitting(["did not pause", "no pause"], room), "ink-2", 12);
+  const time = duration(pause);
+  const line = fitting([`no ${lacks} for ${time}`], room);
+  if (line) return p.text(x, top + 18, line, "ink-2", 12);
+  p.text(x, top + 12, `no ${lacks}`, "ink-2", 12);
+  p.text(x, top + 26, fitting([`for ${time}`, time], room), "ink-2", 12);
 }
 
 function pictureOf(_, width, { step, next, part }, film) {
@@ -88,8 +90,10 @@ function pictureOf(_, width, { step, next, part }, film) {
   const right = Math.max(...axes.map(({ x, wide }) => x(Infinity) + wide)) + 4;
   const pitch = film.lanes.length > 5 ? 57 : film.lanes.length > 4 ? 70 : 74;
   const slot = Math.min(128, (width - LEFT) / step.members.length);
+  const hasPauses = step.rows.some(({ pause }) => pause);
   p.text(0, 13, "group", "ink-2", 12);
   p.text(0, 29, shortened(film.group, LEFT - 6, 14, true), "ink", 14, { bold: 1 });
+  if (film.topic) p.text(0, 46, `topic ${shortened(film.topic, LEFT - 42)}`, "ink-2", 12);
   step.members.forEach((member, i) => member[1] && drawMember(p, member, LEFT + i * slot, slot - 8));
   step.rows.forEach((row, at) => {
     if (row.end < 0) return;
@@ -101,26 +105,15 @@ function pictureOf(_, width, { step, next, part }, film) {
     const end = Math.ceil(between(row.end, coming.end, smooth(part)));
     drawLog(p, { ...row, end, cells: { ...coming.cells, ...row.cells } }, axis, top, TALL);
     drawReaders(p, row, axis, top + TALL, row.next);
-    drawHandOver(
-      p,
-      row,
-      right,
-      top,
-      step.rows.some(({ pause }) => pause),
-    );
+    drawHandOver(p, row, axis, [right, top], hasPauses && row.former);
     if (row.owner) drawOwner(p, row, glided(axis.middle, "next"), top + TALL, isKilled);
     p.text(0, top + 8, shortened(film.lanes[at].name, LEFT - 6, 14, true), "ink", 14, { bold: 1 });
     if (row.committed < 0) return p.text(0, top + 24, "no commit yet", "ink-2", 12);
     commitPost(p, glided(axis.edge, "committed"), top + TALL, top - 12);
     commitPost(p, 9, top + 26, top + 13);
-    p.text(
-      14,
-      top + 24,
-      fitting([`committed ${row.committed}`, `commit ${row.committed}`, `${row.committed}`], LEFT - 14),
-      "commit-text",
-      12,
-    );
-    p.text(0, top + 39, `lag ${Math.max(0, row.readable - row.committed)}`, "ink-2", 12);
+    const wordings = ["committed ", "commit ", ""].map(word => word + row.committed);
+    p.text(14, top + 24, fitting(wordings, LEFT - 14), "commit-text", 12);
+    if (row.readable > row.committed) p.text(0, top + 39, `lag ${row.readable - row.committed}`, "ink-2", 12);
   });
   const lines = wrapped(step.why ?? "", width, 13);
   p.height = TOP + (film.lanes.length - 1) * pitch + TALL + 28;

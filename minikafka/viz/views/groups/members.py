@@ -15,10 +15,14 @@ from typing import Any, NamedTuple
 from minikafka.node import Request
 from minikafka.simulator.history import Timeline
 from minikafka.trace import Event
+from minikafka.viz.views.run import Run
 
 HEARTBEAT = "ConsumerGroupHeartbeat"  # KIP-848: its epoch also says "join" or "leave"
-CAUSES = ("killed", "silent", "slow", "removed", "left", "join", "grow", "ask")
-"""Why a group changes, the most surprising first. The first five are also a member's states."""
+SILENCES = ("killed", "silent", "cut", "paused")
+"""The group learns of these only when it misses a member."""
+ENDS = (*SILENCES, "slow", "removed", "left")
+CAUSES = ("drop", *ENDS, "join", "grow", "ask")
+"""Why a group changes, the most surprising first. ENDS are also a member's states."""
 ROUTINE = ("the group is rebalancing", "this member is releasing")
 """A member that joins again for these reasons has not caused the rebalance."""
 
@@ -41,7 +45,8 @@ class Owner(NamedTuple):
 class Members:
     """Reads the events of `group_events`."""
 
-    def __init__(self, group: str, events: list[tuple[int, Event]]) -> None:
+    def __init__(self, run: Run, group: str, events: list[tuple[int, Event]]) -> None:
+        self.run = run
         self.group = group
         self.states: dict[str, Timeline[str]] = defaultdict(lambda: Timeline(""))
         self.owners: dict[str, Timeline[Owner]] = defaultdict(lambda: Timeline(Owner()))
@@ -50,12 +55,14 @@ class Members:
         self._names: dict[str, str] = {}  # by member id
         self._ids: dict[str, str] = {}  # the current one, by name
         self._phases: dict[str, str] = {}  # the state of each of the engine's consumers
+        self._faults: dict[tuple[str, str], int] = {}  # since when a link is cut, or a node paused
         self._leavers = {it.node for _, it in events if it.kind == "sent" and _leaves(it.what)}
         for moment, (_, node, kind, _, what) in events:
             if kind == "sent":
                 self._on_message(moment, what)
             elif isinstance(what, dict) and what.get("group", group) == group:
                 self._on_event(moment, node, kind, what)
+        self.changes.sort(key=lambda each: each.moment)
 
     def episodes(self) -> list[list[Change]]:
         found: list[list[Change]] = []
@@ -102,6 +109,9 @@ class Members:
             case "partitions_created" if f"{what['topic']}-0" in self.owners:
                 if f"{what['topic']}-{what['partitions'] - 1}" not in self.owners:
                     self.changes.append(Change(moment, "grow", what["topic"]))
+            case "topic_deleted" if f"{what['topic']}-0" in self.owners:  # each broker reports it
+                if (moment, "") in self.run.history.partitions[what["topic"], 0].leader:
+                    self.changes.append(Change(moment, "drop", what["topic"]))
             case "partitions_assigned":
                 self.states[name].set(moment, "member")
                 self._set(moment, what["partitions"], Owner(name, "read"))
@@ -114,23 +124,47 @@ class Members:
                     self.changes.append(Change(moment, "revoke", name, (*owned,)))
             case "killed" | "crashed" | "stopped":
                 self._end(moment, name, "silent" if kind == "stopped" else "killed")
+            case "cut" | "paused":
+                self._faults.setdefault((name, what.get("to", "")), moment)
+            case "healed" | "resumed":
+                self._faults.pop((name, what.get("to", "")), None)
             case "member_left" if what["why"] != "left" and what["member"] in self._names:
+                self._note_fault(self._names[what["member"]], coordinator=name)
                 self._remove(moment, what["member"], what["why"])
+
+    def _note_fault(self, name: str, coordinator: str) -> None:
+        """A pause or a cut belongs to the story only once the group has removed the member."""
+        latest = max((each.moment for each in self.changes if each.who == name), default=0)
+        if (since := self._faults.get((name, ""), 0)) > latest:
+            self._end(since, name, "paused")
+        elif (since := self._cut_since(name, coordinator)) > latest:
+            leaders = {it.name: it.leader.at(since) for it in self.run.history.partitions.values()}
+            reached = [
+                it for it in self.owned_by(name, since) if not self._cut_since(name, leaders[it])
+            ]
+            self._end(since, name, "cut", coordinator)
+            self._set(since, reached, Owner(name, "read"))
+
+    def _cut_since(self, name: str, broker: str) -> int:
+        place = self.run.sim.network.place(name)
+        return self._faults.get((place, broker)) or self._faults.get((broker, place), 0)
 
     def _remove(self, moment: int, member_id: str, why: str) -> None:
         """A process that has restarted has its old name, but a new member id."""
         name = self._names[member_id]
-        if dead := [it for it, owner in self.owners.items() if owner.last == (name, "dead")]:
-            self._set(moment, dead, Owner(name))
-        causes = [it.kind for it in self.changes if it.who == name and it.kind in CAUSES[:5]]
-        if causes[-1:] in (["killed"], ["silent"]):
+        held = [it for it, owner in self.owners.items() if owner.last == (name, "dead")]
+        if self.states[name].last == "cut":
+            held += self.owned_by(name, moment)
+        self._set(moment, held, Owner(name))
+        ends = [it.kind for it in self.changes if it.who == name and it.kind in ENDS]
+        if ends and ends[-1] in SILENCES:
             self.changes.append(Change(moment, "removed", name, why=why))
         elif self._ids[name] == member_id:
             self._end(moment, name, "removed", why)
 
     def _end(self, moment: int, name: str, how: str, why: str = "") -> None:
-        if name in self.states and self.states[name].last in ("joining", "member"):
-            hold = "dead" if how in ("killed", "silent") else ""
+        if name in self.states and self.states[name].last not in ("", *ENDS):
+            hold = "dead" if how in SILENCES else ""
             self._set(moment, self.owned_by(name, moment), Owner(name, hold))
             self.states[name].set(moment, how)
             self.changes.append(Change(moment, how, name, why=why))

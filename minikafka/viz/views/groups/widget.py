@@ -17,7 +17,7 @@ from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, of_instrument, refuse
 
 MOST_MEMBERS = 4
-ACT_MS = 2_000
+ACT_MS = 2_500
 SCENES = {
     **{f"join {NAMES[count]}": count for count in range(1, MOST_MEMBERS)},
     **{f"leave {NAMES[count - 1]}": count for count in range(2, MOST_MEMBERS + 1)},
@@ -112,10 +112,10 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
 def _script(scene: str, kafka: Any) -> GroupRun:
     """A member is killed while it works on a record, which it has therefore not committed."""
     what, member = scene.split()
-    run = GroupRun((), SCENES[scene], partitions=3, seconds=10, records_per_s=3, kafka=kafka)
+    run = GroupRun((), SCENES[scene], partitions=3, seconds=10, records_per_s=1, kafka=kafka)
     at_ms = ACT_MS
     if what == "kill":
-        rehearsal = replace(run, seconds=ACT_MS // 1_000).play("eager").trace or ()
+        rehearsal = replace(run, seconds=ACT_MS // 1_000 + 1).play("eager").trace or ()
         done = [it.time for it in rehearsal if it.kind == "processed" and it.node == member]
         at_ms = done[-1] // MS - WARM_UP_MS - WORK_MS // 2 if done else ACT_MS
     return replace(run, acts=((at_ms, what, member),))

@@ -56,7 +56,7 @@ class Logs:
         self.cursors: dict[Partition, dict[str, Timeline[Cursor]]] = {
             each: defaultdict(lambda: Timeline(Cursor())) for each in run.partitions
         }
-        self.deeds: list[Deed] = []  # of the kinds "read", "begin" and "seek"
+        self.deeds: list[Deed] = []  # of the kinds "read", "begin", "seek" and "reset"
         self.readers: dict[tuple[Batch, int], list[Deed]] = defaultdict(list)  # of each record
         self._named = {each.name: each for each in run.partitions}
         self._outcomes: dict[Batch, Batch | None] = {}  # the marker of each transactional batch
@@ -77,6 +77,10 @@ class Logs:
     def name(self, client: str) -> str:
         """A process's only consumer, or its only producer, is called like the process."""
         return self._names.get(client) or client
+
+    def setting(self, client: str, name: str) -> Any:
+        """A client's setting, or None if the trace does not have it."""
+        return self.settings.get(client, {}).get(name)
 
     def row(self, partition: Partition, moment: int, offsets: list[int]) -> Json:
         """A log at a moment, with a cell for each of these offsets that it has."""
@@ -104,8 +108,9 @@ class Logs:
     def lane(self, partition: Partition, anchors: Iterable[int]) -> Json:
         """A log's name, and the offsets that are worth a cell. A narrow picture takes the first."""
         log = log_of(partition, self.run.last)
-        end = max((end for at, end in log.end if at <= self.run.last), default=0)
-        anchors = [*dict.fromkeys([*anchors, end - 1, log.start.at(self.run.last)])][:MOST_CELLS]
+        ends = (change for each in partition.logs.values() for change in each.end)
+        end = max((end for at, end in ends if at <= self.run.last), default=0)
+        anchors = [*anchors, log.end.at(self.run.last) - 1, log.start.at(self.run.last)]
         near = (at + by * side for by in range(MOST_CELLS) for at in anchors for side in (-1, 1))
         offsets = [*dict.fromkeys(each for each in near if 0 <= each < end)][:MOST_CELLS]
         return {"topic": partition.topic, "index": partition.index, "end": end, "offsets": offsets}
@@ -144,7 +149,7 @@ class Logs:
 
     def _moves(self) -> list[Deed]:
         """Everything that changes a cursor. A position that a poll has moved is "taken"."""
-        moves: list[Deed] = []
+        moves = [deed for each in self.run.partitions for deed in drops_of(each)]
         positions: dict[str, list[Deed]] = defaultdict(list)
         for moment, (_, node, kind, _, what) in self.events:
             if kind == "position" and (partition := self._partition_of(what)):
@@ -154,11 +159,8 @@ class Logs:
                 how = ENDINGS.get(kind, "stopped")
                 moves += [Deed(moment, how, node, self._named[name], 0, 0) for name in names]
         for time, node, kind, after, what in self.run.trace.calls:
-            if (
-                kind == "poll"
-                and time <= self.run.until
-                and (partition := self._partition_of(what))
-            ):
+            partition = self._partition_of(what) if kind == "poll" else None
+            if partition and time <= self.run.until:
                 offsets = what["first_offset"], what["last_offset"] + 1
                 moves.append(Deed(after, "read", node, partition, *offsets, what["records"]))
                 _mark_taken(positions[node], moves[-1])
@@ -171,9 +173,11 @@ class Logs:
         if kind == "read":
             self._note_read(deed)
             position = partition.positions[who].at(moment)
-            cursors[who].set(
-                moment, Cursor(position if self._hides(log, end, position, moment) else end)
-            )
+            is_past = self._hides(log, end, position, moment)
+            cursors[who].set(moment, Cursor(position if is_past else end))
+        elif kind == "drop":
+            for each in cursors.values():
+                each.set(moment, Cursor())
         elif kind in ENDINGS.values():
             if old.next != ABSENT and not old.ended:
                 cursors[who].set(moment, Cursor(old.next, kind))
@@ -181,7 +185,10 @@ class Logs:
             cursors[who].set(moment, Cursor(end))
         elif kind == "seek":
             cursors[who].set(moment, Cursor(end))
-            kind = "begin" if old.ended or old.next == ABSENT else kind
+            if old.ended or old.next == ABSENT:
+                kind = "begin"
+            elif not log.start.at(moment) <= old.next <= log.end.at(moment):
+                kind = "reset"
             if end != max(0, old.next):
                 self.deeds.append(deed._replace(kind=kind, first=old.next))
 
@@ -193,17 +200,13 @@ class Logs:
         batch = log.batch_with(offset, moment)
         if batch is None:
             return False
-        is_compacted = log.compacted.get(offset, NOT_YET) <= moment
-        return (
-            is_compacted
-            or bool(batch.marker)
-            or (hides_aborted and self._is_aborted(batch, moment))
-        )
+        is_aborted = hides_aborted and self._is_aborted(batch, moment)
+        return is_aborted or not has_record(log, offset, moment)
 
     def _note_read(self, deed: Deed) -> None:
         self.deeds.append(deed)
         log = log_of(deed.partition, deed.moment)
-        is_strict = self.settings.get(deed.who, {}).get("isolation_level") == "read_committed"
+        is_strict = self.setting(deed.who, "isolation_level") == "read_committed"
         has_all = deed.records == deed.end - deed.first
         for offset in range(deed.first, deed.end):
             batch = log.batch_with(offset, deed.moment)
@@ -236,6 +239,26 @@ def _mark_taken(positions: list[Deed], poll: Deed) -> None:
 def log_of(partition: Partition, moment: int) -> Log:
     """The leader's log. Its offsets are ABSENT while the partition does not exist."""
     return partition.logs.get(partition.leader.at(moment)) or Log()
+
+
+def has_record(log: Log, offset: int, moment: int) -> bool:
+    batch = log.batch_with(offset, moment)
+    return bool(batch and not batch.marker and log.compacted.get(offset, NOT_YET) > moment)
+
+
+def loss(moment: int, kind: str, who: str, partition: Partition, first: int) -> Deed:
+    """The deed that removes all records from the offset `first` on."""
+    log = log_of(partition, moment - 1)
+    offsets = range(max(first, log.start.at(moment - 1)), log.end.at(moment - 1))
+    count = sum(has_record(log, each, moment - 1) for each in offsets)
+    return Deed(moment, kind, who, partition, first, offsets.stop, count)
+
+
+def drops_of(partition: Partition) -> list[Deed]:
+    """The deletions of its topic."""
+    return [
+        loss(at, "drop", partition.topic, partition, 0) for at, to in partition.leader if not to
+    ]
 
 
 def record_of(batch: Batch, offset: int) -> list[str | None]:

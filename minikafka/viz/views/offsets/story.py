@@ -6,34 +6,29 @@ from collections import Counter
 from collections.abc import Iterator
 from itertools import groupby
 
-from minikafka.simulator.history import ABSENT, Partition
+from minikafka.simulator.history import ABSENT, NOT_YET, Partition
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.offsets.logs import (
     Deed,
     Json,
     Logs,
     chosen_steps,
+    drops_of,
     left_out,
     listed,
     log_of,
+    loss,
     record_of,
 )
 from minikafka.viz.views.run import Missing, Run, text_of
 
-MOST_READERS, MOST_GROUPS, MOST_WORDS = 3, 2, 32
-MOST_LINES, LOG_LINES = 22, 3.5
-"""The picture's height, and that of one log. A reader or a group takes one line."""
+MOST_READERS, MOST_GROUPS, MOST_LOSSES, MOST_WORDS = 3, 2, 2, 32
+MOST_LINES, LOG_LINES = 23, 3.75
+"""The picture's height, and that of one log. A reader, a group or a loss takes one line."""
+LOSSES = ("lose", "drop")
 NOTABLE = (
-    "drop",
-    "lose",
-    "repeat",
-    "rekey",
-    "delete",
-    "compact",
-    "seek",
-    "grow",
-    "commit",
-    "begin",
+    *(*LOSSES, "repeat", "rekey", "delete", "compact"),
+    *("reset", "seek", "grow", "commit", "begin"),
 )
 """The kinds of deed that the last sentence may mention, the most surprising first."""
 
@@ -44,7 +39,7 @@ class Story:
     def __init__(self, run: Run) -> None:
         self.run = run
         self.logs = Logs(run)
-        self.partitions = [each for each in run.partitions if each.leader.at(run.last)]
+        self.partitions = [it for it in run.partitions if _birth(it) <= run.last]
         if not self.partitions:
             raise Missing(
                 "This run has no log yet. Send a record, and call the producer’s flush()."
@@ -67,15 +62,13 @@ class Story:
         self.lanes = self._lanes()
 
     def traits(self) -> Json:
-        drawn = [each for each in self.deeds if each.partition in self.lanes]
-        groups = [[*each] for _, each in groupby(drawn, key=lambda it: (it.kind, it.who))]
+        groups = [[*each] for _, each in groupby(self.deeds, key=lambda it: (it.kind, it.who))]
+        groups = [each for each in groups if any(it.partition in self.lanes for it in each)]
         chosen = chosen_steps([(each[0].kind, each[0].who) for each in groups])
         begins = [*(each[0].moment for each in groups), self.run.last + 1]
-        steps = []
-        if groups:
-            steps.append(self._step(begins[0] - 1, [], self._opening(drawn[0])))
-        if len(self.deeds) == len(drawn) == 1:
-            steps.append(self._step(self.run.last, drawn, self._explained(drawn[0])))
+        steps = [self._step(begins[0] - 1, [], self._opening(groups[0][0]))] if groups else []
+        if len(self.deeds) == 1:
+            steps.append(self._step(self.run.last, self.deeds, self._explained(self.deeds[0])))
         else:
             for at in chosen:
                 moment = max(groups[at][-1].moment, begins[at + 1] - 1)
@@ -87,7 +80,7 @@ class Story:
             groups=len({name for it in self.lanes for name in self._groups(it)[MOST_GROUPS:]}),
             steps=len(groups) - len(chosen),
         )
-        return {"log": {"lanes": [*self.lanes.values()], "steps": steps}, "note": note}
+        return {"film": {"lanes": [*self.lanes.values()], "steps": steps}, "note": note}
 
     # --- deeds ---
     def _writes(self) -> Iterator[Deed]:
@@ -95,20 +88,16 @@ class Story:
         for moment, batch in self.run.history.appended.items():
             partition = self.run.history.partition_of(events[moment].what)
             log = log_of(partition, moment)
-            if (
-                batch.written == moment <= self.run.last
-                and log.batch_with(batch.base, moment) is batch
-            ):
+            is_new = batch.written == moment <= self.run.last
+            if not is_new or log.batch_with(batch.base, moment) is not batch:
+                continue
+            place = partition, batch.base, batch.end
+            if batch.marker:
+                yield Deed(moment, "mark", batch.marker, *place)
+            else:
                 who = events[batch.sent if batch.data else moment].node
                 kind = "repeat" if self.logs.original_of(batch, log) else "write"
-                deed = Deed(
-                    moment, kind, who, partition, batch.base, batch.end, batch.end - batch.base
-                )
-                yield (
-                    deed._replace(kind="mark", who=batch.marker, records=0)
-                    if batch.marker
-                    else deed
-                )
+                yield Deed(moment, kind, who, *place, batch.end - batch.base)
 
     def _moved_keys(self, writes: list[Deed]) -> Iterator[Deed]:
         """Keys that go to another partition after their topic has grown. `end` is the old one."""
@@ -129,18 +118,19 @@ class Story:
 
     def _changes(self, partition: Partition) -> Iterator[Deed]:
         for group, commits in partition.commits.items():
-            yield from (Deed(at, "commit", group, partition, to, to) for at, to in commits)
-        yield from (Deed(at, "drop", "", partition, 0, 0) for at, to in partition.leader if not to)
-        born, _ = next(iter(partition.leader))
+            yield from (
+                Deed(at, "commit", group, partition, to, to) for at, to in commits if to >= 0
+            )
+        yield from drops_of(partition)
         counts = (it for it in self.creations if it.what["topic"] == partition.topic)
         creation = next((it for it in counts if it.what["partitions"] > partition.index), None)
         if creation and creation.kind == "partitions_created":
-            yield Deed(born, "grow", "", partition, 0, creation.what["partitions"])
+            yield Deed(_birth(partition), "grow", "", partition, 0, creation.what["partitions"])
         moments = {at for log in partition.logs.values() for at, _ in (*log.start, *log.end)}
         for at in sorted(moments | {at for at, _ in partition.leader}):
             old, new = log_of(partition, at - 1), log_of(partition, at)
             if ABSENT < new.end.at(at) < old.end.at(at - 1):
-                yield Deed(at, "lose", "", partition, new.end.at(at), old.end.at(at - 1))
+                yield loss(at, "lose", "", partition, new.end.at(at))
             if ABSENT < old.start.at(at - 1) < new.start.at(at):
                 reason = self.run.trace.events[at].what.get("reason", "")
                 who = "Retention" if reason.startswith("retention") else "The broker"
@@ -156,7 +146,12 @@ class Story:
         )
 
     def _groups(self, partition: Partition) -> list[str]:
-        return [name for name, it in partition.commits.items() if it.at(self.run.last) != ABSENT]
+        commits = partition.commits.items()
+        return [name for name, it in commits if any(at <= self.run.last for at, _ in it)]
+
+    def _losses(self, partition: Partition) -> list[Deed]:
+        losses = [it for it in self.notable if it.kind in LOSSES and it.partition is partition]
+        return losses[:MOST_LOSSES][::-1]
 
     def _lanes(self) -> dict[Partition, Json]:
         """The most eventful partitions that fit."""
@@ -165,24 +160,23 @@ class Story:
         wanted += [each.partition for each in self.notable if each.kind != "commit"]
         wanted += sorted(self.partitions, key=lambda each: each not in self.writers)
         lanes, used = {}, 0.0
-        for partition in dict.fromkeys(wanted):
+        for partition in sorted(
+            dict.fromkeys(wanted), key=lambda it: not it.leader.at(self.run.last)
+        ):
             readers = self._readers(partition)[:MOST_READERS]
             groups = self._groups(partition)[:MOST_GROUPS]
-            used += LOG_LINES + len(readers) + len(groups)
+            used += LOG_LINES + len(readers) + len(groups) + len(self._losses(partition))
             if used > MOST_LINES:
                 break
             anchors = [
-                it.end if it.kind in ("delete", "seek", "begin") else it.first
+                it.end if it.kind in ("delete", "seek", "reset", "begin") else it.first
                 for it in self.notable
                 if it.partition is partition
             ][:1]
             anchors += [self.logs.cursors[partition][name].last.next for name in readers]
             anchors += [partition.commits[name].at(self.run.last) for name in groups]
-            lanes[partition] = {
-                **self.logs.lane(partition, anchors),
-                "readers": readers,
-                "groups": groups,
-            }
+            lanes[partition] = self.logs.lane(partition, anchors)
+            lanes[partition] |= {"readers": readers, "groups": groups}
         return {each: lanes[each] for each in self.partitions if each in lanes}
 
     def _step(self, moment: int, deeds: list[Deed], sentence: str) -> Json:
@@ -201,15 +195,15 @@ class Story:
                     cell["just"] = own[0].kind
             cursors = self.logs.cursors[partition]
             row["readers"] = [
-                [self.logs.name(it), *cursors[it].at(moment)] for it in lane["readers"]
+                [self.logs.name(it), *cursors[it].at(moment), self.logs.setting(it, "group_id")]
+                for it in lane["readers"]
             ]
             row["commits"] = [[it, partition.commits[it].at(moment)] for it in lane["groups"]]
-            writers = [
-                self.logs.name(it)
-                for it, at in self.writers.get(partition, {}).items()
-                if at <= moment
-            ]
-            rows.append({**row, "writers": writers})
+            losses = (it for it in self._losses(partition) if it.moment <= moment)
+            row["losses"] = [[it.kind, it.first, it.records] for it in losses]
+            writers = self.writers.get(partition, {}).items()
+            row["writers"] = [self.logs.name(it) for it, at in writers if at <= moment]
+            rows.append(row)
         return {"sentence": sentence, "rows": rows, "who": deeds and self.logs.name(deeds[0].who)}
 
     # --- sentences ---
@@ -235,19 +229,14 @@ class Story:
     def _sentence(self, deeds: list[Deed]) -> str:
         """Deeds of one kind and one actor. If they cannot be added up, it tells the last."""
         _, kind, who, partition, first, end, _ = deeds[-1]
-        name, records, where = (
-            self.logs.name(who),
-            self._records(deeds),
-            self._place("in", deeds[-1:]),
-        )
+        name, records = self.logs.name(who), self._records(deeds)
+        where, everywhere = self._place("in", deeds[-1:]), self._place("in", deeds)
         way = "back" if end < first else "on"
         is_spread = any(each.partition is not partition for each in deeds)
-        offset = f"an offset{self._place('in', deeds)}" if is_spread else f"offset {end}{where}"
-        old = (
-            f"old records{self._place('in', deeds)}"
-            if is_spread
-            else f"the records before {offset}"
-        )
+        offset = f"an offset{everywhere}" if is_spread else f"offset {end}{where}"
+        old = f"old records{everywhere}" if is_spread else f"the records before {offset}"
+        is_back = any(each.partition.leader.at(self.run.last) for each in deeds)
+        lost = records_text(sum(each.records for each in deeds))
         return {
             "write": f"{name} wrote {records}{self._place('to', deeds)}.",
             "repeat": f"A retry of {name} wrote {records} again.",
@@ -255,11 +244,13 @@ class Story:
             "read": f"{name} read {records}{self._place('from', deeds)}.",
             "begin": f"{name} began at offset {end}{where}.",
             "seek": f"{name} moved {way} from offset {first} to {end}{where}.",
+            "reset": f"Offset {first} was not{where or ' in the log'}. "
+            f"{name} reset its position to {end}.",
             "commit": f"Group {who} committed {offset}.",
             "delete": f"{who} deleted {old}.",
             "compact": f"Compaction removed {records}.",
-            "lose": f"The log lost {records_text(end - first)} at offset {first}{where}.",
-            "drop": f"{partition.topic} was deleted with all its records.",
+            "lose": f"The log{'s' * is_spread} lost {lost}{everywhere}.",
+            "drop": f"The {'old ' * is_back}topic {who} was deleted with {lost}.",
             "grow": f"{partition.topic} grew to {end} partitions.",
             "rekey": f"After {partition.topic} grew, key “{who}” went to "
             f"partition {partition.index} instead of {end}.",
@@ -310,9 +301,14 @@ class Story:
                 sentence = f"After the topic grew, {len(deeds)} keys went to other partitions."
             if kind == "commit" and len(groups := {each.who for each in deeds}) > 1:
                 sentence = f"{len(groups)} groups committed their offsets."
-            if not is_told and len(" ".join([*said, *facts, sentence]).split()) <= MOST_WORDS:
+            fits = len(" ".join([*said, *facts, sentence]).split()) <= MOST_WORDS
+            if kind in LOSSES or (fits and not is_told):
                 facts[sentence] = deeds[-1].moment
         said += sorted(facts, key=lambda each: facts[each])
         if self.run.has_span:
             return " ".join(said) or "Nothing was written or read in this time."
         return " ".join(said) or "No record has reached the log. Send one, and call flush()."
+
+
+def _birth(partition: Partition) -> int:
+    return next((moment for moment, _ in partition.leader), NOT_YET)

@@ -87,10 +87,11 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     own Kafka, whose broker and clients then make that run.
     """
 
-    shown = ("log",)
+    shown = ("film",)
+    film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The lanes and the steps."""
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The lanes and the steps. The built-in story adds the orders, each reader's position, what the
-    last act did, and the count of acts."""
+    """The built-in story's orders and positions, what the last act did, and the count of acts."""
 
     def __init__(
         self,
@@ -128,13 +129,12 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         self._last: list[Any] = [what, self._do(what)]
         with self.hold_sync():
             self._draw(Run(self.sim, since_ms=since_ms))
-            if self._made is not None:
-                self._renew_instrument()
+            self._renew_instrument()
 
     def __repr__(self) -> str:
         if "orders" in self.log:
             return f"Offsets({len(self.log['orders'])} records; positions {self.log['positions']})"
-        names = (f"{lane['topic']}-{lane['index']}" for lane in self.log.get("lanes", ()))
+        names = (f"{lane['topic']}-{lane['index']}" for lane in self.film.get("lanes", ()))
         return f"Offsets({', '.join(names)})"
 
     def _do(self, what: str) -> int | None:
@@ -153,14 +153,17 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     def _read(self, run: Run) -> dict[str, Any]:
         traits = Story(run).traits()
         if self.is_built_in:
-            log = traits["log"]
-            step = log["steps"][-1]
+            step = traits["film"]["steps"][-1]
             (row,) = step["rows"]
             if self._last[1] is None or self._last == ["rewind", 0]:
                 step["sentence"] = NOTHING_DONE[self._last[0]]
-            log["orders"] = [row["cells"][it]["record"][1] for it in sorted(row["cells"], key=int)]
-            log["positions"] = {name: offset for name, offset, _ in row["readers"]}
-            log |= {"last": self._last, "count": self.log.get("count", 0) + 1}
+            traits["film"]["key"] = count = self.log.get("count", 0) + 1
+            traits["log"] = {
+                "orders": [row["cells"][it]["record"][1] for it in sorted(row["cells"], key=int)],
+                "positions": {name: offset for name, offset, *_ in row["readers"]},
+                "last": self._last,
+                "count": count,
+            }
         return traits
 
     def _make_instrument(self) -> LogStrip:

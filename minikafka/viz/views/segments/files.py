@@ -20,10 +20,10 @@ from minikafka.engine.log.config import LogConfig
 from minikafka.record.batch import read_header
 from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, text_of
 
 Json = dict[str, Any]
-MOST_FILES, MOST_BOXES, MOST_ENTRIES = 4, 120, 20
+MOST_FILES, MOST_BOXES, MOST_ENTRIES, MOST_VALUES = 4, 120, 20, 12
 SETTINGS = (
     *("segment_bytes", "internal_segment_bytes", "segment_ms", "index_interval_bytes"),
     *("retention_ms", "retention_bytes", "flush_messages"),
@@ -57,15 +57,9 @@ class Files:
         self.cuts = [at for at in cuts if run.before < at and ends.at(at) < ends.at(at - 1)]
         self.crashes = self._moments("crashed")
         self.starts = self._moments("started")
-        changes = run.trace.of("config_changed")
-        self.configured = max(
-            (
-                it.time
-                for it in changes
-                if "segment" in it.what["config"] and it.what["resource"] == partition.topic
-            ),
-            default=0,
-        )
+        changes = (it for it in run.trace.of("config_changed") if "segment" in it.what["config"])
+        times = (it.time for it in changes if it.what["resource"] == partition.topic)
+        self.configured = max(times, default=0)
 
     @property
     def settings(self) -> str:
@@ -75,6 +69,8 @@ class Files:
 
     def search(self, offset: int) -> Json:
         """Pick the file by its name, jump to the last index entry up to the offset, and walk."""
+        if self.last < self.run.last:
+            return {"error": "COMPACTED"}
         end = self.log.end.at(self.last)
         if not self.log.start.at(self.last) <= offset < end:
             return {"error": "NONE" if offset == end else "OFFSET_OUT_OF_RANGE"}
@@ -88,11 +84,8 @@ class Files:
 
     def choose(self, offset: int | None) -> list[Segment]:
         """The searched file, the active one, the cut one, the last deleted one, and the oldest."""
-        offsets = [
-            NOT_YET if offset is None else offset,
-            NOT_YET,
-            *map(self.log.end.at, self.cuts[-1:]),
-        ]
+        offsets = [NOT_YET if offset is None else offset, NOT_YET]
+        offsets += map(self.log.end.at, self.cuts[-1:])
         gone = [each for each in self.segments if self.run.before < each.removed <= self.last]
         kept = [each for each in self.segments if each.removed > self.last]
         wanted = [*map(self.segment_with, offsets), *gone[-1:], *kept, *reversed(gone)]
@@ -130,6 +123,8 @@ class Files:
                 index.append([copy.batch.base, place])
         offsets = [segment.base, *(each.batch.end for each in copies)]
         file = {"base": segment.base, "offsets": offsets, "places": places, "index": index[1:]}
+        if offsets[-1] - segment.base <= MOST_VALUES:
+            file["values"] = [[text_of(it.value) for it in each.batch.records] for each in copies]
         if seen < moment:
             return {**file, "deleted": self.run.trace.events[seen + 1].what.get("reason", "other")}
         later = (it for it in self.segments if segment.opened < it.opened <= moment < it.removed)

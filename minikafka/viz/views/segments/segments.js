@@ -15,7 +15,7 @@ import {
 import { slider } from "../view.controls.js";
 import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
 import { between, CENTRED, partOf, READ, smooth, straightArrow } from "../view.shapes.js";
-import { arrowHead, bracket, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
+import { arrowHead, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/segment_browser/segment_browser.js";
 
 const LEFT = 104;
@@ -35,14 +35,15 @@ const DELETED = {
 const middleOf = row => 64 + row * 82;
 const range = (first, end) => (end - first > 1 ? `${first}–${end - 1}` : `${first}`);
 const offsetsText = (first, end) => `offset${end - first > 1 ? "s" : ""} ${range(first, end)}`;
-const heldIn = ({ base, offsets }) => (offsets.length > 1 ? offsetsText(base, offsets.at(-1)) : "no records");
+const heldText = (first, end) => (end > first ? offsetsText(first, end) : "no records");
 const cutText = ({ cause, offsets }) => `${cause} cut off ${offsetsText(...offsets)}`;
 
 // ---- sentences ---------------------------------------------------------------------------------
 
 function stepSentence(log, { kind, row, files, start, end, count, expired, cut, isOff }) {
   const file = files[row];
-  const holds = `${log.name} has ${end > start ? offsetsText(start, end) : "no records"} in ${plural(count, "file")}.`;
+  const held = `${heldText(start, end)} in ${plural(count, "file")}`;
+  const holds = `${log.name} has ${held}.`;
   if (kind === "begin") return holds;
   if (kind === "crash") return `${log.broker} loses power.`;
   if (kind === "cut") return `${cutText(cut)}.`;
@@ -53,12 +54,16 @@ function stepSentence(log, { kind, row, files, start, end, count, expired, cut, 
     const why = { size: "The next batch does not fit. ", time: "The file is older than segment.ms. " }[closed];
     return `${why ?? ""}The broker begins ${fileName(file.base)}.`;
   }
+  if ("compacted" in log)
+    return `Before compaction, ${log.name} had ${held}. Compaction then rewrote files, and removed ${plural(log.compacted, "record")}.`;
   if (isOff) return `${holds} But ${log.broker} has lost power. Restart it to see which records have survived.`;
   const limits = Object.entries({ size: "full", time: "older than segment.ms" })
     .filter(([why]) => files.some(({ closed }) => closed === why))
     .map(([, words]) => words);
   const facts = [
     cut && `${cutText(cut)}${end > cut.offsets[0] ? ", and new records took their place" : ""}.`,
+    files.some(({ base, deleted }) => !deleted && base < start) &&
+      `The records before offset ${start} were deleted. Their bytes stay until their whole file is deleted.`,
     expired && `Retention has deleted ${plural(expired, "whole file")}.`,
     limits.length && `A new file began when the last one was ${limits.join(", or ")}.`,
   ];
@@ -78,6 +83,7 @@ function searchSentences(log, offset) {
   const { error, base, start, entry, first, walked, found, end, whyNotDrawn } = log.searches[offset];
   const now = log.steps.at(-1);
   const name = fileName(base);
+  if (error === "COMPACTED") return [`Compaction has rewritten these files. Press “more” to find offset ${offset}.`];
   if (error) {
     const hasLast = offset >= now.start && now.end > now.start;
     const edge = hasLast ? `The last record has offset ${now.end - 1}` : `The log starts at offset ${now.start}`;
@@ -141,10 +147,13 @@ function drawBatch(p, [left, right], y, words, look) {
   if (size) p.text(left + wide / 2, y + 5, words, "ink", size, CENTRED);
 }
 
-const batchesOf = ({ offsets, places }, x) =>
-  offsets
-    .slice(1)
-    .map((end, i) => ({ first: offsets[i], words: range(offsets[i], end), sides: places.slice(i, i + 2).map(x) }));
+// A box has its offsets, and its values if they fit.
+const batchesOf = ({ offsets, places, values }, x) =>
+  offsets.slice(1).map((end, i) => {
+    const [first, sides] = [offsets[i], places.slice(i, i + 2).map(x)];
+    const full = values?.[i].length ? [`${range(first, end)}: ${values[i].map(String).join(", ")}`] : [];
+    return { first, end, sides, words: fitting(full, sides[1] - sides[0] - 8, 11) || range(first, end) };
+  });
 
 // The pins of an index. Each has a label if there is room before the next one.
 function drawIndex(p, entries, x, y) {
@@ -162,23 +171,22 @@ function drawFile(p, file, y, { x, room }, { start }, lookOf) {
   p.text(14, y - 1, fileName(base), deleted ? "ink-3" : "ink", 14, { bold: 1 });
   p.text(14, y + 15, deleted ? "deleted" : sizeText(places.at(-1)), "ink-2", 12);
   p.rect(LEFT - 3, y - TALL / 2 - 4, x(Math.max(room, places.at(-1))) - LEFT + 6, TALL + 8, { rx: 6, ...frame });
-  for (const { first, words, sides } of batchesOf(file, x)) {
-    drawBatch(p, sides, y, words, deleted ? GROUNDS.gone : lookOf(first));
-    if (start && first === start && !deleted) bracket(p, sides[0] - 2, y - 18, y + 18);
-  }
+  for (const { first, end, words, sides } of batchesOf(file, x))
+    drawBatch(p, sides, y, words, deleted || end <= start ? GROUNDS.gone : lookOf(first));
 }
 
 // What a file holds, and what has happened to it.
-function drawFate(p, file, y, { x }, { cut, end }) {
+function drawFate(p, file, y, { x }, { cut, start, end }) {
   const { base, offsets, places, closed, deleted } = file;
   const at = cut?.offsets[0];
   const isCut = !deleted && base <= at && (at < offsets.at(-1) || !closed);
   const fates = deleted
     ? (DELETED[deleted] ?? ["deleted"])
     : (CLOSED[closed] ?? ["active: new records go here", "active"]);
+  const held = heldText(deleted ? base : Math.max(base, start), offsets.at(-1));
   const wordings = isCut
     ? [cutText(cut), `lost: ${range(...cut.offsets)}`]
-    : [...fates.map(fate => `${heldIn(file)} · ${fate}`), ...fates];
+    : [...fates.map(fate => `${held} · ${fate}`), ...fates];
   p.text(LEFT, y - 23, fitting(wordings, p.width - LEFT, 12), isCut ? "lost-text" : "ink-2", 12);
   if (!isCut || end > at || !cut.bytes) return;
   const sides = [places.at(-1), places.at(-1) + cut.bytes].map(x);
@@ -225,12 +233,13 @@ function drawSearch(p, file, y, { x }, { start, entry, walked, found, end, bytes
 function pictureOf({ log, offset, settings, is_built_in }, width, { step, next, part, index }, { steps }) {
   const p = new Picture(width);
   const scale = scaleOf(log, width);
-  const search = "stage" in step ? log.searches[offset] : null;
+  const search = "stage" in step && !("compacted" in log) ? log.searches[offset] : null;
   const isLast = index === steps.length - 1;
   const isNew = first => (is_built_in || !isLast) && first >= steps[index - 1]?.end;
   const lookOf = first =>
     isLast && first === search?.found ? READ : isNew(first) ? GROUNDS.landing : GROUNDS.committed;
-  const heading = search ? `Find offset ${offset}` : `${log.name} on ${log.broker}${step.isOff ? ": no power" : ""}`;
+  const when = "compacted" in log ? ", before compaction" : step.isOff ? ": no power" : "";
+  const heading = search ? `Find offset ${offset}` : `${log.name} on ${log.broker}${when}`;
   p.text(0, 16, shortened(heading, width, 14, true), search ? "read-text" : "ink", 14, { bold: 1 });
   step.files.forEach((file, row) => {
     const y = middleOf(row);
@@ -241,13 +250,8 @@ function pictureOf({ log, offset, settings, is_built_in }, width, { step, next, 
     const passed = step.stage + part > 1 ? others.filter(([at]) => at < used[0]?.[0]) : [];
     drawFile(p, file, y, scale, step, lookOf);
     for (const [, byte] of passed) pin(p, scale.x(byte), y + TALL / 2 + 4, y + 25);
-    if (!file.deleted)
-      drawIndex(
-        p,
-        [...used, ...others.slice(passed.length)].sort(([a], [b]) => a - b),
-        scale.x,
-        y,
-      );
+    const labelled = [...used, ...others.slice(passed.length)].sort(([a], [b]) => a - b);
+    if (!file.deleted) drawIndex(p, labelled, scale.x, y);
     if (isSearched) drawSearch(p, file, y, scale, search, step.stage + part);
     else drawFate(p, file, y, scale, step);
   });

@@ -74,6 +74,8 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             refuse(ONLY_BUILT_IN, kafka=kafka)
         self.sim = sim
         self._draw(Run(sim, topic, partition, since_ms, until_ms))
+        if self.is_built_in:
+            self._open_instrument()
 
     def act(self, what: str) -> None:
         """Append a record to the built-in story, if the picture has room. Raises ValueError."""
@@ -89,8 +91,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         with self.hold_sync():
             self._draw(Run(self.sim, since_ms=since_ms))
             self.last = "append"
-            if self._made is not None:
-                self._renew_instrument()
+            self._renew_instrument()
 
     def __repr__(self) -> str:
         if not self.log:
@@ -119,20 +120,20 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         steps = files.steps(segments)
         drawn = steps[-1]["files"]
         if self.is_built_in:
-            searches: Any = [
-                *map(self._fetch if self._is_tiny else files.search, range(MOST_RECORDS))
-            ]
+            search = self._fetch if self._is_tiny else files.search
+            searches: Any = [*map(search, range(MOST_RECORDS))]
         else:
             searches = {} if self.offset is None else {str(self.offset): files.search(self.offset)}
-        log = {"files": drawn, "steps": steps, "searches": searches}
+        log: Json = {"files": drawn, "steps": steps, "searches": searches}
         log |= {"name": files.partition.name, "broker": files.broker}
+        if files.last < run.last:
+            log["compacted"] = sum(at <= run.last for at in files.log.compacted.values())
         notes = {
             f"{len(drawn)} of {len(files.segments)} files are drawn.": files.segments != segments,
             f"1 of {len(run.partitions)} partitions is drawn.": len(run.partitions) > 1,
             "The followers’ files are left out.": len(files.partition.logs) > 1,
             "A box may hold several batches.": any(it["batches"] >= MOST_BOXES for it in drawn),
             "Some index entries are left out.": any(it["entries"] >= MOST_ENTRIES for it in drawn),
-            "The picture ends before compaction rewrites the files.": files.last < run.last,
         }
         return {
             "log": {**log, "limit": files.config.roll_bytes},
@@ -238,5 +239,5 @@ def _most_eventful(run: Run) -> Partition:
             removed = sum(run.before < each.removed <= run.last for each in copies)
             ranks[partition] = removed, len(log.segments), len(copies)
     if not ranks:
-        raise Missing("No log has a record yet. Send one, and call the producer’s flush().")
+        raise Missing("No log has a record. Send one, and call the producer’s flush().")
     return max(ranks, key=lambda each: ranks[each])
