@@ -7,13 +7,14 @@ the whole partition, so they come from here too, as a *group*: a count, and the 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
-from itertools import groupby
+from collections.abc import Iterable, Iterator
+from copy import copy as shallow_copy
+from itertools import groupby, pairwise
 from typing import Any
 
 from minikafka.record.batch import read_header
 from minikafka.simulator.history import Batch, Log, Partition, records_of
-from minikafka.simulator.losses import sending_of
+from minikafka.simulator.losses import partition_of, sending_of
 from minikafka.viz.index import LIFE
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.run import Run, text_of
@@ -22,19 +23,38 @@ from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.types import uuid_text
 
 MOST_OFFSETS, MOST_REPLICAS, MOST_NAMED = 5, 5, 3
-FATES = ("lost", "twice", "recognised", "refused", "abandoned")
+FATES = ("lost", "twice", "recognised", "redirected", "abandoned")
+HARMS = ("killed", "crashed", "stopped", "paused", "cut")
 CUTTING = ("truncate", "recovered", "leads", "follows", "append")
 """The events at which the end of a log can go. A tiny broker does not report its recovery."""
 FAST_FAILOVER = "Fast failover is on; Apache Kafka would wait for a timeout."
 
 
 class Replicas:
-    """A partition, and what its producers have sent to it."""
+    """A partition, and what its producers have sent to it.
+
+    A new topic can take the name of a deleted one. Only the last that has stored a record counts.
+    """
 
     def __init__(self, run: Run, partition: Partition, writes: list[Write]) -> None:
-        self.run = run
+        self.run = run = shallow_copy(run)
         self.partition = partition
         self.writes = writes
+        self._ever_sent = sum(each.count for each in writes)
+        self._notes = set()
+        self._created = next((at for at, _ in partition.leader), 0)
+        stored = max([run.before, *(it.written for write in writes for it in write.batches)])
+        for (_, old), (moment, new) in pairwise(partition.leader):
+            time = run.history.time_of(moment)
+            if not old and moment <= stored:
+                self._created = moment
+                self.writes = [it for it in writes if _last_seen(it) >= time]
+                run.before, run.since = max(run.before, moment), max(run.since, time)
+                self._notes.add("An earlier topic of this name was deleted, and is not shown.")
+            elif not new and stored < moment <= run.last:
+                self.writes = [it for it in self.writes if it.tries[0]["left"] < time]
+                run.last, run.until = moment - 1, time
+                self._notes.add("The picture ends before the topic was deleted.")
 
     def having(self, fate: str) -> list[Write]:
         """The writes to which this has happened in the span."""
@@ -64,8 +84,9 @@ class Replicas:
     def around(self, focus: Write, offset: int) -> dict[str, Any]:
         """What is drawn: the logs near this offset, and the writes near this one."""
         run, partition = self.run, self.partition
-        ends = [end for log in partition.logs.values() for at, end in log.end if at <= run.last]
-        reach = max(ends, default=0)
+        life = range(self._created, run.last + 1)
+        ends = [end for log in partition.logs.values() for at, end in log.end if at in life]
+        reach = max([0, *ends])
         first = max(0, min(offset - 2, reach - MOST_OFFSETS))
         offsets = range(first, first + MOST_OFFSETS + 1)  # the last one is drawn as "…"
         own = [
@@ -76,13 +97,18 @@ class Replicas:
         stored = [it for it in self.writes if any(_among(each, offsets) for each in it.batches)]
         writes = [*dict.fromkeys([*(write for write, _ in listed), *stored])]
         numbers = {batch: n for n, write in enumerate(writes) for batch in write.batches}
-        leaders = self._rows(each for each in partition.leader if each[1])
+        leaders = self._rows(each for each in partition.leader if each[1] and each[0] in life)
         brokers = [*dict.fromkeys([*(name for _, name in leaders), *partition.logs])]
         logs = {name: partition.logs[name] for name in sorted(brokers[:MOST_REPLICAS])}
         fates = {fate: self.having(fate) for fate in FATES}
         fates["waiting"] = [
             it for it in self.writes if not {"acknowledged", "abandoned"} & {*it.fate}
         ]
+        losses = {
+            time: _group_of([it for it in self.writes if it.fate.get("lost") == time])
+            for write in writes
+            if (time := write.fate.get("lost"))
+        }
         return {
             "name": partition.name,
             "producer": focus.producer,
@@ -95,6 +121,8 @@ class Replicas:
             "writes": [_to_json(each) for each in writes],
             "listed": [[writes.index(write), _texts(write.data, n, 1)[0]] for write, n in listed],
             "totals": {fate: _group_of(each) for fate, each in fates.items()},
+            "losses": [*map(list, losses.items())],
+            "states": {name: self._rows(self._states(name)) for name in logs},
             "logs": {name: self._cells(log, offsets, numbers) for name, log in logs.items()},
             "high": {name: self._high(log, offsets) for name, log in logs.items()},
             "deletions": [row for log in logs.values() for row in self._deletions(log)],
@@ -125,8 +153,14 @@ class Replicas:
             value = given.get(partition.topic) or given.get("") or static
             if str(value).lower() != str(usual).lower():
                 settings[name] = value
+        has_died = any(kind in ("killed", "crashed") for _, kind, *_ in drawn["faults"])
+        is_fast = has_died and getattr(config, "fast_failover_enable", False)
+        if drawn["faults"] and self.changes(partition.isr) and not is_fast:
+            if not self.changes(partition.leader):
+                settings["replica.lag.time.max.ms"] = config.replica_lag_time_max_ms
+            settings["broker.session.timeout.ms"] = config.broker_session_timeout_ms
         sent = sum(each.count for each in self.writes)
-        unsent = -sent + sum(
+        unsent = -self._ever_sent + sum(
             (what["topic"], what["partition"]) == (partition.topic, partition.index)
             for time, _, kind, _, what in run.trace.calls
             if kind == "send" and time <= run.until
@@ -139,11 +173,10 @@ class Replicas:
         }
         others = [f"{n} other {noun}{'s' * (n > 1)}" for noun, n in counts.items() if n]
         others += [f"{records_text(unsent)} that never left the producer"] * (unsent > 0)
-        notes = [f"Not shown: {', '.join(others)}."] * bool(others)
+        notes = sorted(self._notes) + [f"Not shown: {', '.join(others)}."] * bool(others)
         if sent > len(drawn["listed"]):
             notes.append(f"The list has {len(drawn['listed'])} of {sent} records.")
-        has_died = any(kind in ("killed", "crashed") for _, kind, *_ in drawn["faults"])
-        if has_died and len(partition.logs) > 1 and getattr(config, "fast_failover_enable", False):
+        if is_fast and len(partition.logs) > 1:
             notes.append(FAST_FAILOVER)
         words = [f"{name} = {value}".lower() for name, value in settings.items()]
         return {"settings": ", ".join([partition.name, *words]), "note": " ".join(notes)}
@@ -166,6 +199,20 @@ class Replicas:
 
     def _rows(self, changes: Iterable[tuple[int, Any]]) -> list[list[Any]]:
         return [[self._at(moment), value] for moment, value in changes if moment <= self.run.last]
+
+    def _states(self, broker: str) -> Iterator[tuple[int, str]]:
+        """A log is "there", "removed", or "unknown": after a power failure, until it is read."""
+        state = ""
+        for moment, event in enumerate(self.run.trace):
+            if event.node != broker or event.kind not in (*CUTTING, "crashed", "replica_removed"):
+                continue
+            before = state
+            if event.kind == "crashed":
+                state = "unknown" if state == "there" else state
+            elif partition_of(event.what) == self.partition.name:
+                state = "removed" if event.kind == "replica_removed" else "there"
+            if state != before:
+                yield moment, state
 
     def _cells(self, log: Log, offsets: range, writes: dict[Batch, int]) -> list[dict[str, Any]]:
         """A follower's copy has the time at which it `left` the leader, and that `source`."""
@@ -194,14 +241,22 @@ class Replicas:
         ]
         return self._rows(next(equal) for _, equal in groupby(near, key=lambda row: row[1]))
 
-    def _deletions(self, log: Log) -> list[list[Any]]:
-        """What has gone from the end of a log: [time, broker, is a truncation, group]."""
+    def _deletions(self, log: Log) -> list[dict[str, Any]]:
+        """The groups that have gone from the end of a log. A retry has replaced an old copy."""
+        replaced = {batch for write in self.writes for batch in write.batches[:-1]}
         removed = defaultdict(list)
         for copy in log.copies:
-            if copy.removed <= self.run.last and copy.batch.data:
+            if self._created < copy.removed <= self.run.last and copy.batch.data:
                 removed[copy.removed].append(copy.batch)
         return [
-            [self._at(moment), event.node, event.kind == "truncate", _group_of(batches)]
+            {
+                **_group_of(batches),
+                "time": self._at(moment),
+                "broker": event.node,
+                "offset": batches[0].base,
+                "is_truncation": event.kind == "truncate",
+                "is_old_copy": replaced.issuperset(batches),
+            }
             for moment, batches in removed.items()
             if (event := self.run.trace.events[moment]).kind in CUTTING
             and event.what.get("offset", 0) <= batches[0].base
@@ -234,8 +289,8 @@ class Replicas:
                 voters.add(node)
             elif kind == "delivered" and isinstance(getattr(what, "body", None), FetchRequest):
                 key = what.channel.client, node, self._fetch_offset(what.body)
-                if key[0] in nodes and key[2] in offsets and key not in fetches:
-                    fetches[key] = [self._at(cause), self._at(moment), *key]
+                if key[0] in nodes and key[2] in offsets and moment > self._created:
+                    fetches.setdefault(key, [self._at(cause), self._at(moment), *key])
         return {"faults": faults, "voters": sorted(voters), "fetches": [*fetches.values()]}
 
     def _fetch_offset(self, request: FetchRequest) -> int:
@@ -250,6 +305,10 @@ class Replicas:
 def cluster_of(node: str) -> str:
     """The name of a node's cluster: "west" for west-broker-1."""
     return "-".join(node.split("-")[:-2])
+
+
+def _last_seen(write: Write) -> Any:
+    return write.tries[-1].get("written", write.tries[-1]["left"])
 
 
 def _among(batch: Batch, offsets: range) -> range:

@@ -9,7 +9,17 @@ import { fitting, Picture, textWidth } from "../widgets/drawing.js";
 import { FirstView } from "./view.js";
 import { between, CENTRED, clipped, pointAlong, recordAt, straightArrow } from "./view.shapes.js";
 import { crack, cross, crown, cut, DEAD, GROUNDS, tag, tick } from "../widgets/glyphs.js";
-import { cellsAt, harmOf, isCut, isCutOff, isInSync, leaderAt, who } from "./three_logs.steps.js";
+import {
+  cellsAt,
+  harmOf,
+  hasReplica,
+  isCut,
+  isCutOff,
+  isInSync,
+  isUnknown,
+  leaderAt,
+  who,
+} from "./three_logs.steps.js";
 
 const ROW = 44;
 const CELL_TALL = 32;
@@ -21,7 +31,8 @@ const ACKNOWLEDGEMENT = { fill: "commit-soft", stroke: "commit", stroke_width: 2
 function statusOf(write, time) {
   if (write.lost <= time) return [write.acks ? "but lost" : "sent, but lost", "lost"];
   if (write.twice <= time) return ["written twice", "lost"];
-  if (write.recognised <= time) return ["after a retry", "commit"];
+  if (write.refused && write.acknowledged <= time) return ["refused at first", "commit"];
+  if ((write.recognised ?? write.redirected) <= time) return ["after a retry", "commit"];
   if (write.acknowledged <= time) return write.acks ? ["acknowledged", "commit"] : ["sent", "write"];
   const { error } = write.tries.findLast(each => each.known <= time) ?? {};
   if (error === "NOT_ENOUGH_REPLICAS") return ["refused", "lost"];
@@ -84,7 +95,8 @@ export class ThreeLogs extends Picture {
   // Whether a follower can fetch from the leader.
   follows(name) {
     const { run, leader, time } = this;
-    return name !== leader && !harmOf(run, name, time) && !harmOf(run, leader, time) && !isCut(run, name, leader, time);
+    if (name === leader || !hasReplica(run, name, time)) return false;
+    return !harmOf(run, name, time) && !harmOf(run, leader, time) && !isCut(run, name, leader, time);
   }
 
   // Wordings, the longest first.
@@ -93,6 +105,7 @@ export class ThreeLogs extends Picture {
     const harm = harmOf(run, name, time) || (name !== leader && isCutOff(run, name, time) && "cut off");
     const hasLed = run.leaders.some(([at, each]) => at <= time && each === name);
     if (name === leader) return harm ? [harm] : run.leaders[1]?.[0] <= time ? ["new leader", "leader"] : ["leader"];
+    if (!hasReplica(run, name, time)) return harm ? [harm] : ["no replica here", "no replica"];
     if (isInSync(run, name, time)) return harm ? [harm] : [...(hasLed ? ["now a follower"] : []), ...follower];
     return harm ? [`${harm}, ${hasLed ? "replaced" : "out of sync"}`, harm] : ["out of sync"];
   }
@@ -116,7 +129,9 @@ export class ThreeLogs extends Picture {
       bold: leads,
     });
     if (run.first) this.text(this.logLeft - 7, y + 4, "…", "ink-2", 12, CENTRED);
-    for (const cell of cellsAt(run, name, time)) this.record(cell, y, isNew(cell));
+    if (isUnknown(run, name, time))
+      this.text(this.logLeft + 4, y + 4, "its disk may have lost records", "lost-text", 12);
+    else for (const cell of cellsAt(run, name, time)) this.record(cell, y, isNew(cell));
 
     const below = this.brokers[this.brokers.indexOf(name) + 1];
     if (!isCut(run, name, below ?? "", time)) return;
@@ -126,11 +141,12 @@ export class ThreeLogs extends Picture {
     this.text(left + 28, (from + to) / 2 + 4, "link cut", "lost-text", 12);
   }
 
-  record({ offset, record, write }, y, isNew) {
+  record({ offset, record: [key, value], write }, y, isNew) {
     const { first, columns, writes } = this.run;
     if (offset >= first + columns) return this.text(this.xOf(offset) + 7, y + 4, "…", "ink-2", 12, CENTRED);
     const isLost = writes[write]?.lost <= this.time;
     const look = isLost ? LOST : isNew ? GROUNDS.landing : GROUNDS.committed;
+    const record = [key && clipped(key, this.cell - 10, 11) === "…" ? null : key, value];
     recordAt(this, [this.xOf(offset + 0.5), y], record, { wide: this.cell - 4, tall: CELL_TALL, look });
     if (isLost) cross(this, this.xOf(offset + 1) - 5, y - 15, 5);
   }
@@ -139,7 +155,7 @@ export class ThreeLogs extends Picture {
   producer() {
     const { run, time, shopTop, shopWide, isWide } = this;
     const column = isWide ? shopWide - 4 : shopWide / 2 - 4;
-    const names = run.listed.map(([, [, value]]) => clipped(value ?? "null", column - 118, 13));
+    const names = run.listed.map(([, [, value]]) => clipped(value ?? "null", column - 126, 13));
     const indent = 6 + Math.max(...names.map(name => textWidth(name, 13)));
     tag(this, 0, shopTop, shopWide, { h: this.shopTall });
     this.text(10, shopTop + 20, clipped(run.producer, shopWide - 24, 14, true), "write-text", 14, { bold: 1 });

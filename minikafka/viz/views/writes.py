@@ -35,8 +35,8 @@ class Write:
     """Each has "to" and "left". It may have "arrived", "written", "answered", "error", "known"."""
     batches: list[Batch] = field(default_factory=list)
     fate: dict[str, float] = field(default_factory=dict)
-    """When it was first "refused", "acknowledged", "abandoned", "lost", written "twice", or
-    "recognised" as a retry of what the leader already had."""
+    """When it was first "refused", "acknowledged", "abandoned", "lost", written "twice",
+    "recognised" as a retry of what the leader already had, or "redirected" with success."""
 
 
 def instant(run: Run, moment: int) -> float:
@@ -113,6 +113,8 @@ class Writes:
         name = partition_of(event.what)
         write, attempt = self._requests[exchange_of(sending_of(self._run.trace, event).what)][name]
         self._finish(write, name, "acknowledged")
+        if attempt["to"] != write.tries[0]["to"]:
+            write.fate["redirected"] = self._now
         for batch in [it for it in write.batches if it.base == event.what["base_offset"]][-1:]:
             self._check_loss(write, name, batch)
             if "written" not in attempt and "twice" not in write.fate:

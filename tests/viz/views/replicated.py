@@ -109,13 +109,16 @@ def paused_follower(resumes):
     return sim
 
 
-def refused():
+def refused(recovers=False):
     sim, till, _, *followers = started(topic={"min.insync.replicas": 2})
     for each in followers:
         each.kill()
     sim.run(1_000)
     till.send("orders", b"cake")
     sim.run(3_000)
+    if recovers:
+        followers[0].restart()
+        sim.run(5_000)
     return sim
 
 
@@ -153,3 +156,28 @@ def last_replica_fails(is_unclean):
     followers[0].restart()
     sim.run(5_000)
     return sim
+
+
+def isolated(acks, values=(b"cake", b"pie")):
+    sim, till, leader, *_ = started(acks=acks)
+    for each in sim.cluster_hosts():
+        if each is not leader:
+            sim.cut(leader.name, each.name)
+    for value in values:
+        till.send("orders", value)
+        sim.run(100)
+    sim.run(12_000)
+    sim.heal()
+    sim.run(3_000)
+    return sim
+
+
+def moved():
+    sim = mk.Simulator(seed=1)
+    sim.cluster(3, default_replication_factor=2)
+    sim.producer().send("orders", b"tea").result()
+    old, kept = events(sim, "leads")[0].what["isr"]
+    (new,) = {1, 2, 3} - {old, kept}
+    sim.admin().reassign_partitions({("orders", 0): [new, kept]})
+    sim.run(3_000)
+    return sim, old, new

@@ -312,8 +312,10 @@ def test_a_split_vote_and_a_leader_that_is_cut_off():
     assert {"1 of 3 votes", "no: I have voted"} <= {*steps_of(split)[-1]["labels"]}
     assert "Nobody won term 2. Node 2 won term 3" in Election(split.sim).text()
     alone = Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000)
-    for view in alone, Election(alone.sim):
+    for view in alone, Election(alone.sim, until_ms=6_000):
         assert "Node 1 still thinks that it leads." in view.text()
+        assert "old leader" in steps_of(view)[-1]["labels"]
+    assert "Node 1 no longer leads." in Election(alone.sim).text()
 
 
 @pytest.mark.slow
@@ -339,6 +341,19 @@ def test_a_round_that_another_node_overtakes_has_no_false_silence():
     assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-1"}
 
 
+@pytest.mark.slow
+def test_a_healthy_node_is_not_silent_after_all_have_restarted():
+    """Kill nodes 3, 1 and 2, restart all, and kill the leader."""
+    acts = ["3000k3", "5147k1", "7160k2", "7162m1", "8185m2", "10343m3", "10345k2"]
+    view = Election(acts=acts, at_ms=12_600)
+    steps = [it for it in steps_of(view) if it["time"] > 10_345_000]
+    arrows = [arrow for step in steps for arrow in step["goal"]["arrows"]]
+    assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-2"}
+    asks = [it for it in view.sim.trace.of("quorum_role") if it.what["role"] == "Prospective"]
+    told = re.findall(r"timer of node (\d)", " ".join(it["sentence"] for it in steps))
+    assert told == [it.node[-1] for it in asks[-2:]] == ["1", "3"]
+
+
 def wins(sim):
     return [each for each in sim.trace.of("quorum_role") if each.what["role"] == "Leader"]
 
@@ -355,6 +370,32 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     assert any("has run out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
     assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
     assert "no election in this span" in Election(sim, since_ms=9_000).text()
+
+
+def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
+    sim = mk.Simulator(seed=3)
+    hosts = sim.cluster(1, controllers=5)
+    sim.admin().describe_quorum()
+    for name in sorted({each.name for each in hosts} - {"controller-5"}):
+        sim.cut("controller-5", name)
+    sim.run(6_000)
+    sim.heal()
+    sim.run(3_000)
+    *steps, last = steps_of(view := Election(sim))
+    verbs = ["cut off", "each started term 2", "has won", "stops leading", "reconnected"]
+    assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
+    assert last["sentence"].endswith("Node 5 is now a follower.")
+    assert (last["labels"].count("leader"), last["labels"].count("term 3")) == (1, 5)
+    assert "2. term 2: 4 candidates, no winner" in last["labels"] and "election" not in view.note
+
+
+def test_a_majority_is_missed_only_after_the_second_death():
+    sim = mk.Simulator(seed=1)
+    for host in sim.cluster(3)[:2]:
+        host.kill()
+    sim.run(9_000)
+    deaths = [it["sentence"] for it in steps_of(Election(sim)) if "is dead" in it["sentence"]]
+    assert ["not a majority" in each for each in deaths] == [False, True]
 
 
 def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
@@ -396,6 +437,11 @@ def test_a_random_run(seed):
         assert found.groups() == (winner.node[-1], str(winner.what["epoch"]))
     if found := re.search(r"with (\d) of (\d) votes", last["sentence"]):
         assert count / 2 < int(found[1]) <= int(found[2]) == count
+    if found := re.search(r"Nobody won terms? (\d+)(?: to (\d+))?", last["sentence"]):
+        *_, before, won = 0, *(each.what["epoch"] for each in wins(sim))
+        assert (int(found[1]), int(found[2] or found[1])) == (before + 1, won - 1)
+    roles = {each.node: each.what["role"] for each in sim.trace.of("quorum_role")}
+    assert last["labels"].count("leader") <= [*roles.values()].count("Leader")
     asks = [
         (it.time, it.node) for it in sim.trace.of("quorum_role") if it.what["role"] == "Prospective"
     ]

@@ -22,6 +22,7 @@ from ..first_views import show as show
 from . import replicated
 from .replicated import events, stored
 
+UNKNOWN = "its disk may have lost records"
 either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
 
@@ -96,7 +97,8 @@ def test_the_buttons_of_a_failover_keep_their_places(show):
     ("program", "argument", "words", "label"),
     [
         (replicated.lost, False, "“cake” is lost: acknowledged", "but lost"),
-        (replicated.lost, True, "broker 2 deleted “cake”", "↑ truncated: it deleted “cake”"),
+        (replicated.lost, True, "back, and deleted “cake”", "truncated “cake”"),
+        (replicated.isolated, "all", "“pie” are acknowledged after a retry", "after a retry"),
         (replicated.retried, False, "“cake” is written twice", "written twice"),
         (replicated.retried, True, "“cake” is written only once", "after a retry"),
         (replicated.last_replica_fails, True, "unclean election. “cake” is lost", "but lost"),
@@ -129,6 +131,44 @@ def test_a_lone_broker_loses_a_record_in_a_power_failure():
     assert steps_of(view)[-1]["labels"].count("but lost") == 1
 
 
+def test_nothing_is_claimed_of_a_disk_that_has_lost_power():
+    sim = mk.Simulator(seed=1)
+    broker = sim.broker()
+    sim.producer().send("orders", b"tea").result()
+    broker.crash()
+    last = steps_of(Failover(sim), 370)[-1]
+    assert "Broker 1 may have lost records" in last["sentence"]
+    assert UNKNOWN in last["labels"] and last["labels"].count("tea") == 1  # in the producer's list
+
+
+def test_a_cut_names_the_controller_and_one_step_counts_all_losses():
+    steps = steps_of(Failover(replicated.isolated(1, [b"cake"] * 12)))
+    assert steps[1]["sentence"].endswith("from the other brokers and the controller.")
+    assert "misses the heartbeats of broker 2" in steps[1]["labels"]
+    losses = [it["sentence"] for it in steps[:-1] if " lost" in it["sentence"]]
+    assert losses == ["12 records are lost: the leader does not have them."]
+
+
+@pytest.mark.parametrize("brokers", [0, 3], ids=["stand-alone", "cluster"])
+def test_a_deleted_topic_is_no_failover_and_lends_nothing_to_its_successor(brokers):
+    sim = mk.Simulator(seed=1)
+    hosts = sim.cluster(brokers, default_replication_factor=3) if brokers else [sim.broker()]
+    sim.producer().send("orders", b"old").result()
+    sim.admin().delete_topics(["orders"])
+    sim.run(1_000)
+    view = Replication(sim)
+    assert "ends before the topic was deleted" in view.note
+    assert steps_of(view)[-1]["labels"].count("old") == len(hosts) + 1
+    sim.producer().send("orders", b"new").result()
+    assert "No leader has failed" in Failover(sim).text()
+    for host in hosts:
+        host.kill()
+    for view in Failover(sim), Replication(sim):
+        assert "An earlier topic" in view.note and "Not shown" not in view.note
+        for step in steps_of(view):
+            assert not {"old", "new leader"} & {*step["labels"]}
+
+
 def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
     assert "No record has left" in Failover(mk.Simulator()).text()
     sim = replicated.lost(False)
@@ -156,7 +196,7 @@ def test_more_shows_a_readers_run_and_never_plays_it(show, monkeypatch, view, se
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(9))
+@pytest.mark.parametrize("seed", [*range(9), 289])
 def test_a_random_run(seed):
     sim, brokers, futures = replicated.random_run(seed)
     view = Failover(sim)
@@ -180,6 +220,9 @@ def test_a_random_run(seed):
         future, write = futures[values[value]], drawn["writes"][number]
         assert ("acknowledged" in write) == (future.done() and not future.error())
         assert ("abandoned" in write) == bool(future.done() and future.error())
-    for host in [each for each in brokers if each.alive]:
+    unknown = {name for name, rows in drawn["states"].items() if rows and rows[-1][1] == "unknown"}
+    assert last["labels"].count(UNKNOWN) == len(unknown)
+    assert unknown <= {each.node for each in sim.trace.of("crashed")}
+    for host in [each for each in brokers if each.name not in unknown]:
         cells = [each["record"][1] for each in drawn["logs"][host.name] if not each["until"]]
         assert [values[each] for each in cells] == stored(host)[drawn["first"] :][:6]

@@ -91,8 +91,10 @@ def test_a_reader_sends_and_slows_a_follower(show):
         (replicated.copied, ["all", 5], "4 followers fetched “cake”", "broker 5"),
         (replicated.copied, ["all", 3, 200], "broker 3 after 210 ms", "slow follower"),
         (replicated.paused_follower, [False], "left the in-sync replicas.", "paused, out of sync"),
-        (replicated.paused_follower, [True], "and rejoined", "caught up after 7.5 s"),
+        (replicated.paused_follower, [True], "Later, broker 1 rejoined", "caught up after 7.5 s"),
         (replicated.refused, [], "refused “cake”: too few replicas", "refused"),
+        (replicated.refused, [True], "in sync. Broker 1 rejoined. A retry", "refused at first"),
+        (replicated.isolated, [1], "acknowledged “cake” at once. Broker 2 left", "but lost"),
     ],
 )
 def test_it_draws_what_its_chapter_teaches(program, arguments, words, label):
@@ -111,6 +113,35 @@ def test_the_isr_shrinks_before_the_high_watermark_moves():
         "acknowledges",
         "joins",
     ]
+
+
+def test_a_refused_write_is_committed_only_after_a_follower_has_returned():
+    *steps, _ = steps_of(Replication(replicated.refused(recovers=True)))
+    said = " ".join(it["sentence"] for it in steps)
+    verbs = ["killed", "leave", "refuses", "restarts", "joins", "moves", "acknowledges"]
+    assert re.findall("|".join(verbs), said) == verbs
+
+
+def test_a_fault_after_the_acknowledgement_is_told_after_it():
+    sim, _, leader, *_ = replicated.started()
+    leader.kill()
+    sim.run(1_000)
+    assert "acknowledgement, after 40 ms. Later, broker 2 left" in Replication(sim).text()
+
+
+def test_a_wait_for_a_follower_has_its_time_and_its_settings():
+    view = Replication(sim := replicated.paused_follower(False))
+    waited = events(sim, "isr_changed")[0].time - events(sim, "batch_opened")[1].time
+    assert f"broker 1 left the ISR after {waited / 1e6:.1f} s" in steps_of(view)[-1]["labels"]
+    assert "lag.time.max.ms = 30000, broker.session.timeout.ms = 9000" in view.settings
+
+
+def test_a_replica_that_moves_is_not_out_of_sync():
+    sim, old, new = replicated.moved()
+    first, *_, last = steps_of(Replication(sim))
+    assert f"Broker {new} joined" in last["sentence"]
+    for labels, absent in (first["labels"], new), (last["labels"], old):
+        assert labels[labels.index(f"broker {absent}") + 1] == "no replica here"
 
 
 @pytest.mark.slow

@@ -13,11 +13,10 @@ from minikafka.trace import NO_CAUSE, Event, Trace
 from minikafka.viz.index import LIFE, METADATA_TOPIC, QUORUM_FETCH, UP, Index, api_of, exchange_of
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
-from minikafka.viz.views.replicas import FAST_FAILOVER, cluster_of
+from minikafka.viz.views.replicas import FAST_FAILOVER, HARMS, cluster_of
 from minikafka.viz.views.run import Missing, Run
 
 MOST_VOTERS = 5
-FAULTS = ("killed", "crashed", "stopped", "paused", "cut")
 AFTERMATH_US = 500_000
 """How long a winner gets to announce itself."""
 
@@ -41,7 +40,7 @@ def read_quorum(run: Run, is_whole: bool) -> dict[str, Any]:
     since, until, others = (0, run.until, 0) if is_whole else _choose(run, scene, voters)
     end = min(until + AFTERMATH_US, run.until)
     near = range(since - 2 * timeout_us, end + 1)
-    faults = [it for it in run.trace.of(*FAULTS, "timeouts_moved") if it.node in voters]
+    faults = [it for it in run.trace.of(*HARMS, "timeouts_moved") if it.node in voters]
     quorum = {
         **Scene(controllers=voters, end=end, fetch_timeout_us=timeout_us).to_json(),
         "quorum": {name: scene.quorum[name] for name in voters},
@@ -60,7 +59,7 @@ def read_quorum(run: Run, is_whole: bool) -> dict[str, Any]:
     counts = {"other election": others, "non-voting broker": len(hosts) - len(voters)}
     left_out = ", ".join(f"{n} {noun}{'s' * (n > 1)}" for noun, n in counts.items() if n)
     notes = [f"Not shown: {left_out}."] * bool(left_out)
-    if is_fast and any(it.kind in FAULTS[:2] and since <= it.time <= until for it in faults):
+    if is_fast and any(it.kind in HARMS[:2] and since <= it.time <= until for it in faults):
         notes.append(FAST_FAILOVER)
     settings = f"controller.quorum.fetch.timeout.ms = {timeout_us // MS}"
     return {"quorum": quorum, "settings": settings, "note": " ".join(notes)}
@@ -83,9 +82,10 @@ def _scene_of_quorum(trace: Trace, now: int) -> Scene:
 
 
 def _choose(run: Run, scene: Scene, voters: list[str]) -> tuple[int, int, int]:
-    """The start and the end of the last election, and the number of other elections.
+    """The start of the last election, the voters' last change, and the number of other elections.
 
     Nobody may have won it. A voter that asks in vain counts only if no leader was ever replaced.
+    The election with which a cluster starts is not among the others.
     """
     roles = sorted((at, role, name) for name in voters for at, role, *_ in scene.quorum[name])
     wins = [(at, name) for at, role, name in roles if role == "Leader" and at <= run.until]
@@ -93,7 +93,7 @@ def _choose(run: Run, scene: Scene, voters: list[str]) -> tuple[int, int, int]:
     asks = [at for at, role, _ in roles if role == "Prospective" and run.since <= at <= run.until]
     faults = [
         it.time
-        for _, it in run.events(*FAULTS)
+        for _, it in run.events(*HARMS)
         if {it.node, it.what.get("to", it.node)} <= {*voters}
     ]
     life = [state for at, state in scene.life[winner] if at <= run.until][-1:]
@@ -106,11 +106,10 @@ def _choose(run: Run, scene: Scene, voters: list[str]) -> tuple[int, int, int]:
     starts = [at for at in (*faults, *asks) if after < at <= until]
     if is_open and not (starts and (has_ended or asks)):
         raise Missing("There is no election in this span. Choose a wider one, or kill the leader.")
-    return (
-        min(starts, default=run.since),
-        until,
-        sum(role == "Leader" for _, role, _ in roles) - (not is_open),
-    )
+    changes = run.events(*LIFE, "cut", "healed", "quorum_role")
+    settled = max([until, *(it.time for _, it in changes if it.node in voters)])
+    others = [at for at, role, _ in roles if role == "Leader"][1:]
+    return min(starts, default=run.since), settled, sum(is_open or at != won for at in others)
 
 
 def _requests(run: Run, voters: list[str]) -> list[dict[str, Any]]:

@@ -5,7 +5,7 @@
 // In the built-in story, the film ends at `at_ms`, and begins before the last fault.
 
 import { actOn, button, hasModifier, Picture, textWidth } from "../../widgets/drawing.js";
-import { endingOf, fetchStep, nodeWord, ROUNDS, stepsOf } from "./election.steps.js";
+import { nodeWord, ROUNDS, stepsOf, storyOf } from "./election.steps.js";
 import { firstOrMore, FirstView, lastSentence, NO_KERNEL, stillOf } from "../view.js";
 import { between, CENTRED, partOf, straightArrow } from "../view.shapes.js";
 import { crown, cut, DEAD, ribbon, timerRing } from "../../widgets/glyphs.js";
@@ -14,7 +14,6 @@ import { lookAt, DOWN, UP } from "../../instruments/theatre/theatre.state.js";
 
 const RADIUS = 42;
 const ROLES = { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" };
-const [FIRST_STEPS, LAST_STEPS] = [5, 4]; // of a long election
 const STEP_MS = 1600;
 const HINTS = ["Click a node to kill it.", "At 0, a follower tries to become leader."];
 
@@ -48,21 +47,11 @@ function withWays(steps) {
 export function filmOf(state) {
   const { quorum, from_ms = Infinity } = state;
   const { steps, at, step } = electionOf(state);
-  if (state.is_built_in) {
-    const fault = steps.findLastIndex((each, i) => i <= at && each.isFault && each.ms <= from_ms);
-    const film = withWays(steps.slice(Math.max(0, fault - 1), at + 1));
-    const from = film.findLastIndex(each => each.sentence && each.goal.ms <= from_ms);
-    return { steps: film, key: `${step.ms} ${step.sentence}`, from: Math.max(0, from) };
-  }
-  const ending = endingOf(quorum, steps);
-  const told = steps.filter(each => !each.isQuiet && !each.summaries && each.time <= ending.time);
-  const skipped = told.length - FIRST_STEPS - LAST_STEPS;
-  if (skipped > 1)
-    told.splice(FIRST_STEPS, skipped, {
-      ...told.at(-LAST_STEPS - 1),
-      sentence: `The replay skips ${skipped} steps here.`,
-    });
-  return { steps: withWays([fetchStep(quorum, quorum.since - 1), ...told, ending].filter(Boolean)) };
+  if (!state.is_built_in) return { steps: withWays(storyOf(quorum, steps)) };
+  const fault = steps.findLastIndex((each, i) => i <= at && each.isFault && each.ms <= from_ms);
+  const film = withWays(steps.slice(Math.max(0, fault - 1), at + 1));
+  const from = film.findLastIndex(each => each.sentence && each.goal.ms <= from_ms);
+  return { steps: film, key: `${step.ms} ${step.sentence}`, from: Math.max(0, from) };
 }
 
 // The step at which a kill or a restart has had its effect: there is a leader, or too few nodes are left to elect one.
@@ -85,9 +74,9 @@ const PLACES = {
   5: [[0, 47], [-1, 150], [-0.62, 290], [0.62, 290], [1, 150]],
 };
 
-function centresOf(count, width) {
+function centresOf(count, width, isCentred = true) {
   const reach = Math.min(190, width / 2 - RADIUS - 12);
-  const middle = width < 700 || count < 4 ? width / 2 : width - reach - 130; // the summaries are on the left
+  const middle = width < 700 || isCentred ? width / 2 : width - reach - 130; // the summaries are on the left
   return PLACES[count].map(([side, y]) => [middle + side * reach, y]);
 }
 
@@ -121,9 +110,9 @@ function drawArrow(p, [x0, y0], [x1, y1], idea, part) {
   return [0.5, 0.6, 0.4, 0.7, 0.3].map(along => at(along * length, 19)).map(([x, y]) => [x, y + 5, Math.sign(dy)]);
 }
 
-function drawNode(p, [x, y], { name, life, role, term, timer }, harm) {
+function drawNode(p, [x, y], { name, life, role, term, timer }, harm, isReplaced) {
   const isUp = life === UP;
-  const fill = role === "Leader" ? "rule-soft" : "surface";
+  const fill = role === "Leader" && !isReplaced ? "rule-soft" : "surface";
   if (!isUp) p.circle(x, y, RADIUS, { fill: "surface", ...DEAD });
   else if (role === "Follower") timerRing(p, x, y, RADIUS, Math.min(0.995, timer), "");
   else p.circle(x, y, RADIUS, { fill, stroke: role in ROUNDS ? "rule" : "edge", stroke_width: 3 });
@@ -143,23 +132,25 @@ function drawNote(p, [x, y], { life, role, left_us }, note) {
   else if (note) p.label([note], [place], "ink", 1);
 }
 
-// On the left of a wide picture: the last rounds before a win, numbered.
+// On the left of a wide picture: the rounds before a win, numbered. Those in the middle give way if there is no room.
 function drawSummaries(p, summaries = []) {
   const rounds = summaries.map(([first, ...replies], i) => [
     [0, `${i + 1}. ${first}`],
     ...replies.map(each => [15, each]),
   ]);
   const isFree = ([x, line], i) =>
-    p.taken.slice(1).every(([left, top]) => left > x + textWidth(line, 12) || top > 41 + 17 * i);
-  while (rounds.flat().length > 8 || !rounds.flat().every(isFree)) rounds.shift();
-  rounds.flat().forEach(([x, line], i) => p.text(x, 38 + 17 * i, line, "ink", 12));
+    i < 9 && p.taken.slice(1).every(([left, top]) => left > x + textWidth(line, 12) || top > 41 + 17 * i);
+  const shorter = rounds.slice(2).map((_, i) => [rounds[0][0], [15, "…"], ...rounds.slice(i + 2).flat()]);
+  const lines = [rounds.flat(), rounds.map(([first]) => first), ...shorter].find(each => each.every(isFree)) ?? [];
+  lines.forEach(([x, line], i) => p.text(x, 38 + 17 * i, line, "ink", 12));
 }
 
 function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }) {
   const p = new Ring(width);
   const { goal } = part ? next : step;
   const { nodes, isBroken } = lookAt(quorum, time);
-  const centres = centresOf(nodes.length, width);
+  const leaders = nodes.filter(node => node.life === UP && node.role === "Leader");
+  const centres = centresOf(nodes.length, width, is_built_in);
   const centreOf = name => centres[quorum.controllers.indexOf(name)];
   p.height = Math.max(...centres.map(([, y]) => y)) + RADIUS + 24;
   p.label([`at ${(time / 1e6).toFixed(2)} s`], [[0, 14, 1]], "ink-2");
@@ -181,10 +172,17 @@ function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }) {
   nodes.forEach((node, i) => {
     const [, , harm] =
       quorum.faults.findLast(([at, name, kind]) => at === node.lifeSince && name === node.name && kind !== "cut") ?? [];
-    drawNode(p, centres[i], node, harm);
-    drawNote(p, centres[i], node, time === goal.time && node.name === goal.name && goal.note);
+    const isReplaced = leaders.includes(node) && leaders.some(each => each.term > node.term);
+    drawNode(p, centres[i], node, harm, isReplaced);
+    drawNote(
+      p,
+      centres[i],
+      node,
+      isReplaced ? "old leader" : time === goal.time && node.name === goal.name && goal.note,
+    );
   });
-  for (const label of labels) p.label(...label, 1);
+  // In a larger ring, a winner's words would lie on other lines, and beside other nodes.
+  if (nodes.length < 4 || !goal.summaries) for (const label of labels) p.label(...label, 1);
   if (goal.isQuiet && is_built_in) HINTS.forEach((hint, i) => p.label([hint], [[0, 38 + 18 * i, 1]], "ink-2"));
   if (time === goal.time) drawSummaries(p, goal.summaries);
   return p;

@@ -6,8 +6,10 @@
 // that led to it. A fault has its words in the `past`.
 
 import { duration } from "../view.shapes.js";
+import { capital, sentences } from "../three_logs.steps.js";
 import { DOWN, idOf, listOf, lookAt, PAUSED, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
 
+const MOST_STEPS = 10;
 const SETTLED_US = 1_200_000;
 const FETCH_US = 20_000; // only the arrival of a fetch is known, so its arrow grows for this long
 const NUMBERS = ["no", "one", "two", "three", "four", "five"];
@@ -20,7 +22,6 @@ export const ROUNDS = {
 
 export const nodeWord = name => `node ${idOf(name)}`;
 const nodesWord = names => `node${names.length > 1 ? "s" : ""} ${listOf(names.map(idOf))}`;
-const capitalized = words => words[0].toUpperCase() + words.slice(1);
 const nodeAt = (scene, name, time) => lookAt(scene, time).nodes.find(node => node.name === name);
 
 // ---- a round of messages -----------------------------------------------------------------------
@@ -98,13 +99,8 @@ function roundOf(scene, name, [since, role], until) {
     ...silent.map(to => ({ from: name, to, sent: since, arrived: time, words: ["no answer"], idea: "edge" })),
   ];
   const voters = answers.filter(each => each.is_granted).map(each => each.to);
-  return {
-    time,
-    arrows,
-    voters,
-    refusals: answers.filter(each => !each.is_granted),
-    isUnheard: silent.length === others.length,
-  };
+  const refusals = answers.filter(each => !each.is_granted);
+  return { time, arrows, voters, refusals, isUnheard: silent.length === others.length };
 }
 
 // The steps of one role. A timeout has its own step, because its round can end after that of a later timeout.
@@ -112,29 +108,17 @@ function roleSteps(scene, name, row, until) {
   const [since, role, term] = row;
   const { time, arrows, voters, refusals, isUnheard } = roundOf(scene, name, row, until);
   const who = nodeWord(name);
-  const step = { since, time, arrows, name };
+  const step = { since, time, arrows, name, role, term };
   const isMajority = 2 * (voters.length + 1) > scene.controllers.length;
   const votes = `${voters.length + 1} of ${scene.controllers.length} votes`;
-  if (role === "Leader")
-    return [
-      {
-        ...step,
-        term,
-        note: "has won",
-        summaries: [],
-        sentence: `${who} has won term ${term}${arrows.length ? ", and says so" : ""}.`,
-      },
-    ];
+  if (role === "Leader") {
+    const sentence = `${who} has won term ${term}${arrows.length ? ", and says so" : ""}.`;
+    return [{ ...step, note: "has won", summaries: [], sentence }];
+  }
   if (role === "Candidate") {
     const result = `${votes}, ${isMajority ? "a" : "no"} majority`;
-    return [
-      {
-        ...step,
-        note: votes,
-        summary: [`${who} got ${result}`],
-        sentence: `${who} starts term ${term}, and has ${result}.`,
-      },
-    ];
+    const sentence = `${who} starts term ${term}, and has ${result}.`;
+    return [{ ...step, note: votes, summary: [`${who} got ${result}`], sentence }];
   }
   const [cause, line] = causeOf(scene, name, since);
   const replies = refusals.map(each => {
@@ -142,14 +126,8 @@ function roleSteps(scene, name, row, until) {
     return `${nodeWord(each.to)} said no${why ? `: “${why}”` : ""}`;
   });
   if (voters.length) replies.push(`${nodesWord(voters)} said yes`);
-  const timeout = {
-    since,
-    time: since,
-    name,
-    cause: line,
-    sentence: `${cause}.`,
-    summary: [line, ...(isUnheard ? ["nobody answered"] : replies)],
-  };
+  const summary = [line, ...(isUnheard ? ["nobody answered"] : replies)];
+  const timeout = { since, time: since, name, cause: line, sentence: `${cause}.`, summary };
   let sentence = isUnheard && `No answer arrives at ${who}.`;
   if (voters.length)
     sentence = `${nodesWord(voters)} would vote for ${who}${isMajority ? "" : ", which is not enough"}.`;
@@ -163,7 +141,7 @@ function roleSteps(scene, name, row, until) {
 // ---- the other steps ---------------------------------------------------------------------------
 
 // A quiet moment, with the last fetch of each follower that the leader has answered.
-export function fetchStep(scene, time) {
+function fetchStep(scene, time, remark = "Each answer resets a follower’s timer.") {
   const { active, nodes } = lookAt(scene, time);
   const arrow = (from, to, arrived, words, idea) => ({ from, to, sent: arrived - FETCH_US, arrived, words, idea });
   const arrows = (active ? nodes : []).flatMap(({ name, life, role, leader, since, isOverdue }) => {
@@ -176,18 +154,13 @@ export function fetchStep(scene, time) {
     ];
   });
   if (!arrows.length) return null;
-  return {
-    time,
-    arrows,
-    isQuiet: true,
-    sentence: `Node ${active.id} is the leader. Each answer resets a follower’s timer.`,
-  };
+  return { time, arrows, isQuiet: true, sentence: `Node ${active.id} is the leader. ${remark}` };
 }
 
 function shortageOf({ nodes, majority }) {
   const count = nodes.filter(node => node.life === UP).length;
   if (!count) return "No node is left.";
-  const some = `${capitalized(NUMBERS[count])} node${count > 1 ? "s" : ""} of ${NUMBERS[nodes.length]}`;
+  const some = `${capital(NUMBERS[count])} node${count > 1 ? "s" : ""} of ${NUMBERS[nodes.length]}`;
   return count < majority && `${some} ${count > 1 ? "are" : "is"} not a majority.`;
 }
 
@@ -195,7 +168,7 @@ function lifeStep(scene, name, [time, life], before) {
   const who = nodeWord(name);
   const look = lookAt(scene, time);
   const step = { time, struck: name, isFault: true, isFatal: life !== UP };
-  if (life === UP && before === PAUSED) return { ...step, sentence: `${who} has resumed.` };
+  if (life === UP && before === PAUSED) return { ...step, past: `${who} resumed`, sentence: `${who} has resumed.` };
   const [, , kind] = scene.faults.findLast(([at, node, what]) => at <= time && node === name && HARMS[what]);
   const hasLed = ["Leader", "Resigned"].includes(nodeAt(scene, name, time - 1).role);
   const past = `${hasLed ? `the leader, ${who},` : who} ${HARMS[kind]}`;
@@ -209,7 +182,7 @@ function lifeStep(scene, name, [time, life], before) {
   const effect = look.active
     ? "The leader still has a majority."
     : shortageOf(look) || (hasLed ? "It answers no more fetches." : "No leader has a majority.");
-  return { ...step, past, hasLed, sentence: `${who} ${fate}. ${effect}` };
+  return { ...step, past, hasLed, effect, sentence: `${who} ${fate}.` };
 }
 
 // The links that are cut together, or repaired together. `column` is that of the time in `scene.cuts`.
@@ -220,10 +193,13 @@ function linkSteps(scene, column) {
     const hub = names.find(name => links.every(row => row.includes(name)));
     const others = nodesWord(names.filter(name => name !== hub));
     const words = hub
-      ? `${nodeWord(hub)} is ${column ? "reconnected to" : "cut off from"} ${others}`
+      ? `${nodeWord(hub)} is ${column ? "reconnected" : "cut off"}`
       : `the network is ${column ? "repaired" : "split"}`;
+    const whom = hub ? ` ${column ? "to" : "from"} ${others}` : "";
     const hasLed = !column && hub && nodeAt(scene, hub, time).role === "Leader";
-    return { time, isFault: true, hasLed, sentence: `${words}.`, past: !column && words.replace(" is ", " was ") };
+    const was = hasLed ? `the leader, ${nodeWord(hub)}, was cut off` : words.replace(" is ", " was ");
+    const past = names.length < scene.controllers.length ? was + whom : was;
+    return { time, isFault: true, hasLed, sentence: `${words}${whom}.`, past };
   });
 }
 
@@ -274,21 +250,56 @@ export function stepsOf(scene) {
     if (step.summary) summaries.push(step.summary);
     if (step.summaries) step.summaries = summaries;
     if (step.summaries || step.struck) summaries = [];
+    if (step.effect && !ordered.slice(i + 1).some(each => each.isFault && each.time === step.time))
+      step.sentence += ` ${step.effect}`;
     step.arrows ??= [];
     step.ms = Math.max(Math.floor(step.time / 1000) + (step.isFault ? 1 : 0), i && ordered[i - 1].ms + 1);
-    step.sentence =
-      capitalized(step.sentence) + (step.summaries || step.isQuiet ? deposedSentence(scene, step.time) : "");
+    step.sentence = capital(step.sentence) + (step.summaries || step.isQuiet ? deposedSentence(scene, step.time) : "");
   });
   return ordered;
 }
 
-// The last step of a reader's run, which sums up the others.
-export function endingOf(scene, steps) {
+// ---- a reader's run ----------------------------------------------------------------------------
+
+// The steps that are told. The last of them sums up the others.
+export function storyOf(scene, steps) {
   const win = steps.findLast(step => step.summaries);
+  const all = steps.filter(step => !step.isQuiet);
+  const isLong = all.length > MOST_STEPS;
+  const main = isLong ? mainSteps(all, win) : all;
+  const ending = endingOf(scene, all, win);
+  if (win && isLong)
+    ending.summaries = main.filter(step => step.summary && step.time <= win.time).map(step => step.summary);
+  const told = main.filter(step => step.time <= ending.time && !(step === win && step.time === ending.time));
+  const skipped = told.splice(MOST_STEPS / 2, told.length - MOST_STEPS);
+  if (skipped.length) told[MOST_STEPS / 2] = { ...told[MOST_STEPS / 2], sentence: "The replay skips some steps here." };
+  const opening = fetchStep(scene, scene.since - 1, isLong ? "The replay shows only the main steps." : undefined);
+  return [opening, ...told, ending].filter(Boolean);
+}
+
+// Of a long election: the faults, the first timeout, one step for each term, and the winner's last try.
+function mainSteps(steps, win) {
+  const timeouts = [steps.find(step => step.cause), steps.findLast(step => step.cause && step.name === win?.name)];
+  return steps.flatMap(step => {
+    const { name, role, term } = step;
+    if (role !== "Candidate") return !name || step === win || timeouts.includes(step) ? [step] : [];
+    const rivals = steps.filter(each => each.role === role && each.term === term).map(each => each.name);
+    if (term === win?.term || rivals.length === 1) return [step];
+    const sentence = sentences(
+      `${nodesWord([...rivals].sort())} have each started term ${term}`,
+      "nobody has a majority",
+    );
+    return name === rivals.at(-1)
+      ? [{ ...step, sentence, summary: [`term ${term}: ${rivals.length} candidates, no winner`] }]
+      : [];
+  });
+}
+
+function endingOf(scene, steps, win) {
   const all = steps.filter(step => step.past && !(step.time > win?.since));
   const main = all.find(step => step.hasLed);
   const faults = main && main !== all.at(-1) ? [main, all.at(-1)] : all.slice(-2);
-  const fault = faults.length ? `${capitalized(faults.map(step => step.past).join(", and "))}. ` : "";
+  const fault = faults.length ? `${capital(faults.map(step => step.past).join(", and "))}. ` : "";
   if (!win) {
     const look = lookAt(scene, scene.until);
     const last = steps.findLast(step => step.isFault || (step.arrows.length && !step.isQuiet));
@@ -301,14 +312,22 @@ export function endingOf(scene, steps) {
   const own = steps.filter(step => step.name === win.name && step !== win);
   const { cause } = own.findLast(step => step.cause) ?? {};
   const { note } = own.findLast(step => step.note) ?? {};
-  const roles = Object.values(scene.quorum).flatMap(rows =>
-    rows.filter(row => row[2] === win.term - 1).map(row => row[1]),
+  const earlier = Object.values(scene.quorum).flatMap(rows =>
+    rows.filter(([, role, term]) => role === "Leader" && term < win.term),
   );
-  const split = roles.includes("Candidate") && !roles.includes("Leader") ? `Nobody won term ${win.term - 1}. ` : "";
-  const after = faults.length === 1 ? `, ${duration(win.since - faults[0].time)} after the fault` : "";
-  const result = `Node ${idOf(win.name)} won term ${win.term}${note ? ` with ${note}` : ""}${deposedSentence(scene, win.time) ? "" : after}.`;
-  return {
-    ...win,
-    sentence: fault + (split || (cause ? `${capitalized(cause)}. ` : "")) + result + deposedSentence(scene, win.time),
-  };
+  const [first, last] = [Math.max(0, ...earlier.map(row => row[2])) + 1, win.term - 1];
+  const split = first <= last && `nobody won ${first < last ? `terms ${first} to` : "term"} ${last}`;
+  const result = `${nodeWord(win.name)} won term ${win.term}${note ? ` with ${note}` : ""}`;
+  const deposed = deposedSentence(scene, scene.until);
+  const later = steps.findLast(step => step.past && step.time > win.since);
+  if (!later && deposed === deposedSentence(scene, win.time)) {
+    const after = faults.length === 1 && !deposed ? `, ${duration(win.since - faults[0].time)} after the fault` : "";
+    return { ...win, sentence: fault + sentences(split || cause, result + after) + deposed };
+  }
+  const old = lookAt(scene, win.since).nodes.find(node => node.role === "Leader" && node.name !== win.name);
+  const now = old && nodeAt(scene, old.name, scene.until);
+  const follows = now?.role === "Follower" && now.term === win.term;
+  const change = now?.life === UP && !deposed && `node ${old.id} ${follows ? "is now a follower" : "no longer leads"}`;
+  const sentence = fault + sentences(split, result, later && `later, ${later.past}`, change) + deposed;
+  return { ...win, time: Math.max(win.time, scene.until), arrows: [], sentence };
 }

@@ -3,12 +3,13 @@
 import { button, fitting } from "../../widgets/drawing.js";
 import { choice } from "../view.controls.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
-import { clipped, pointAlong, straightArrow } from "../view.shapes.js";
+import { CENTRED, pointAlong, straightArrow } from "../view.shapes.js";
 import { cut, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
 import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
 import {
   cellsAt,
+  deletedOf,
   elapsed,
   faultSteps,
   filmSteps,
@@ -17,6 +18,7 @@ import {
   isCutOff,
   isInSync,
   isServer,
+  isUnknown,
   JUST,
   leaderAt,
   named,
@@ -37,12 +39,12 @@ function failuresOf(run) {
   const faults = faultSteps(run).filter(each => each.past);
   return run.leaders.flatMap(([since, old], i) => {
     const [tookOver = Infinity, successor] = run.leaders[i + 1] ?? [];
-    const own = faults.filter(({ time, nodes }) => since < time && nodes.includes(old));
+    const own = faults.filter(({ time, names }) => since < time && names.includes(old));
     const next = own.find(({ time }) => time > tookOver);
     const isWell = !harmOf(run, old, tookOver) && !isCutOff(run, old, tookOver);
     const stops = isWell && next && harmOf(run, old, next.time) === "stopped";
-    const earlier = own.filter(({ time, isLink }) => time < tookOver && !(isLink && harmOf(run, old, time)));
-    const serious = earlier.findLast(({ nodes }) => nodes.every(name => isServer(run, name)));
+    const earlier = own.filter(({ time, verb }) => time < tookOver && (verb || !harmOf(run, old, time)));
+    const serious = earlier.findLast(({ names }) => names.every(name => isServer(run, name)));
     const fault = !stops && (serious ?? (!successor && earlier.at(-1)));
     const failed = fault ? fault.time : tookOver;
     return failed < Infinity && tookOver >= run.since ? [{ old, successor, fault, failed, tookOver, stops }] : [];
@@ -58,6 +60,7 @@ function isAlone(run, broker, time, { offset, write }) {
 // The records that no follower has.
 function riskOf(run, time) {
   const leader = leaderAt(run, time);
+  if (isUnknown(run, leader, time)) return `${who(leader)} may have lost records that were not on its disk yet`;
   const alone = cellsAt(run, leader, time).filter(cell => isAlone(run, leader, time, cell));
   const hasMore = alone.some(({ offset }) => offset === run.first + run.columns || (offset && offset === run.first));
   const names = hasMore
@@ -83,12 +86,13 @@ function changeOf(run, failures) {
 }
 
 function summaryOf(run, failures) {
-  const { lost, twice, recognised, abandoned, waiting } = run.totals;
+  const { lost, twice, recognised, redirected, abandoned, waiting } = run.totals;
   const promised = run.writes[run.focus].acks ? "acknowledged" : "sent";
   const leader = leaderAt(run, run.end);
-  const isOpen = harmOf(run, leader, run.end) || isCutOff(run, leader, run.end); // the next leader decides what is lost
-  const [, broker, , deleted] =
-    run.deletions.findLast(([time, , isTruncation]) => isTruncation && time > run.since) ?? [];
+  const isOpen = [harmOf, isCutOff, isUnknown].some(test => test(run, leader, run.end)); // more may be lost
+  const deleted = run.deletions.findLast(each => each.is_truncation && each.time > run.since);
+  const isBack = failures.some(({ old, fault }) => old === deleted?.broker && fault?.time < deleted.time);
+  const isSimple = !lost.count && !twice.count && !recognised.count;
   const outcomes = [
     lost.count && `${namedAre(lost)} lost: ${promised}, but not in the leader’s log`,
     twice.count && `${namedAre(twice)} written twice, after a retry`,
@@ -96,7 +100,8 @@ function summaryOf(run, failures) {
     recognised.count && `${namedAre(recognised)} written only once, despite a retry`,
     abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}`,
     waiting.count && `${namedAre(waiting)} not acknowledged`,
-    broker && `later, ${who(broker)} deleted ${named(deleted)}`,
+    isSimple && redirected.count && `${namedAre(redirected)} acknowledged after a retry`,
+    deleted && `${who(deleted.broker)} ${isBack ? "came back, and" : "later"} deleted ${deletedOf(deleted)}`,
   ];
   return sentences(failures.length && changeOf(run, failures), ...outcomes.filter(Boolean).slice(0, 2));
 }
@@ -120,12 +125,8 @@ export function filmOf(state) {
   }
   for (const number of new Set(run.listed.map(([each]) => each)))
     events.push(...writeSteps(run, run.writes[number], number === run.focus ? 1.5 : 3));
-  const steps = filmSteps(
-    run,
-    { time, sentence: sentences(leads, riskOf(run, time)) },
-    events,
-    summaryOf(run, failures),
-  );
+  const opening = { time, sentence: sentences(leads, riskOf(run, time)) };
+  const steps = filmSteps(run, opening, events, summaryOf(run, failures));
   return { key, middle, failures, steps, from: 1 };
 }
 
@@ -133,11 +134,8 @@ function pictureOf(state, width, { time, part }, { middle, failures }) {
   const run = runOf(state);
   const hasController = Object.keys(run.logs).length > 1;
   const p = new ThreeLogs(run, time, width, { top: hasController ? 54 : 6, gap: 34, middle });
-  if (hasController)
-    drawController(
-      p,
-      failures.findLast(each => each.failed <= time),
-    );
+  const failure = failures.findLast(each => each.failed <= time);
+  if (hasController) drawController(p, failure);
   for (const name of p.brokers) {
     p.broker(name, cell => isAlone(run, name, time, cell));
     drawDeletion(p, name);
@@ -160,13 +158,12 @@ function pictureOf(state, width, { time, part }, { middle, failures }) {
 function drawController(p, { old, successor, fault, failed, tookOver } = {}) {
   const { run, time } = p;
   const until = Math.min(time, tookOver);
-  const isSilent =
-    old &&
-    (harmOf(run, old, until) ||
-      (run.voters.length > 1 && run.voters.every(each => each === old || isCut(run, old, each, until))));
+  const listeners = run.voters.filter(name => name !== old);
+  const isUnheard = listeners.length > 0 && listeners.every(name => isCut(run, old, name, until));
+  const isSilent = old && (harmOf(run, old, until) || isUnheard);
   const down = run.voters.filter(name => harmOf(run, name, time));
   const others = p.brokers.filter(name => name !== old);
-  let words = ["hears the brokers’ heartbeats, and chooses the leader", "chooses the leader"];
+  let words = ["listens for the brokers’ heartbeats, and chooses the leader", "chooses the leader"];
   if (time >= tookOver) {
     const chose = `chose ${who(successor)}`;
     words = [isSilent ? `gave up on ${who(old)}, and ${chose}` : `${chose} in place of ${who(old)}`, chose];
@@ -181,24 +178,23 @@ function drawController(p, { old, successor, fault, failed, tookOver } = {}) {
   const left = hasRing ? 148 : 100;
   p.rect(0, 0, p.width - 7, 48, { rx: 8, fill: "raised" });
   p.text(10, 29, "controller", "rule-text", 14, { bold: 1 });
-  if (hasRing)
-    timerRing(
-      p,
-      116,
-      24,
-      21,
-      Math.min(0.999, (until - failed) / (tookOver - failed)),
-      `${((until - failed) / 1e6).toFixed(until - failed < 1e7 ? 1 : 0)} s`,
-    );
+  const seconds = ((until - failed) / 1e6).toFixed(until - failed < 1e7 ? 1 : 0);
+  if (hasRing) timerRing(p, 116, 24, 21, Math.min(0.999, (until - failed) / (tookOver - failed)), `${seconds} s`);
   p.text(left, 29, fitting(words, p.width - left - 10, 14), "ink", 14);
 }
 
-// Below a log: what has gone from its end.
+// Below a log: where its end was cut, and what has gone.
 function drawDeletion(p, name) {
-  const [, , isTruncation, group] = p.run.deletions.findLast(([time, each]) => each === name && time <= p.time) ?? [];
+  const group = p.run.deletions.findLast(({ time, broker }) => broker === name && time <= p.time);
   if (!group) return;
-  const words = `↑ ${isTruncation ? "truncated: it deleted" : "its disk lost"} ${named(group)}`;
-  p.text(p.logLeft, p.yOf(name) + p.row / 2 + 12, clipped(words, p.width - p.logLeft, 12), "lost-text", 12);
+  const [x, y] = [p.xOf(group.offset), p.yOf(name) + p.row / 2 + 12];
+  const wordings = group.is_truncation
+    ? [`truncated ${deletedOf(group)}`, "truncated here"]
+    : [`its disk lost ${named(group)}`, "lost from here"];
+  const [before, after] = [x - p.left - 84, p.width - x - 8].map(room => fitting(wordings, room, 12));
+  if (x >= p.logLeft) p.text(x, y, "↑", "lost-text", 12, CENTRED);
+  if (before.length > after.length) p.text(x - 8, y, before, "lost-text", 12, { text_anchor: "end" });
+  else p.text(x + 8, y, after, "lost-text", 12);
 }
 
 const VIEW = { filmOf, pictureOf, runOf };

@@ -8,7 +8,7 @@ from typing import Any
 import traitlets
 
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.views.replicas import Replicas
+from minikafka.viz.views.replicas import HARMS, Replicas
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
@@ -88,14 +88,16 @@ class Failover(ThreeLogs, files="failover"):
             for each in partitions:
                 if writes := each.having(fate):
                     return each, writes[0], each.offset_of(writes[0], 0)
-        run = partitions[0].run
         failures = [(at, each) for each in partitions for at in each.changes(each.partition.leader)]
-        for at, event in run.events("killed", "crashed", "stopped", "paused", "cut"):
-            failures += [(at, it) for it in partitions if it.partition.leader.at(at) == event.node]
-        failures = [(at, each) for at, each in failures if each.partition.leader.at(at)]
+        failures += [
+            (at, each)
+            for each in partitions
+            for at, event in each.run.events(*HARMS)
+            if each.partition.leader.at(at) == event.node
+        ]
         if not failures and not self.is_built_in:
             raise Missing(NO_FAILURE)
-        moment, chosen = failures[0] if failures else (run.last, partitions[0])
+        moment, chosen = failures[0] if failures else (partitions[0].run.last, partitions[0])
         focus = chosen.unanswered_at(moment)
         return chosen, focus, chosen.offset_of(focus, 0)
 

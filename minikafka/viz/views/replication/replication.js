@@ -13,17 +13,18 @@ import {
   elapsed,
   filmSteps,
   harmOf,
-  isInSync,
+  inOrder,
+  isrMoves,
   itOf,
   JUST,
   leaderAt,
+  lossOf,
   named,
   namedAre,
   producerOf,
   replicaSteps,
   sentences,
   who,
-  whoOf,
   writeSteps,
 } from "../three_logs.steps.js";
 
@@ -61,48 +62,56 @@ function factsOf(run) {
   return { run, write, sent, original, copies, committed, middle, after: time => `after ${elapsed(sent, time)}` };
 }
 
-// The replicas that have left the ISR.
-function absenceOf(run) {
-  const times = [run.since, ...run.isr.map(([time]) => time).filter(time => run.since < time && time <= run.end)];
-  const left = Object.keys(run.logs).filter(name => times.some(time => !isInSync(run, name, time)));
-  const back = left.filter(name => isInSync(run, name, run.end));
-  const returns = back.length ? `, and ${back.length < left.length ? `${whoOf(back)} ` : ""}rejoined` : "";
-  const gone = times.find(time => !isInSync(run, left[0], time));
-  const [, kind] = run.faults.findLast(([time, , name]) => name === left[0] && time <= gone) ?? [];
-  const why = left.length === 1 && back.length && (harmOf(run, left[0], gone) || (kind === "cut" && "link cut"));
-  return left.length && `${whoOf(left)}${why ? ` (${why})` : ""} left the in-sync replicas${returns}`;
+function copyingOf({ run, write, original, copies, after }) {
+  const name = named(write);
+  if (Object.keys(run.logs).length === 1) return `${who(original.name)} is the only replica, so nobody copies ${name}`;
+  if (copies.length > 2)
+    return `${copies.length} followers fetched ${name}, the last ${after(Math.max(...copies.map(each => each.since)))}`;
+  const times = copies.map(({ name: each, since }, i) => `${who(each)} ${i ? "" : `fetched ${name} `}${after(since)}`);
+  return listOf(times) || `no follower has fetched ${name}`;
 }
 
-function summaryOf({ run, write, original, copies, committed, after }) {
-  const [name, it, producer] = [named(write), itOf(write), producerOf(run)];
-  const { answered, error } = write.tries.at(-1);
-  const isAcknowledged = write.acknowledged <= run.end;
-  const absence = absenceOf(run);
-  const lost = run.totals.lost.count ? run.totals.lost : write;
-  if (write.lost) return sentences(absence, `${namedAre(lost)} lost: the leader does not have ${itOf(lost)}`);
-  if (write.refused)
-    return sentences(
-      absence,
-      `the leader refused ${name}: too few replicas were in sync`,
-      isAcknowledged && `a retry was acknowledged ${after(write.acknowledged)}`,
-    );
-  if (!original) return sentences(absence, `${namedAre(write)} in no log`, error && `the answer was ${error}`);
+function answerOf({ run, write, committed, after }) {
+  if (!write.acks) return `${producerOf(run)} asked for no acknowledgement`;
+  if (!(write.acknowledged <= run.end)) return `${producerOf(run)} has no acknowledgement`;
+  const when = after(write.acknowledged);
+  if (write.refused) return `a retry was acknowledged ${when}`;
+  if (!(committed <= write.tries.at(-1).answered)) return `the leader did not wait: acknowledged ${when}`;
+  return `${write.acks < 0 && Object.keys(run.logs).length > 1 ? "only then" : "then"} came the acknowledgement, ${when}`;
+}
 
-  const times = copies.map(({ name: each, since }, i) => `${who(each)} ${i ? "" : `fetched ${name} `}${after(since)}`);
-  let copying = listOf(times) || `no follower has fetched ${name}`;
-  if (copies.length > 2)
-    copying = `${copies.length} followers fetched ${name}, the last ${after(Math.max(...copies.map(each => each.since)))}`;
-  const isSole = Object.keys(run.logs).length === 1;
-  if (isSole) copying = `${who(original.name)} is the only replica, so nobody copies ${name}`;
-  const object = absence ? name : it;
-  const moving = `the high watermark ${committed ? `passed ${object} ${after(committed)}` : `has not passed ${object}`}`;
-  let ending = `${producer} has no acknowledgement`;
-  if (!write.acks) ending = `${producer} asked for no acknowledgement`;
-  else if (isAcknowledged && !(committed <= answered))
-    ending = `the leader did not wait: acknowledged ${after(write.acknowledged)}`;
-  else if (isAcknowledged)
-    ending = `${write.acks < 0 && !isSole ? "only then" : "then"} came the acknowledgement, ${after(write.acknowledged)}`;
-  return sentences(absence || copying, moving, ending);
+// What has become of the batch, which is called `name`. Each part is [time, words].
+function outcomeOf(facts, name) {
+  const { run, write, original, committed, after } = facts;
+  const { error } = write.tries.at(-1);
+  const answer = [write.acknowledged ?? run.end, answerOf(facts)];
+  if (write.lost) {
+    const loss = [write.lost, lossOf(run.totals.lost.count ? run.totals.lost : write)];
+    return write.acks === 1 ? [[answer[0], `the leader acknowledged ${name} at once`], loss] : [loss];
+  }
+  if (write.refused) return [[write.refused, `the leader refused ${name}: too few replicas were in sync`], answer];
+  if (!original) return [[run.end, `${namedAre(write)} in no log${error ? `. The answer was ${error}` : ""}`]];
+  const moving = committed ? `passed ${name} ${after(committed)}` : `has not passed ${name}`;
+  return [[committed ?? run.end, `the high watermark ${moving}`], answer];
+}
+
+// The outcome and the changes of the ISR, in the order in which they have happened.
+function summaryOf(facts) {
+  const { run, write, original } = facts;
+  const moves = isrMoves(run).map(({ time, name, joins }, i, all) => {
+    const hasLeft = all.slice(0, i).some(each => each.name === name);
+    const harm = !joins && all.some(each => each.joins) && harmOf(run, name, time); // the picture no longer shows it
+    const verb = joins && hasLeft ? "rejoined" : `${joins ? "joined" : "left"} the in-sync replicas`;
+    return { time, names: [harm ? `${who(name)} (${harm})` : name], verb: [verb] };
+  });
+  const isPlain = original && !moves.length && !write.lost && !write.refused;
+  const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(([time, words]) => ({ time, words }));
+  if (isPlain) return sentences(copyingOf(facts), ...outcome.map(each => each.words));
+  const parts = inOrder([...moves, ...outcome]);
+  if (parts.length > 4)
+    return sentences(...outcome.map(each => each.words), "the in-sync replicas changed several times");
+  const later = parts.findLastIndex(each => !each.verb) + 1;
+  return sentences(...parts.map(({ words }, i) => (i === later ? `later, ${words}` : words)));
 }
 
 export function filmOf(state) {
@@ -110,12 +119,8 @@ export function filmOf(state) {
   const { run, write, sent, copies, committed } = facts;
   const events = [...replicaSteps(run, 1), ...writeSteps(run, write, 0)];
   for (const { name, since } of copies)
-    events.push({ time: since, rank: 2, sentence: sentences(`${who(name)} fetches ${named(write)} from the leader`) });
-  events.push({
-    time: committed,
-    rank: 0,
-    sentence: sentences(`the high watermark moves: ${namedAre(write)} committed`),
-  });
+    events.push({ time: since, rank: 2, words: `${who(name)} fetches ${named(write)} from the leader` });
+  events.push({ time: committed, rank: 0, words: `the high watermark moves: ${namedAre(write)} committed` });
   const time = Math.max(run.since, run.leaders[0][0], Math.min(sent, ...events.map(each => each.time ?? sent)) - JUST);
   const leader = leaderAt(run, time);
   const leads = `${who(leader)} ${harmOf(run, leader, time) ? "has failed" : "leads"}`;
@@ -156,6 +161,7 @@ function pictureOf(_, width, { time, part }, { facts }) {
     const copy = copies.find(each => each.name === name && each.since <= time);
     const right = copy ? drawCopy(p, copy, facts) : p.xOf(Math.max(high, run.first + 1));
     if (p.leader === middle) drawFetch(p, name, right);
+    if (!copy && name !== middle && !p.follows(name)) drawLeaving(p, name, facts);
   }
   if (part) p.trips();
   return p;
@@ -197,10 +203,29 @@ function drawFetch(p, follower, right) {
   p.text(left + 28 + wide / 2, y + 4.5, words, "read-text", 13, CENTRED);
 }
 
-// A follower's copy and its time, in the gap on the leader's side. Returns its left edge.
+// The middle of the gap on the leader's side of a follower.
+const besideOf = (p, name, { middle }) => p.yOf(name) + (Math.sign(p.yOf(middle) - p.yOf(name)) * (p.row + p.gap)) / 2;
+
+// Words in a gap. The high watermark's line passes behind them.
+function drawWords(p, left, y, words, colour) {
+  if (words) p.rect(left - 2, y - 7, textWidth(words, 13) + 4, 14, { fill: "surface" });
+  p.text(left, y + 4, words, colour, 13);
+}
+
+// A follower that has left the ISR while the batch was not committed.
+function drawLeaving(p, name, facts) {
+  const { run, sent, committed, after } = facts;
+  const move = isrMoves(run).findLast(
+    each => each.name === name && each.time <= Math.min(p.time, committed ?? run.end),
+  );
+  if (move?.time > sent && !move.joins)
+    drawWords(p, p.left + 84, besideOf(p, name, facts), `${who(name)} left the ISR ${after(move.time)}`, "lost-text");
+}
+
+// A follower's copy and its time. Returns its left edge.
 function drawCopy(p, { name, source, offset, since }, facts) {
   const x = p.xOf(offset + 0.5);
-  const y = p.yOf(name) + (Math.sign(p.yOf(facts.middle) - p.yOf(name)) * (p.row + p.gap)) / 2;
+  const y = besideOf(p, name, facts);
   const gap = source === facts.middle && p.gapOf(source, name);
   if (gap) straightArrow(p, x, gap[0], x, gap[1], "write");
   const isLate = since > facts.committed;
@@ -216,7 +241,7 @@ function drawCopy(p, { name, source, offset, since }, facts) {
   const fitted = fitting(wordings, p.width - right, 13);
   const words = fitted || fitting(wordings, edge - p.left - 78, 13);
   const left = fitted ? right : edge - textWidth(words, 13);
-  p.text(left, y + 4, words, "write-text", 13, { halo: "surface" });
+  drawWords(p, left, y, words, "write-text");
   return Math.min(left, edge);
 }
 
@@ -229,23 +254,11 @@ function drawHighWatermark(p, offset, facts) {
   const ending = { text_anchor: "end" };
   p.line(x, p.top - 22, x, p.bottom + 4, { stroke: "commit", stroke_width: 3 });
   const room = x - 8 - (p.isWide && p.brokers.length < 3 ? p.left : 0);
-  p.text(
-    Math.max(x - 6, 108),
-    p.top - 9,
-    fitting(wordings, room, 13, true) || "high watermark",
-    "commit-text",
-    x < 120 ? 12 : 13,
-    { bold: 1, ...ending },
-  );
+  const title = fitting(wordings, room, 13, true) || "high watermark";
+  p.text(x - 6, p.top - 9, title, "commit-text", x < 120 ? 11 : 13, { bold: 1, ...ending });
   if (hasMoved && p.isWide) callOut(p, `${orderOf(facts, committed)}`, Math.min(x + 14, p.width - 9), p.top - 13);
-  p.text(
-    x - 8,
-    p.bottom + 15,
-    fitting(["committed: readers may see it", "committed"], room - 16, 12),
-    "commit-text",
-    12,
-    ending,
-  );
+  const below = fitting(["committed: readers may see it", "committed"], room - 16, 12);
+  p.text(x - 8, p.bottom + 15, below, "commit-text", 12, ending);
   p.text(x + 8, p.bottom + 15, fitting(["not committed yet", "not yet"], p.width - x - 8, 12), "ink-2", 12);
 }
 

@@ -23,8 +23,8 @@ class Replication(ThreeLogs, files="replication"):
 
         Replication(delay_ms=200)
 
-    `Replication(sim)` follows one batch of your own run: the first that was refused, or the one at
-    which the ISR changed, or else the last. `topic`, `partition`, `since_ms` and `until_ms`
+    `Replication(sim)` follows one batch of your own run: the first that was refused or lost, or the
+    one at which the ISR changed, or else the last. `topic`, `partition`, `since_ms` and `until_ms`
     overrule that.
 
     In the built-in story, `delay_ms` is how long a message to or from the second follower takes:
@@ -68,7 +68,12 @@ class Replication(ThreeLogs, files="replication"):
 
     def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
         ranked = sorted(partitions, key=lambda it: (-len(it.partition.logs), -len(it.writes)))
-        choices = [(it, write) for it in ranked for write in it.having("refused")]
+        choices = [
+            (it, write)
+            for fate in ("refused", "lost")
+            for it in ranked
+            for write in it.having(fate)
+        ]
         choices += [
             (it, it.unanswered_at(at)) for it in ranked for at in it.changes(it.partition.isr)[:1]
         ]
