@@ -32,7 +32,8 @@ export function pointAlong(points, part) {
 export function clipped(words, width, size = 14, bold = false) {
   if (textWidth(words, size, bold) <= width) return words;
   const letters = [...words];
-  const numbered = words.match(/\d{1,6}\W{0,2}$/)?.[0].length ?? 0;
+  const number = words.match(/\d{1,6}\W{0,2}$/)?.[0] ?? "";
+  const numbered = textWidth(`…${number}`, size, bold) <= width ? number.length : 0;
   for (let count = letters.length - 1; count >= Math.max(1, numbered); count--) {
     const short = `${letters.slice(0, count - numbered).join("")}…${words.slice(words.length - numbered)}`;
     if (textWidth(short, size, bold) <= width) return short.replace("……", "…");
