@@ -90,7 +90,7 @@ CALLS = {
     **{f"viz.{name}": "lab" for name in viz.__all__ if name != "picture"},
     "from minikafka.viz import Theatre": "lab",
     "import minikafka.viz.plots": "lab",
-    "import minikafka.lab.course.live": "lab",
+    "lab.LiveChart(print)": "lab",
     "from minikafka.viz import theme; theme.plotly_template()": "lab",
     "lab.Progress()": "lab",
     "lab.predict('01.a', 'Which?')": "lab",

@@ -15,6 +15,7 @@ from ipywidgets.widgets.widget import _instances as open_widgets
 
 import minikafka as mk
 from minikafka.lab import LiveChart
+from minikafka.lab.course.live_stage import Stage
 from minikafka.viz import Offsets
 
 
@@ -25,9 +26,9 @@ def bars(count, kind=go.Bar, is_large=False):
 @pytest.mark.slow
 def test_each_control_redraws_the_figure_and_an_error_is_shown():
     count, kind = IntSlider(2), Dropdown(options=[("bars", go.Bar), ("dots", go.Scatter)])
-    _, problem, figure = (
-        LiveChart(bars, count=count, kind=kind, is_large=Checkbox())._box().children
-    )
+    _, problem, figure = Stage(
+        LiveChart(bars, count=count, kind=kind, is_large=Checkbox())
+    ).children
     count.value = 0
     assert "ZeroDivisionError" in problem.value and len(figure.data) == 2
     count.value, kind.value = 3, go.Scatter
@@ -64,7 +65,7 @@ def compared(count):
 def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
     count = IntSlider(2)
     before = {*open_widgets}
-    stage = LiveChart(draw, count=count)._box()
+    stage = Stage(LiveChart(draw, count=count))
     shown, first, opened = stage.children[2], weakref.ref(stage.picture), len(open_widgets)
     for count.value in (0, 3, 4):
         assert stage.children[1].value == "" and stage.children[2] is shown
@@ -80,7 +81,7 @@ def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
 
 def test_a_function_may_return_an_earlier_box_again():
     count = IntSlider(2)
-    stage = LiveChart(cache(compared), count=count)._box()
+    stage = Stage(LiveChart(cache(compared), count=count))
     for count.value in (3, 2):
         _, problem, shown = stage.children
         assert problem.value == "" and shown.children[1].model_id in open_widgets
@@ -96,4 +97,4 @@ def test_views_are_saved_as_one_picture():
 
 def test_a_function_that_returns_no_picture_is_refused():
     with pytest.raises(TypeError, match="must return a view or a plotly figure, not None"):
-        LiveChart(lambda: None)._box()
+        Stage(LiveChart(lambda: None))

@@ -13,7 +13,7 @@ from minikafka.viz.engine import still
 from minikafka.viz.shapes import Picture, Shape
 from minikafka.viz.views.view import FirstView
 
-GAP, TOP, HEIGHT = 32, 44, 406
+GAP, TOP, HEIGHT = 32, 44, 350
 SMALLEST_KEPT, LABEL_SIZE = 12, 14
 VOTE_MS = 5_100
 """The moment at which a candidate has a majority, after the first leader was killed."""

@@ -7,7 +7,7 @@ from typing import Any
 
 import ipywidgets
 
-from minikafka.lab.course.live import Stage
+from minikafka.lab.course.live_stage import Stage
 
 
 def control_of(widget: Any) -> dict[str, Any] | None:

@@ -29,7 +29,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.snapshot import FAILURE_CONFIGS, Snapshot, TopicLayout
 
 if TYPE_CHECKING:
-    from minikafka.viz.instruments.theatre.widget import Theatre
+    from minikafka.viz import Theatre
 
 STEP_MS = 100
 PATIENT: dict[str, Any] = {"delivery_timeout_ms": 1 << 30, "max_block_ms": 1 << 30, "linger_ms": 0}
@@ -96,7 +96,7 @@ class Case:
 
     def theatre(self) -> Theatre:
         """This failure in the theatre, with the partition that suffers most."""
-        from minikafka.viz.instruments.theatre.widget import Theatre
+        from minikafka.viz import Theatre
 
         if self.shown is None:
             raise ValueError(f"{self.name} has no replica, so there is nothing to show")

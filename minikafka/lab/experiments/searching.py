@@ -73,7 +73,7 @@ from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.viz.instruments.theatre.widget import Theatre
+    from minikafka.viz import Theatre
 
 OVERTIME_MS = 150_000
 """A story is stuck if faults make it this much longer. A send times out after 120 s."""
@@ -324,7 +324,7 @@ class Finding:
 
     def theatre(self, **options: Any) -> Theatre:
         """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
-        from minikafka.viz.instruments.theatre.widget import Theatre
+        from minikafka.viz import Theatre
         from minikafka.viz.replay import name_of, settings_text
 
         trial = self.trial

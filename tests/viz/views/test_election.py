@@ -114,11 +114,11 @@ def test_a_win_lists_the_rounds_that_led_to_it():
     roles = Election().sim.trace.of("quorum_role")
     won = [each for each in roles if each.what["role"] == "Leader"][1]
     picture = Election(at_ms=won.time // 1000 + 100).svg()
-    assert re.findall(r">(\d\. .*?|node \d said .*?)<", picture) == [
+    assert re.findall(r">(\d\. .*?|node \d (?:said|would) .*?)<", picture) == [
         "1. the timer of node 2 ran out",
         "node 1 said no: “my timer still runs”",
         "2. the timer of node 1 ran out",
-        "node 2 said yes",
+        "node 2 would vote for it",
         "3. node 1 got 2 of 3 votes, a majority",
     ]
 

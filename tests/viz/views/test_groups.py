@@ -76,7 +76,9 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
         assert sum(it.decode() in labels for it in ORDERS) == written, "reading removes nothing"
         assert kafka or len(labels) <= 52
         assert ("killed" in labels) == (what == "kill")
-        assert ("1 record again" in said) == (what == "kill" and name in before.values())
+        assert ("1 uncommitted record again" in said) == (
+            what == "kill" and name in before.values()
+        )
         assert ("was healthy" in str(labels)) == any(before[int(it)] != name for it in moved)
         if "group removed it" in said and name in before.values():
             (died,) = [e.time for e in trace.of("killed", "stopped") if e.node == name]
@@ -145,7 +147,9 @@ def test_the_records_after_a_commit_are_read_again(name, what, words):
     view = Groups(kitchen(what, name, 2))
     assert view.text().startswith(f"Bob {words}")
     assert (
-        ("2 records again" in view.text()) == ("read twice" in labels_of(view)) == (what != "leave")
+        ("2 uncommitted records again" in view.text())
+        == ("read twice" in labels_of(view))
+        == (what != "leave")
     )
 
 
@@ -252,7 +256,7 @@ def test_random_groups_are_drawn_as_their_members_see_them(name, seed):
         sim.run(random.choice([700, 12_000]) if n else 8_000)
     before, view = state_of(sim), Groups(sim)
     reads = Counter(each for cook in cooks.values() for each in cook.read)
-    again = re.search(r"read (\d+) records? again", view.text())
+    again = re.search(r"read (\d+) (?:uncommitted )?records? again", view.text())
     assert int(again[1] if again else 0) == sum(each > 1 for each in reads.values())
     owners = {it.partition: who for who in living for it in cooks[who].consumer.assignment()}
     for lane, row in zip(view.film["lanes"], view.film["steps"][-1]["rows"], strict=True):

@@ -125,7 +125,7 @@ function roleSteps(scene, name, row, until) {
     const [why] = refusalOf(scene, each);
     return `${nodeWord(each.to)} said no${why ? `: “${why}”` : ""}`;
   });
-  if (voters.length) replies.push(`${nodesWord(voters)} said yes`);
+  if (voters.length) replies.push(`${nodesWord(voters)} would vote for it`);
   const summary = [line, ...(isUnheard ? ["nobody answered"] : replies)];
   const timeout = { since, time: since, name, cause: line, sentence: `${cause}.`, summary };
   let sentence = isUnheard && `No answer arrives at ${who}.`;

@@ -239,10 +239,7 @@ class Story:
             return f"For the rebalance, {who} gave up {'only ' * keeps}{self._called(partitions)}."
         if kind == "again":
             own = [each for each in self.repeats if each.who == name]
-            is_new = all(
-                it.partition.commits[self.members.group].at(it.moment) <= it.first for it in own
-            )
-            return f"{who} read {records_text(len(own), 'uncommitted ' * is_new)} again."
+            return f"{who} read {self._repeated(own)} again."
         if kind == "removed" and self.members.states[name].at(moment) not in ENDS:
             who = f"the old {who}"
         return TOLD.get(why, TOLD[kind]).format(who, why)
@@ -272,6 +269,12 @@ class Story:
             return ""
         rest = self._seconds(timeouts[-1], self.focus[-1])
         return f"The timeout counts from the last heartbeat. The rebalance took another {rest}."
+
+    def _repeated(self, reads: list[Deed]) -> str:
+        """These records in words. After a seek, a member may also repeat committed ones."""
+        group = self.members.group
+        is_uncommitted = all(it.partition.commits[group].at(it.moment) <= it.first for it in reads)
+        return records_text(len(reads), "uncommitted " * is_uncommitted)
 
     def _cause(self, episode: list[Change]) -> list[str]:
         causes = [each for each in episode if each.kind in CAUSES]
@@ -315,7 +318,7 @@ class Story:
             said += [*(cause if episode is self.focus else cause[:1]), self._result(episode)]
         said = said or [self._sharing(self.run.last)]
         if self.repeats:
-            said.append(f"The group read {records_text(len(self.repeats))} again.")
+            said.append(f"The group read {self._repeated(self.repeats)} again.")
         paused = sum(self._pause(each, self.run.last)[0] > 0 for each in self.owners)
         if paused and len(self.owners) > 1 and len(" ".join(said).split()) <= MOST_WORDS:
             said.append(f"Reading paused in {paused} of {len(self.owners)} partitions.")

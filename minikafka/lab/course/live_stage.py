@@ -1,0 +1,150 @@
+"""The widgets of a `LiveChart`, and its saved form. Unlike live.py, this needs the `lab` extra."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from minikafka.extras import needs
+from minikafka.lab.course.live import LiveChart
+from minikafka.viz.plots import Chart, css
+from minikafka.viz.widgets import boxes, cells
+from minikafka.viz.widgets.base import Widget, publish, saved_forms, unopened
+from minikafka.viz.widgets.cells import is_jupyterlab
+from minikafka.viz.widgets.sharing import share
+
+with needs("a live chart", "lab"):
+    from ipywidgets import Box, DOMWidget, HBox, Label, VBox
+    from ipywidgets.widgets.widget import _instances as open_widgets
+    from plotly import graph_objects
+
+    from minikafka.viz.views.view import FirstView
+
+ONE_OF_TWO = """
+.jp-OutputArea-child:has(.mk-live) + .jp-OutputArea-child,
+.jp-OutputArea-child:has(.mk-before-live) + .jp-OutputArea-child:not(:has(.mk-live)) {display:none}
+"""
+"""Hides the saved figure below a live one, and the output of a live one that did not load."""
+
+
+def picture_of(chart: LiveChart) -> Any:
+    drawn = chart.draw(**{name: each.value for name, each in chart.controls.items()})
+    if isinstance(drawn, dict | list | tuple) or hasattr(drawn, "to_plotly_json"):
+        return Chart(drawn)
+    if not isinstance(drawn, DOMWidget):
+        raise TypeError(f"the function must return a view or a plotly figure, not {drawn!r}")
+    return drawn
+
+
+def saved_of(chart: LiveChart, picture: Any) -> dict[str, Any]:
+    if isinstance(picture, Chart):
+        figure = json.loads(picture.to_json())
+        return {"application/vnd.plotly.v1+json": figure, "text/plain": repr(chart)}
+    forms = saved_forms(picture)
+    return forms | {"text/plain": f"{chart!r}\n{forms['text/plain']}"}
+
+
+def display(chart: LiveChart) -> None:
+    from IPython.display import publish_display_data
+
+    stage = Stage(chart)
+    saved = saved_of(chart, stage.picture) if stage.has_still else {}
+    live = stage._repr_mimebundle_() | {"text/plain": repr(chart)}
+    if not isinstance(stage.picture, Chart):
+        publish(live | saved, {})
+        return
+    style = f'<style class="mk-chart mk-before-live">{css()}{ONE_OF_TWO * is_jupyterlab()}</style>'
+    # JupyterLab never falls back to another form of the same output (viz/widgets/base.py).
+    for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
+        publish_display_data(data)  # type: ignore[no-untyped-call]
+
+
+class Stage(VBox):  # type: ignore[misc]
+    """A displayed chart: its controls, the last error, and its picture."""
+
+    def __init__(self, chart: LiveChart) -> None:
+        self._chart = chart
+        self._kept: dict[object, Any] = {}  # the widgets that stay in the browser, by their place
+        self._undo: list[Callable[[], None]] = []  # these free the current picture
+        super().__init__()
+        self._row = HBox([*chart.controls.values()], layout={"flex_flow": "row wrap"})
+        self._problem = Label(layout={"height": "auto"})
+        self._draw()
+        for control in chart.controls.values():
+            control.observe(self._on_value, "value")
+        cells.use(self.add_class("mk-live"))
+
+    @property
+    def has_still(self) -> bool:
+        return isinstance(self.picture, Chart) or bool(boxes.pictures_in(self.picture))
+
+    def close(self) -> None:
+        if self.comm is not None and self.children:
+            for control in self._chart.controls.values():
+                control.unobserve(self._on_value, "value")
+            while self._undo:
+                self._undo.pop()()
+            for widget in self.layout, self._row, self._problem, *self._kept.values():
+                cells.close(widget)
+        super().close()
+
+    def _on_value(self, _: object) -> None:
+        try:
+            self._draw()
+            self._problem.value = ""
+        except Exception as error:  # JupyterLab would show it only in its log console
+            self._problem.value = f"{self._chart!r} raised {error!r}"
+
+    def _draw(self) -> None:
+        before = {*open_widgets}
+        self.picture = picture_of(self._chart)
+        made = [widget for name, widget in [*open_widgets.items()] if name not in before]
+        while self._undo:
+            self._undo.pop()()
+        self._undo += [partial(cells.discard, widget) for widget in made]
+        self.children = self._row, self._problem, self._place(self.picture, ())
+
+    def _place(self, picture: Any, place: tuple[int, ...]) -> Any:
+        """The widget that shows this part of the picture."""
+        if isinstance(picture, Chart):
+            return self._plot(picture)
+        if type(picture) in (Box, HBox, VBox):
+            box = self._keep((place, type(picture)), type(picture))
+            for name in picture.layout.keys:
+                box.layout.set_trait(name, getattr(picture.layout, name))
+            box.children = [self._place(it, (*place, i)) for i, it in enumerate(picture.children)]
+            return box
+        if not isinstance(picture, FirstView):
+            if picture.comm is None:  # the function has kept it since an earlier call
+                cells.reopen(picture)
+                self._undo.append(partial(cells.close, picture))
+            return picture
+        screen = self._keep((place, picture.files, picture.is_built_in), partial(_screen, picture))
+        if picture.is_built_in:
+            picture._store()
+        self._undo.append(share(picture, screen))
+        return screen
+
+    def _plot(self, figure: Any) -> Any:
+        if "figure" not in self._kept:
+            return self._keep("figure", partial(graph_objects.FigureWidget, figure))
+        shown = self._kept["figure"]
+        figure.layout.template = None  # the widget keeps its own
+        shown.data = ()
+        shown.add_traces(figure.data)
+        shown.update_layout(figure.layout.to_plotly_json())
+        shown._repr_mimebundle_()  # updates the state that a reloaded page starts from
+        return shown
+
+    def _keep(self, key: object, make: Callable[[], Any]) -> Any:
+        if key not in self._kept:
+            self._kept[key] = make()
+        return self._kept[key]
+
+
+def _screen(view: FirstView) -> Any:
+    """A widget with a view's drawing code, and without a run of its own."""
+    with unopened():
+        return type(type(view).__name__, (Widget,), {}, files=view.files)()
