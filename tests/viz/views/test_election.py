@@ -385,6 +385,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     verbs = ["cut off", "each started term 2", "has won", "stops leading", "reconnected"]
     assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
     assert last["sentence"].endswith("Node 5 is now a follower.")
+    assert "6 s after the fault, node 5 was reconnected." in last["sentence"]
     assert (last["labels"].count("leader"), last["labels"].count("term 3")) == (1, 5)
     assert "2. term 2: 4 candidates, no winner" in last["labels"] and "election" not in view.note
 

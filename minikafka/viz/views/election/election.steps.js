@@ -328,6 +328,7 @@ function endingOf(scene, steps, win) {
   const now = old && nodeAt(scene, old.name, scene.until);
   const follows = now?.role === "Follower" && now.term === win.term;
   const change = now?.life === UP && !deposed && `node ${old.id} ${follows ? "is now a follower" : "no longer leads"}`;
-  const sentence = fault + sentences(split, result, later && `later, ${later.past}`, change) + deposed;
+  const when = later && faults.length === 1 ? `${duration(later.time - faults[0].time)} after the fault` : "later";
+  const sentence = fault + sentences(split, result, later && `${when}, ${later.past}`, change) + deposed;
   return { ...win, time: Math.max(win.time, scene.until), arrows: [], sentence };
 }
