@@ -78,6 +78,8 @@ class Batch:
     sent: int = NO_CAUSE  # the moment at which its produce request left
     data: Any = None  # its bytes in that request. A retry carries the same object
     marker: str = ""  # "commit" or "abort", if it ends a transaction
+    decided: int = -1  # the moment at which its transaction ended, if it is in one
+    is_aborted: bool = False  # from that moment on
 
     @cached_property
     def records(self) -> list[Record]:
@@ -135,6 +137,11 @@ class Log:
             if copy.appended <= moment and offset < copy.batch.end:
                 return copy.batch
         return None
+
+    def stable_at(self, moment: int) -> int:
+        """The last stable offset: the high watermark, or else the first open transaction."""
+        undecided = [each.base for each in self.batches_at(moment) if each.decided > moment]
+        return min([self.high_watermark.at(moment), *undecided])
 
     def last_number(self, producer_id: int) -> Number:
         """The number of a producer's last batch."""
@@ -244,12 +251,25 @@ class Partition:
         self.name = f"{topic}-{index}"
         self.logs: dict[str, Log] = defaultdict(Log)  # by broker
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
+        self.has_restarted = Timeline(False)  # that broker, since it became the leader
         self.epoch = Timeline(0)
         self.isr: Timeline[list[str]] = Timeline([])  # empty on a stand-alone broker
         self.positions: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(ABSENT))
         """The next offset of each consumer."""
         self.commits: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(ABSENT))
         """The committed offset of each group."""
+
+    def log_at(self, moment: int) -> Log:
+        """The leader's log. Its offsets are ABSENT while the partition does not exist.
+
+        A leader that has restarted may lack records that its followers still have. Until the next
+        election, the longest log in the ISR takes its place.
+        """
+        log = self.logs.get(self.leader.at(moment)) or Log()
+        if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
+            return log
+        in_sync = [self.logs[name] for name in self.isr.at(moment)]
+        return max([log, *in_sync], key=lambda each: each.end.at(moment))
 
 
 LOG_EVENTS = {
@@ -270,6 +290,7 @@ class History:
         self._deleted: set[str] = set()  # topic ids
         self._batches: dict[tuple[Key, int, int, int], Batch] = {}  # by base, end and epoch
         self._verifying: dict[tuple[str, Key, int], dict[Number, int]] = defaultdict(dict)
+        self._undecided: dict[tuple[Key, int], list[Batch]] = defaultdict(list)  # by producer id
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
         self._reports_commits = bool(trace.of("committed"))
         self.replicas = _find_replicas(trace)
@@ -342,7 +363,13 @@ class History:
         if what["leader_epoch"] >= partition.epoch.last:
             partition.epoch.set(moment, what["leader_epoch"])
             partition.leader.set(moment, node)
+            partition.has_restarted.set(moment, False)
             self._on_isr_changed(moment, node, what)
+
+    def _on_recovered(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what)
+        if node == partition.leader.last:
+            partition.has_restarted.set(moment, True)
 
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)
@@ -358,6 +385,9 @@ class History:
         delivery = self._delivery_of(moment, key)
         if delivery or node == partition.leader.last or place not in self._batches:
             self._batches[place] = Batch(*place[1:], what["size_bytes"], moment)
+            if "transaction" in what:
+                self._batches[place].decided = NOT_YET
+                self._undecided[key, what["transaction"]].append(self._batches[place])
         if delivery:
             self._batches[place].sent = delivery.cause
             self._batches[place].data = self.produced(delivery.what.body).get(key)
@@ -389,7 +419,13 @@ class History:
         return NO_CAUSE
 
     def _on_marker(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).logs[node].copies[-1].batch.marker = what["result"]
+        marker = self.partition_of(what).logs[node].copies[-1].batch
+        marker.marker = what["result"]
+        if marker.decided == NOT_YET:  # otherwise a follower has copied it
+            key = what["topic"], what["partition"]
+            for batch in self._undecided.pop((key, what["producer_id"])):
+                batch.decided = marker.written
+                batch.is_aborted = marker.marker == "abort"
 
     def _on_position(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.partition_of(what).positions[node].set(moment, what["offset"])

@@ -17,17 +17,17 @@ from minikafka.simulator.history import Batch, Log, Partition, records_of
 from minikafka.simulator.losses import partition_of, sending_of
 from minikafka.viz.index import LIFE
 from minikafka.viz.labels import records_text
-from minikafka.viz.views.run import Run, text_of
+from minikafka.viz.views.run import Run, left_out, text_of
 from minikafka.viz.views.writes import Write, instant
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.types import uuid_text
 
 MOST_OFFSETS, MOST_REPLICAS, MOST_NAMED = 5, 5, 3
-FATES = ("lost", "twice", "recognised", "redirected", "abandoned")
+FATES = ("lost", "regained", "twice", "recognised", "redirected", "abandoned")
 HARMS = ("killed", "crashed", "stopped", "paused", "cut")
 CUTTING = ("truncate", "recovered", "leads", "follows", "append")
 """The events at which the end of a log can go. A tiny broker does not report its recovery."""
-FAST_FAILOVER = "Fast failover is on; Apache Kafka would wait for a timeout."
+FAST_FAILOVER = "minikafka notices a dead process at once; Apache Kafka waits for a timeout."
 
 
 class Replicas:
@@ -55,6 +55,9 @@ class Replicas:
                 self.writes = [it for it in self.writes if it.tries[0]["left"] < time]
                 run.last, run.until = moment - 1, time
                 self._notes.add("The picture ends before the topic was deleted.")
+        for write in self.writes:
+            if "lost" in write.fate and self._is_kept(write):  # a later leader still had it
+                write.fate["regained"] = write.fate.pop("lost")
 
     def having(self, fate: str) -> list[Write]:
         """The writes to which this has happened in the span."""
@@ -87,12 +90,13 @@ class Replicas:
         life = range(self._created, run.last + 1)
         ends = [end for log in partition.logs.values() for at, end in log.end if at in life]
         reach = max([0, *ends])
-        first = max(0, min(offset - 2, reach - MOST_OFFSETS))
+        earlier = max(0, min(2, MOST_OFFSETS - focus.count))  # the write itself comes first
+        first = max(0, min(offset - earlier, reach - MOST_OFFSETS))
         offsets = range(first, first + MOST_OFFSETS + 1)  # the last one is drawn as "…"
         own = [
             (it, n) for it in self.writes if it.producer == focus.producer for n in range(it.count)
         ]
-        start = max(0, min(own.index((focus, 0)) - 2, len(own) - MOST_OFFSETS))
+        start = max(0, min(own.index((focus, 0)) - earlier, len(own) - MOST_OFFSETS))
         listed = own[start : start + MOST_OFFSETS]
         stored = [it for it in self.writes if any(_among(each, offsets) for each in it.batches)]
         writes = [*dict.fromkeys([*(write for write, _ in listed), *stored])]
@@ -104,6 +108,7 @@ class Replicas:
         fates["waiting"] = [
             it for it in self.writes if not {"acknowledged", "abandoned"} & {*it.fate}
         ]
+        fates["kept"] = [*filter(self._is_kept, fates["abandoned"])]
         losses = {
             time: _group_of([it for it in self.writes if it.fate.get("lost") == time])
             for write in writes
@@ -159,31 +164,41 @@ class Replicas:
             if not self.changes(partition.leader):
                 settings["replica.lag.time.max.ms"] = config.replica_lag_time_max_ms
             settings["broker.session.timeout.ms"] = config.broker_session_timeout_ms
-        sent = sum(each.count for each in self.writes)
+        sent = sum(each.count for each in self.writes if each.producer == focus.producer)
         unsent = -self._ever_sent + sum(
             (what["topic"], what["partition"]) == (partition.topic, partition.index)
             for time, _, kind, _, what in run.trace.calls
             if kind == "send" and time <= run.until
         )
-        counts = {
-            "partition": len(run.partitions) - 1,
-            "replica": len(partition.logs) - len(drawn["logs"]),
-            "producer": len({each.producer for each in self.writes}) - 1,
-            "offset": drawn["reach"] - drawn["columns"],
-        }
-        others = [f"{n} other {noun}{'s' * (n > 1)}" for noun, n in counts.items() if n]
-        others += [f"{records_text(unsent)} that never left the producer"] * (unsent > 0)
-        notes = sorted(self._notes) + [f"Not shown: {', '.join(others)}."] * bool(others)
+        others = left_out(
+            partition=len(run.partitions) - 1,
+            replica=len(partition.logs) - len(drawn["logs"]),
+            producer=len({each.producer for each in self.writes}) - 1,
+            offset=drawn["reach"] - drawn["columns"],
+        )
+        notes = [*sorted(self._notes), others]
+        if any(batch.decided >= 0 for batch in focus.batches):
+            notes.append("A read_committed consumer also waits for the end of the transaction.")
+        if unsent > 0:
+            notes.append(f"{records_text(unsent)} never left the producer.")
         if sent > len(drawn["listed"]):
-            notes.append(f"The list has {len(drawn['listed'])} of {sent} records.")
+            notes.append(f"The producer’s box has {len(drawn['listed'])} of its {sent:,} records.")
         if is_fast and len(partition.logs) > 1:
             notes.append(FAST_FAILOVER)
         words = [f"{name} = {value}".lower() for name, value in settings.items()]
-        return {"settings": ", ".join([partition.name, *words]), "note": " ".join(notes)}
+        return {
+            "settings": ", ".join([partition.name, *words]),
+            "note": " ".join(filter(None, notes)),
+        }
 
     @property
     def _cluster(self) -> str:
         return cluster_of(next(iter(self.partition.logs)))
+
+    def _is_kept(self, write: Write) -> bool:
+        """Whether the leader has it in the end."""
+        log = self.partition.log_at(self.run.last)
+        return any(log.batch_with(each.base, self.run.last) is each for each in write.batches)
 
     def _at(self, moment: int) -> float | None:
         return instant(self.run, moment) if moment <= self.run.last else None

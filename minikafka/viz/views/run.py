@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from numbers import Real
 from unicodedata import category, normalize
@@ -80,6 +81,19 @@ def _time(name: str, ms: object, latest: int) -> int:
     return round(min(float(ms) * MS, latest))
 
 
+def left_out(steps: int = 0, **counts: int) -> str:
+    """A view's note. `left_out(producer=2)` is "Left out: 2 other producers." """
+    parts = [counted(count, f"other {noun}") for noun, count in counts.items() if count > 0]
+    notes = [f"Left out: {', '.join(parts)}."] if parts else []
+    if steps:
+        notes.append(f"The replay skips {counted(steps, 'step')}.")
+    return " ".join(notes)
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'s' * (count != 1)}"
+
+
 def text_of(data: bytes | None) -> str | None:
     """A key or a value as short text. Bytes that are not text look like `0x00ff`."""
     if data is None:
@@ -92,5 +106,24 @@ def text_of(data: bytes | None) -> str | None:
     if any(category(each) == "Cc" and each not in "\t\r\n" for each in ends):
         text = f"0x{data.hex()}"
     if len(text) > MOST_CHARACTERS:
+        text = _without_names(text)
+    if len(text) > MOST_CHARACTERS:
         text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
     return escaped(text)
+
+
+def _without_names(text: str) -> str:
+    """`{"who": "kim", "day": 2}` becomes `{kim, 2}`, because all records have the same names."""
+    try:
+        fields = json.loads(text, parse_int=str, parse_float=str) if text[0] == "{" else None
+    except (ValueError, RecursionError):
+        return text
+    return _values_in(fields, depth=2) if fields else text
+
+
+def _values_in(value: object, depth: int) -> str:
+    if not isinstance(value, dict | list):
+        return value if isinstance(value, str) else json.dumps(value)
+    parts = value.values() if isinstance(value, dict) else value
+    inside = ", ".join(_values_in(each, depth - 1) for each in parts) if depth else "…"
+    return f"{{{inside}}}" if isinstance(value, dict) else f"[{inside}]"

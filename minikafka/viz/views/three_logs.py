@@ -108,7 +108,9 @@ class ThreeLogs(FirstView, instrument=Theatre):
         found = [Replicas(run, each, writes[each.name]) for each in run.partitions]
         if not (written := [each for each in found if each.writes]):
             raise Missing("No record has left a producer yet. Send one, and call flush().")
-        replicas, focus, offset = self._choose(written)
+        if not (led := [each for each in written if each.partition.leader.at(each.run.last)]):
+            raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")
+        replicas, focus, offset = self._choose(led)
         if len({*map(cluster_of, replicas.partition.logs)}) > 1:
             raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
         drawn = replicas.around(focus, offset)

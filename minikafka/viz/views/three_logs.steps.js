@@ -142,9 +142,11 @@ export function writeSteps(run, write, rank) {
   const add = (time, own, words) => time && steps.push({ time, rank: own, words });
   tries.forEach(({ to, left, arrived, written, known, error }, i) => {
     const sends = `${producer} sends ${name} ${i ? "again, " : ""}to ${who(to)}`;
-    const time = arrived - left < 1e6 && (!twice || written !== twice) ? (written ?? arrived) : left + JUST;
+    const handled = written ?? arrived; // a paused broker writes it much later
+    const time = handled - left < 1e6 && (!twice || written !== twice) ? handled : left + JUST;
     const retryRank = i < tries.length - 1 ? 3 : 1.2;
     add(time, rank + (i ? retryRank : 0.5), sends);
+    if (written - left >= 1e6 && written !== twice) add(written, rank + 0.5, `${who(to)} now writes ${name}`);
     if (error && known !== refused) add(known, rank + 2, `${who(to)} answers ${name} with an error: ${error}`);
   });
   const leader = who(tries.at(-1).to);
@@ -187,7 +189,7 @@ export function filmSteps(run, opening, candidates, summary) {
   const points = [...new Set(times.filter(Boolean).map(Math.floor))].sort((a, b) => a - b);
   const skipped = inFilm.length - told.length;
   const steps = [
-    { ...opening, sentence: opening.sentence + (skipped ? ` The replay skips ${plural(skipped, "event")}.` : "") },
+    { ...opening, sentence: opening.sentence + (skipped ? ` The replay skips ${plural(skipped, "step")}.` : "") },
   ];
   for (const step of [...told, { time: run.end, sentence: summary }]) {
     const from = steps.at(-1).time;

@@ -115,12 +115,6 @@ def record_text(key: bytes | None, value: bytes | None) -> list[str | None]:
     return [text and PADDING.sub("…", text) for text in (text_of(key), text_of(value))]
 
 
-def left_out(**counts: int) -> str:
-    """`left_out(producer=2)` is "Left out: 2 other producers." """
-    parts = [f"{count} other {noun}{'s' * (count > 1)}" for noun, count in counts.items() if count]
-    return f"Left out: {', '.join(parts)}." if parts else ""
-
-
 def outages(run: Run, brokers: set[str]) -> list[dict[str, Any]]:
     """When these brokers were down or paused. The last "until" may be None."""
     found = []

@@ -47,6 +47,10 @@ export function nameOf([key, value]) {
   return value ? `“${value}”` : "an empty value";
 }
 
+// Its value, or a word in place of one.
+export const valueOf = ([key, value]) => value ?? (key === null ? "null" : "tombstone");
+export const recordText = record => (record[0] === null ? "" : `${record[0]}: `) + valueOf(record);
+
 // A time in µs as "0.4 ms", "37 ms", "2.5 s", "5 min", "3 h" or "7 days".
 export function duration(us) {
   const units = { days: 864e8, h: 36e8, min: 6e7 };

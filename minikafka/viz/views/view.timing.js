@@ -4,6 +4,7 @@ import { textWidth, thousands, whole } from "../widgets/drawing.js";
 import { DEAD } from "../widgets/glyphs.js";
 import microscope from "../instruments/microscope/microscope.js";
 import spaceTime from "../instruments/space_time/space_time.js";
+import { listOf } from "../instruments/theatre/theatre.state.js";
 import { slider } from "./view.controls.js";
 import { FirstView } from "./view.js";
 import { between, clipped, duration, partOf } from "./view.shapes.js";
@@ -20,7 +21,6 @@ export const were = count => (count === 1 ? "was" : "were");
 export const waitText = us => (us < 1e6 ? `${whole(us / 1e3)} ms` : duration(us));
 export const listed = parts => parts.map((part, i) => (i && i === parts.length - 1 ? `and ${part}` : part)).join(", ");
 export const joined = (...parts) => parts.filter(Boolean).join(" · ");
-export const recordText = ([key, value]) => (key === null ? (value ?? "null") : `${key}: ${value ?? "tombstone"}`);
 
 // The place of each time. If one of the `spans` would be too narrow to read, the longest pauses between the `times`
 // are drawn shorter. These are its `breaks`. A pause of up to `keptUs` is never one.
@@ -53,7 +53,7 @@ export function labelsOn(p) {
   const placed = [];
   function put(x, y, wordings, colour, { size = 11, align = 0, room = p.width, ground, ...more } = {}) {
     return wordings.filter(Boolean).some(words => {
-      const wide = textWidth(words, size, more.bold) * (/[A-Z_]{6}/.test(words) ? 1.15 : 1); // capitals are wider
+      const wide = textWidth(words, size, more.bold) * (/[A-Z_]{6}/.test(words) ? 1.15 : more.bold ? 1.08 : 1); // these run wider
       const left = Math.max(0, Math.min(x - wide * align, p.width - wide));
       const touches = it => Math.abs(it.y - y) < 12 && left < it.right + 4 && it.left < left + wide + 4;
       if (wide > room || placed.some(touches)) return false;
@@ -89,8 +89,12 @@ export function drawAxis({ p, x, put, scene }, y) {
 const outagesIn = scene => scene.outages.filter(it => it.since <= scene.until && (it.until ?? Infinity) > scene.since);
 
 export function outageText(scene) {
-  const told = new Set(outagesIn(scene).map(({ broker, state }) => `${broker} was ${state}`));
-  return told.size && `${listed([...told])}.`;
+  const [{ broker, state, since, until } = {}, ...others] = outagesIn(scene);
+  if (!others.length)
+    return broker && `${broker} ${until ? `was ${state} for ${waitText(until - since)}` : `is ${state}`}.`;
+  const names = [...new Set([broker, ...others.map(it => it.broker)])];
+  const states = others.every(it => it.state === state) ? state : "down or paused";
+  return `${listOf(names)} ${were(names.length)} ${states} at times.`;
 }
 
 export function drawOutages({ p, x, put, scene, now }, topOf, tall) {
@@ -109,7 +113,9 @@ export function filmFrom(scene, events, summary) {
     [since, "outage", `${broker} is ${state}.`],
     [until ?? Infinity, "back", `${broker} runs again.`],
   ]);
-  const all = [...down, ...events]
+  // A program often waits for an acknowledgement, and stops the broker in the same µs.
+  const isAnswer = ([, kind]) => kind.startsWith("acknowledged");
+  const all = [...events.filter(isAnswer), ...down, ...events.filter(each => !isAnswer(each))]
     .map(([time, kind, sentence]) => ({ time: Math.max(time, scene.since), kind, sentence }))
     .filter(({ time }) => time <= scene.until)
     .sort((a, b) => a.time - b.time);

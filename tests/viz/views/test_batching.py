@@ -237,7 +237,7 @@ def test_a_record_that_expires_is_not_the_one_that_was_sent():
     sim.broker_hosts()[0].kill()
     producer.send("orders", b"milk")
     sim.run(500)
-    assert "broker-1 was down. The producer gave up on 1 unsent record" in Batching(sim).text()
+    assert "broker-1 is down. The producer gave up on 1 unsent record" in Batching(sim).text()
 
 
 def test_a_burst_shows_each_value_each_wait_and_the_bytes():
@@ -404,3 +404,9 @@ def test_random_stories(kafka, seed):
         assert re.match(rf"{count} records? w\w+ sent in {len(tries)} batch", view.text())
         assert total["retried"] == sum(each > 1 for each in tries.values())
     assert labels_of(view)
+
+
+def test_an_acknowledgement_is_told_before_the_crash_that_follows_it_at_once():
+    said = [step["sentence"] for step in steps_of(Batching(broker_down(restarts=True)))]
+    assert said.index("The broker has acknowledged 1 record.") < said.index("broker-1 is down.")
+    assert "broker-1 was down for 500 ms." in said[-1]

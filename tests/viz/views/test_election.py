@@ -366,7 +366,11 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     next(each for each in hosts if each.name == wins(sim)[0].node).kill()
     sim.run(8_000)
     said = Election(sim).text()
-    assert ("did not wait for its timer" in said) == ("Fast failover is on" in said) == is_fast
+    assert (
+        ("did not wait for its timer" in said)
+        == ("Apache Kafka waits for a timeout" in said)
+        == is_fast
+    )
     assert any("has run out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
     assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
     assert "no election in this span" in Election(sim, since_ms=9_000).text()
@@ -402,7 +406,7 @@ def test_a_majority_is_missed_only_after_the_second_death():
 def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
     sim = mk.Simulator()
     sim.broker()
-    assert "sim.cluster(brokers=3)" in Election(sim).text()
+    assert "sim.cluster(brokers=3, controllers=3)" in Election(sim).text()
     with pytest.raises(TypeError, match="one leader for the whole cluster"):
         Election(sim, topic="orders")
     with pytest.raises(TypeError, match="seed= changes the built-in story"):
@@ -458,3 +462,35 @@ def test_a_random_run(seed):
             sent = sim.trace.events[answer.cause]
             is_soon = arrow["sent"] < sent.time and answer.time < arrow["arrived"] + 1_000_000
             assert not (is_soon and (answer.node, sent.node) == (arrow["from"], arrow["to"]))
+
+
+def leader_and_others(sim, nodes):
+    name = [it.node for it in sim.trace.of("quorum_role") if it.what["role"] == "Leader"][-1]
+    return sorted(nodes, key=lambda host: host.name != name)
+
+
+def test_a_later_short_fault_of_another_node_is_not_the_end_of_the_fault():
+    sim = mk.Simulator(seed=4)
+    nodes = sim.cluster(3)
+    old, *others = leader_and_others(sim, nodes)
+    old.kill()
+    sim.run(5_000)
+    old.restart()
+    sim.run(5_000)
+    before = Election(sim).text()
+    _, follower = leader_and_others(sim, others)
+    follower.pause()
+    sim.run(100)
+    follower.resume()
+    sim.run(1_000)
+    assert "5 s after the fault" in before and Election(sim).text() == before
+
+
+def test_a_node_that_died_in_an_earlier_election_is_named():
+    sim = mk.Simulator(seed=4)
+    nodes = sim.cluster(3)
+    first, *_ = leader_and_others(sim, nodes)
+    for _ in range(2):
+        leader_and_others(sim, nodes)[0].kill()
+        sim.run(5_000)
+    assert Election(sim).text().startswith(f"Node {first.name[-1]} was already dead.")

@@ -13,7 +13,7 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.scratch.kafka import Kafka, texts_with
 from minikafka.simulator.losses import Tally, total
-from minikafka.viz import Election, Failover, Replication
+from minikafka.viz import Election, Failover, Offsets, Replication
 from minikafka.viz.views.run import text_of
 from minikafka.viz.views.three_logs import ORDERS
 
@@ -226,3 +226,52 @@ def test_a_random_run(seed):
     for host in [each for each in brokers if each.name not in unknown]:
         cells = [each["record"][1] for each in drawn["logs"][host.name] if not each["until"]]
         assert [values[each] for each in cells] == stored(host)[drawn["first"] :][:6]
+
+
+def test_a_cut_before_the_kill_is_told():
+    text = Failover(replicated.lost(returns=True)).text()
+    assert re.match(r"Broker \d was cut off. Then it was killed, and broker \d took over", text)
+
+
+def test_records_that_a_paused_leader_writes_after_their_producer_gave_up():
+    timeouts = {"delivery_timeout_ms": 3_000, "request_timeout_ms": 1_000}
+    sim, till, leader = replicated.started(1, **timeouts)
+    leader.pause()
+    future = till.send("orders", b"cake")
+    sim.run(5_000)
+    leader.resume()
+    sim.run(2_000)
+    assert future.error() and stored(leader) == ["tea", "cake"]
+    said = " ".join(step["sentence"] for step in steps_of(Failover(sim)))
+    assert re.search("sends “cake”.*gives up.*resumes.*now writes “cake”", said)
+    assert said.endswith("gave up on “cake”, but the log has it.")
+
+
+def test_of_two_failovers_the_records_and_the_sentence_are_those_of_the_last():
+    sim, till, *brokers = replicated.started()
+    for turn in "ab":
+        leader = next(it for it in brokers if it.name == events(sim, "leads")[-1].node)
+        leader.kill()
+        for n in range(6):
+            till.send("orders", f"{turn}{n}".encode()).result()
+        leader.restart()
+        sim.run(5_000)
+    view = Failover(sim)
+    assert f"The last time, {leader.name.replace('-', ' ')} was killed" in view.text()
+    assert {"a5", "b0"} <= {*steps_of(view)[-1]["labels"]}
+    assert "in this span" in Failover(sim, since_ms=sim.now / 1_000 - 1).text()
+
+
+def test_a_record_that_a_later_election_brings_back_is_not_lost():
+    sim = replicated.last_replica_fails(is_unclean=True)
+    assert "“cake” is lost" in Failover(sim).text()
+    first, second = (event.node for event in events(sim, "leads")[:2])
+    hosts = {host.name: host for host in sim.broker_hosts()}
+    hosts[second].kill()
+    sim.run(1_000)
+    hosts[first].restart()
+    sim.run(10_000)
+    assert stored(hosts[first]) == ["tea", "cake"] and events(sim, "leads")[-1].node == first
+    said = "One leader lacked “cake”, but the last one has it. No acknowledged record is lost."
+    assert said in Failover(sim).text()
+    assert "lost" not in Offsets(sim).text()

@@ -19,6 +19,7 @@ from minikafka.wire.topics import partitions_of
 
 from ..first_views import click, says, steps_of
 from ..first_views import show as show
+from . import replicated
 from .timed_runs import RandomStory, billing, messages, shop
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
@@ -232,3 +233,40 @@ def test_random_stories(kafka, seed):
     if not view.scene["has_other_brokers"]:
         assert total["unpolled"] == count - len(story.polled)
     assert labels_of(view)
+
+
+def test_reading_does_not_begin_again_at_a_new_leader():
+    sim, till, leader, *_ = replicated.started()
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("orders", 0)])
+    assert consumer.poll(5_000)
+    leader.kill()
+    for value in b"cake", b"pie":
+        till.send("orders", value).result()
+        assert consumer.poll(5_000)
+    text = Fetching(sim).text()
+    assert "got 2 records from broker-" in text and "began" not in text
+
+
+def test_an_open_transaction_has_no_bytes_for_a_read_committed_fetch():
+    sim = mk.Simulator(seed=4)
+    sim.broker()
+    producer = sim.producer(transactional_id="t")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.send("orders", b"tea").result()
+    consumer = sim.consumer(auto_offset_reset="earliest", isolation_level="read_committed")
+    consumer.assign([("orders", 0)])
+    assert not consumer.poll(200)
+    assert "A fetch still waits, with 0 of 1 byte." in Fetching(sim).text()
+
+
+def test_narrow_empty_fetches_share_a_label():
+    sim = mk.Simulator(seed=4)
+    sim.broker()
+    producer, consumer = sim.producer(), sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("orders", 0)])
+    for value in b"tea", b"cake":
+        producer.send("orders", value).result()
+        assert consumer.poll(1_000) and not consumer.poll(8_000)
+    assert "each waits 500 ms, and returns empty" in labels_of(Fetching(sim))

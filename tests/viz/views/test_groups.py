@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from functools import cache
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +12,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.viz import Groups, GroupView
+from minikafka.viz import Groups, GroupView, Offsets
 from minikafka.viz.instruments.group_view.group_run import ORDERS
 from minikafka.viz.views.groups.widget import SCENES
 from minikafka.wire.messages import consumer_protocol as protocol
@@ -22,6 +23,17 @@ from ..first_views import show as show
 from .log_programs import ODD, PROTOCOLS, Cook, kitchen, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+
+AIOKAFKA = """import asyncio, ledger
+from aiokafka import AIOKafkaConsumer
+async def main():
+    configs = {"auto_offset_reset": "earliest", "auto_commit_interval_ms": 60_000}
+    consumer = AIOKafkaConsumer("meals", group_id="kitchen", **configs)
+    await consumer.start()
+    async for record in consumer:
+        ledger.add(record.value)
+asyncio.run(main())
+"""
 
 
 def labels_of(view):
@@ -268,3 +280,77 @@ def test_random_groups_are_drawn_as_their_members_see_them(name, seed):
     view.more = True
     assert labels_of(view) and view.behind == {"files": "group_view"}
     assert state_of(sim) == before
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_slow_static_member_is_not_replaced_by_itself(protocol):
+    sim, _ = shop(4, 2)
+    Cook(sim, "Ann", protocol, group_instance_id="a")
+    bob = Cook(sim, "Bob", protocol, group_instance_id="b", max_poll_interval_ms=7_000)
+    sim.run(15_000)
+    bob.sleep_ms = 9_000
+    sim.run(1_000)
+    bob.sleep_ms = 0
+    sim.run(20_000)
+    view = Groups(sim)
+    assert "Bob did not poll within max.poll.interval.ms." in view.text()
+    assert "replaced" not in str([step["sentence"] for step in steps_of(view)])
+
+
+@pytest.mark.parametrize("closes", [True, False])
+def test_another_group_with_the_same_client_id_repeats_nothing(closes):
+    sim, _ = shop(2)
+    for group in "billing", "audit":
+        consumer = sim.consumer(client_id="app", group_id=group, auto_offset_reset="earliest")
+        consumer.subscribe("meals")
+        assert len(consumer.poll(8_000)) == 2
+        if closes:
+            consumer.close()
+    text = Groups(sim).text()
+    assert "again" not in text and ("app joined" if closes else "own client_id") in text
+
+
+def test_a_handover_that_is_under_way_is_not_said_to_be_over():
+    sim, _ = shop(0, 4)
+    Cook(sim, "Ann", "KIP-848")
+    sim.run(6_000)
+    Cook(sim, "Bob", "KIP-848")
+    sim.run(2_000)
+    assert Groups(sim).text() == "Bob joined. No partition has changed hands so far."
+
+
+def test_a_chosen_partition_does_not_speak_for_the_others():
+    sim = kitchen("join")
+    assert "The owner of partition 0 stayed the same." in Groups(sim, partition=0).text()
+
+
+def test_repeats_before_the_told_rebalances_are_counted_apart():
+    sim = kitchen("kill")
+    (count,) = re.findall(r"read (\d+) uncommitted records again\.", Groups(sim).text())
+    for name in "Cy", "Di":
+        Cook(sim, name)
+        sim.run(10_000)
+    assert f"read {count} uncommitted records again earlier in the run." in Groups(sim).text()
+
+
+@pytest.mark.slow
+def test_the_reads_of_aiokafka_are_inferred_from_its_fetches(tmp_path):
+    pytest.importorskip("aiokafka", reason="needs the lab extra")
+    script = tmp_path / "cook.py"
+    script.write_text(AIOKAFKA, encoding="utf-8")
+    sim, producer = shop(0, 2)
+    read = []
+    modules = {"ledger": SimpleNamespace(add=read.append)}
+    _, bob = (sim.process(mk.script(script, modules=modules), name) for name in ("Ann", "Bob"))
+    sim.run(8_000)
+    for n in range(6):
+        producer.send("meals", b"%d" % n, partition=n % 2).result()
+        sim.run(100)
+    bob.kill()
+    sim.run(20_000)
+    assert (len(read), len({*read})) == (9, 6)
+    text = Groups(sim).text()
+    assert "read 3 uncommitted records again" in text and "inferred from fetches" in text
+    view = Offsets(sim)
+    assert sum(map(int, re.findall(r"read (\d+) records", view.text()))) == len(read)
+    assert "moved" not in view.text() and "stopped" not in str(labels_of(view))

@@ -16,12 +16,15 @@ from minikafka import tiny
 from minikafka.record.records import records_in
 from minikafka.simulator.losses import Tally, total
 from minikafka.viz import Offsets, Segments
+from minikafka.viz.views.offsets.story import Story
+from minikafka.viz.views.run import Run
 from minikafka.wire.messages.produce import ProduceRequest
 
 from ..first_views import click, says, steps_of
 from ..first_views import show as show
 from ..opened import ADVANCE, STOP_CLOCK
-from .log_programs import ODD, large, reader, shop, state_of
+from . import replicated
+from .log_programs import ODD, kitchen, large, reader, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
@@ -263,7 +266,7 @@ def test_it_says_what_is_missing():
 @pytest.mark.slow
 def test_a_large_run_has_a_small_picture():
     view = Offsets(large())
-    assert view.text() == "till wrote 10000 records to 12 partitions. Left out: 6 partitions."
+    assert view.text() == "till wrote 10000 records to 12 partitions. Left out: 6 other partitions."
     assert steps_of(view)[1]["sentence"] == "till wrote 10000 records to 12 partitions."
     assert len(json.dumps(view.film)) < 30_000 and "more" in labels_of(view)
 
@@ -315,3 +318,64 @@ def test_random_programs_are_counted_as_they_count_themselves(kafka, seed):
         assert all(at == positions.get((name, lane["index"]), 0) for name, at, *_ in row["readers"])
     view.more = True
     assert labels_of(view) and view.behind == {"files": "log_strip"} and state_of(sim) == before
+
+
+def test_a_leader_that_restarts_after_a_power_failure_loses_nothing_that_its_followers_have():
+    sim, till, leader, *_ = replicated.started()
+    till.send("orders", b"cake").result()
+    leader.crash()
+    leader.restart()
+    for ms in 0, 1, 20_000:
+        sim.run(ms)
+        view = Offsets(sim)
+        assert view.text().startswith("till wrote 2 records.") and "lost" not in view.text()
+        assert {"tea", "cake"} <= {*labels_of(view)}
+
+
+@pytest.mark.sample(where=lambda seed: seed < 12 or seed == 137)
+@pytest.mark.parametrize("seed", range(200))
+def test_what_is_written_and_not_lost_is_on_the_leaders_disk(seed):
+    sim, brokers, _ = replicated.random_run(seed)
+    sim.heal()
+    for host in brokers:
+        host.resume() if host.alive else host.restart()
+    sim.run(20_000)
+    story = Story(Run(sim))
+    (partition,) = story.partitions
+    leader = next(host for host in brokers if host.name == partition.leader.last)
+    counts = Counter()
+    for deed in story.deeds:
+        counts[deed.kind] += deed.records
+    assert counts["write"] + counts["repeat"] - counts["lose"] == len(replicated.stored(leader))
+
+
+def test_an_open_transaction_stops_only_a_read_committed_consumer():
+    sim, _ = shop(1)
+    producer = sim.producer(transactional_id="t")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.send("meals", b"cake").result()
+    reader(sim, "careful", 1, isolation_level="read_committed")
+    reader(sim, "hasty", 1)
+    view = Offsets(sim)
+    assert view.text().endswith("A transaction is still open.")
+    labels = labels_of(view)
+    assert "still open" in labels
+    assert [each for each in labels if each.startswith("lag")] == ["lag 0", "lag 1"]
+    producer.commit_transaction()
+    sim.run(100)
+    assert "open" not in Offsets(sim).text() + str(labels_of(Offsets(sim)))
+
+
+def test_a_reset_is_told_however_much_else_has_happened():
+    sim, _ = shop(6)
+    reader(sim, "audit", 6)
+    reader(sim, "billing", 2, group_id="billing").commit()
+    sim.admin().delete_records({("meals", 0): 4})
+    reader(sim, "successor", 1, group_id="billing")
+    assert "Offset 2 was not in the log. successor reset its position to 4." in Offsets(sim).text()
+
+
+def test_a_record_that_another_member_of_the_group_reads_is_read_again():
+    assert "again" in str(labels_of(Offsets(kitchen("kill", partitions=2))))
+    assert "again" not in str(labels_of(Offsets(kitchen("leave", partitions=2))))

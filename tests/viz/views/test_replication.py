@@ -153,7 +153,9 @@ def test_a_large_run_is_shown_in_part():
         producer.send("orders", b"order %d" % number, partition=number % 12)
     producer.flush()
     view = Replication(sim)
-    assert "11 other partitions, 829 other offsets. The list has 5 of 834 records" in view.note
+    assert (
+        "11 other partitions, 829 other offsets. The producer’s box has 5 of its 834" in view.note
+    )
     assert len(str(view.runs)) < 10_000
     assert Replication(sim, partition=7).settings == "orders-7, acks = all"
 
@@ -178,3 +180,30 @@ def test_a_random_run(seed):
     if "has no acknowledgement" in last["sentence"]:
         assert not future.done() or future.error()
     assert not ("acks = all" in view.settings and "did not wait" in last["sentence"])
+
+
+def test_a_batch_fills_the_picture_before_earlier_records_do():
+    sim, *_ = replicated.started()
+    shop = sim.producer(client_id="shop", linger_ms=5)
+    for value in b"a", None, b"c", b"d", None:
+        shop.send("orders", value, key=b"k")
+    shop.flush()
+    sim.run(1_000)
+    view = Replication(sim)
+    labels = steps_of(view)[-1]["labels"]
+    assert labels.count("d") == 4 and "tea" not in labels and "I have null" not in str(labels)
+    assert any(each.startswith("tomb") for each in labels) and "box has" not in view.note
+
+
+def test_a_refused_write_is_named_when_later_ones_succeed():
+    configs = {"retries": 0, "enable_idempotence": False}
+    sim, till, _, *followers = replicated.started(topic={"min.insync.replicas": 2}, **configs)
+    for each in followers:
+        each.kill()
+    sim.run(1_000)
+    till.send("orders", b"cake")
+    sim.run(1_000)
+    followers[0].restart()
+    sim.run(12_000)
+    till.send("orders", b"pie").result()
+    assert "The producer gave up on “cake”. Later, broker" in Replication(sim).text()

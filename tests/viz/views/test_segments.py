@@ -137,7 +137,7 @@ def test_deleted_records_stay_in_their_file():
     sim.admin().delete_records({("meals", 0): 4})
     view = Segments(sim)
     assert "The records before offset 4 were deleted." in view.text()
-    assert {"offsets 4–5 · active: new records go here", "4: bun"} <= {*labels_of(view)}
+    assert {"offsets 4–5 · active: new records go here", "4 · bun"} <= {*labels_of(view)}
 
 
 def test_compacted_files_are_told_as_the_past_and_are_not_searched():
@@ -210,3 +210,17 @@ def test_random_files_and_searches_are_those_on_the_disk(kafka, seed):
         assert search["start"] == sum(earlier[: len(earlier) - search["walked"]])
         assert labels_of(view)
     assert state_of(sim) == before
+
+
+def test_a_compacted_log_that_has_grown_does_not_lose_more_than_it_had():
+    sim = mk.Simulator(seed=4)
+    sim.broker(log_cleaner_backoff_ms=1_000)
+    configs = {"cleanup.policy": "compact", "segment.ms": 3_000, "min.cleanable.dirty.ratio": 0.01}
+    sim.admin().create_topics([mk.NewTopic("prices", configs=configs)])
+    producer = sim.producer()
+    for n in range(12):
+        producer.send("prices", None if n == 1 else b"%d" % n, key=b"k%d" % (n % 3)).result()
+        sim.run(1_000)
+    view = Segments(sim)
+    assert "had offsets 0–3 in 2 files. Since then, it has grown to offset 11, and" in view.text()
+    assert "1 · k1: tombstone" in labels_of(view)

@@ -79,6 +79,10 @@ def test_a_wrong_argument_is_named(view):
         (b"\0\0\0\7", "0x00000007"),
         (b"\xff", "0xff"),
         (b"a very long order, number 17", "a very long o…ber 17"),
+        (b'{"n": 17}', '{"n": 17}'),
+        (b'{"who": "kim", "day": 2.50, "is_ok": true}', "{kim, 2.50, true}"),
+        (b'{"order": {"items": [1, 2], "id": 7}}', "{{[…], 7}}"),
+        (b'{"who": "kim", "day": 2, "mo', '{"who": "kim"…2, "mo'),
     ],
 )
 def test_the_words_for_a_value(data, text):

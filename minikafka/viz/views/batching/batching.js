@@ -3,9 +3,9 @@
 import { actOn, element, hasModifier, Picture, thousands, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, tick, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, NO_KERNEL, stillOf } from "../view.js";
-import { clipped, duration, nameOf, straightArrow } from "../view.shapes.js";
+import { clipped, duration, nameOf, recordText, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
-import { joined, outageText, recordText, scaleOf, TimedView, waitText, were } from "../view.timing.js";
+import { joined, outageText, scaleOf, TimedView, waitText, were } from "../view.timing.js";
 
 const LAST_MS = 59; // as in widget.py
 const DOTS_Y = 34;
@@ -56,10 +56,10 @@ function summaryOf(scene) {
   const order = Object.keys({ ...REASONS, ...reasons }).filter(reason => reasons[reason]);
   const who = count => (count === batches ? (count > 1 ? "each" : "it") : counted(count, "batch"));
   const deeds = order.map(
-    reason => `${order.length > 2 ? reasons[reason] : who(reasons[reason])} ${wordsFor(reason)[1]}`,
+    reason => `${order.length > 2 ? thousands(reasons[reason]) : who(reasons[reason])} ${wordsFor(reason)[1]}`,
   );
   const shared = requests < batches ? `, in ${counted(requests, "request")}` : "";
-  const why = deeds.length + 2 * troubles.length > 4 ? "" : `: ${listed(deeds)}`;
+  const why = deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}`;
   const wait = longest
     ? `The longest wait was ${longest < 1e3 ? "under 1 ms" : waitText(longest)}.`
     : "No record waited.";

@@ -13,12 +13,11 @@ from minikafka.node import MS
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.batching.batches import Batch, Sender, senders_of
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, left_out
 from minikafka.viz.views.timing import (
     TIMES_MS,
     ChosenArrivals,
     TimedView,
-    left_out,
     outages,
     record_text,
     settings_text,
@@ -117,7 +116,7 @@ class Batching(TimedView, files="batching"):
         given = sender.settings
         is_compressed = given.get("compression_type", "none") != "none"
         has_sizes = is_compressed or any(batch.reason in ("full", "split") for batch in batches)
-        scene = {
+        scene: dict[str, Any] = {
             "has_sizes": has_sizes and not self.is_built_in,
             "since": since,
             "until": until,
@@ -137,6 +136,10 @@ class Batching(TimedView, files="batching"):
             sender.name, {each: given[each] for each in names if each in given}
         )
         notes = _notes(sender, batches) + ["Sizes are after compression."] * is_compressed
+        if len(scene["blocks"]) < len(blocks):
+            notes.append(f"Drawn: {len(scene['blocks'])} of {len(blocks):,} sends in trouble.")
+        if since < run.since:
+            notes.append("A batch that began before that time is drawn whole.")
         notes.append(left_out(producer=len(senders) - 1))
         return {"scene": scene, "settings": settings, "note": " ".join(notes).strip()}
 

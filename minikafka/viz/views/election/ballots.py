@@ -14,7 +14,7 @@ from minikafka.viz.index import LIFE, METADATA_TOPIC, QUORUM_FETCH, UP, Index, a
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
 from minikafka.viz.views.replicas import FAST_FAILOVER, HARMS, cluster_of
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5
 AFTERMATH_US = 500_000
@@ -29,7 +29,7 @@ def read_quorum(run: Run, is_whole: bool) -> dict[str, Any]:
     if not 2 <= len(voters) <= MOST_VOTERS:
         raise Missing(
             f"This view needs 2 to {MOST_VOTERS} voters, and this run has {len(voters) or 'none'}. "
-            "Start three with sim.cluster(brokers=3)."
+            "Start three with sim.cluster(brokers=3, controllers=3)."
         )
     hosts = run.sim.cluster_hosts(cluster_of(latest))
     config = next(host.node.config for host in hosts if host.name in voters)
@@ -56,13 +56,13 @@ def read_quorum(run: Run, is_whole: bool) -> dict[str, Any]:
     }
     if is_whole:
         return {"quorum": quorum}
-    counts = {"other election": others, "non-voting broker": len(hosts) - len(voters)}
-    left_out = ", ".join(f"{n} {noun}{'s' * (n > 1)}" for noun, n in counts.items() if n)
-    notes = [f"Not shown: {left_out}."] * bool(left_out)
+    notes = [left_out(election=others)]
+    if observers := len(hosts) - len(voters):
+        notes.append(f"The cluster also has {counted(observers, 'broker')} without a vote.")
     if is_fast and any(it.kind in HARMS[:2] and since <= it.time <= until for it in faults):
         notes.append(FAST_FAILOVER)
     settings = f"controller.quorum.fetch.timeout.ms = {timeout_us // MS}"
-    return {"quorum": quorum, "settings": settings, "note": " ".join(notes)}
+    return {"quorum": quorum, "settings": settings, "note": " ".join(notes).strip()}
 
 
 def _scene_of_quorum(trace: Trace, now: int) -> Scene:

@@ -153,7 +153,7 @@ function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }) {
   const centres = centresOf(nodes.length, width, is_built_in);
   const centreOf = name => centres[quorum.controllers.indexOf(name)];
   p.height = Math.max(...centres.map(([, y]) => y)) + RADIUS + 24;
-  p.label([`this step: ${(time / 1e6).toFixed(2)} s`], [[0, 14, 1]], "ink-2");
+  p.label([`time: ${(time / 1e6).toFixed(2)} s`], [[0, 14, 1]], "ink-2");
 
   nodes.forEach((node, i) => {
     for (const other of nodes.slice(0, i).filter(each => isBroken(node.name, each.name))) {

@@ -295,11 +295,21 @@ function mainSteps(steps, win) {
   });
 }
 
+// One or two faults in the past tense. A node is named once.
+function faultsText([first, second]) {
+  if (!second || second.past === first.past) return first.past;
+  const isSame = first.struck && first.struck === second.struck;
+  return `${first.past}, and ${isSame ? second.past.replace(/^.*node \d+,?/, "then it") : second.past}`;
+}
+
 function endingOf(scene, steps, win) {
   const all = steps.filter(step => step.past && !(step.time > win?.since));
   const main = all.find(step => step.hasLed);
   const faults = main && main !== all.at(-1) ? [main, all.at(-1)] : all.slice(-2);
-  const fault = faults.length ? `${capital(faults.map(step => step.past).join(", and "))}. ` : "";
+  const isDown = (name, time) => nodeAt(scene, name, time).life === DOWN;
+  const dead = scene.controllers.filter(name => isDown(name, scene.since - 1) && isDown(name, scene.until));
+  const before = scene.since && dead.length && `${nodesWord(dead)} ${dead.length > 1 ? "were" : "was"} already dead`;
+  const fault = faults.length ? `${sentences(before, faultsText(faults))} ` : "";
   if (!win) {
     const look = lookAt(scene, scene.until);
     const last = steps.findLast(step => step.isFault || (step.arrows.length && !step.isQuiet));
@@ -319,8 +329,13 @@ function endingOf(scene, steps, win) {
   const split = first <= last && `nobody won ${first < last ? `terms ${first} to` : "term"} ${last}`;
   const result = `${nodeWord(win.name)} won term ${win.term}${note ? ` with ${note}` : ""}`;
   const deposed = deposedSentence(scene, scene.until);
-  const later = steps.findLast(step => step.past && step.time > win.since);
-  if (!later && deposed === deposedSentence(scene, win.time)) {
+  // A later fault of another node is told only if it lasts.
+  const matters = ({ struck, isFatal, time }) =>
+    !struck ||
+    faults.some(each => each.struck === struck) ||
+    (isFatal && !steps.some(each => each.struck === struck && each.time > time));
+  const later = steps.findLast(step => step.past && step.time > win.since && matters(step));
+  if (!steps.some(step => step.past && step.time > win.since) && deposed === deposedSentence(scene, win.time)) {
     const after = faults.length === 1 && !deposed ? `, ${duration(win.since - faults[0].time)} after the fault` : "";
     return { ...win, sentence: fault + sentences(split || cause, result + after) + deposed };
   }

@@ -19,6 +19,7 @@ import {
   isInSync,
   isServer,
   isUnknown,
+  itOf,
   JUST,
   leaderAt,
   named,
@@ -79,26 +80,35 @@ function changeOf(run, failures) {
     const nobody = Object.keys(run.logs).length > 1 ? "nobody has taken over" : "there is no other replica";
     return `${fault.past}, and ${isDown ? nobody : harmOf(run, old, failed) ? "it is back" : `${who(old)} still leads`}`;
   }
-  if (changes.length > 1)
-    return `the leader changed ${changes.length} times${unclean && ", with an unclean election"}, and ${who(successor)} leads now`;
+  if (changes.length > 1) {
+    const last = fault
+      ? `. The last time, ${fault.past}, and ${who(successor)} took over`
+      : `, and ${who(successor)} leads now`;
+    return `the leader changed ${changes.length} times${unclean && ", with an unclean election"}${last}`;
+  }
   if (!fault) return `${who(successor)} took over from ${who(old)}${stops ? ", which then stopped" : unclean}`;
-  return `${fault.past}, and ${who(successor)} took over${unclean || ` after ${elapsed(failed, tookOver)}`}`;
+  // A cut explains why the followers lack records, so a later kill must not hide it.
+  const wasCutOff = fault.verb && isCutOff(run, old, failed);
+  const past = wasCutOff ? fault.past.replace(who(old), "$& was cut off. Then it") : fault.past;
+  return `${past}, and ${who(successor)} took over${unclean || ` after ${elapsed(failed, tookOver)}`}`;
 }
 
 function summaryOf(run, failures) {
-  const { lost, twice, recognised, redirected, abandoned, waiting } = run.totals;
+  const { lost, regained, twice, recognised, redirected, abandoned, kept, waiting } = run.totals;
   const promised = run.writes[run.focus].acks ? "acknowledged" : "sent";
   const leader = leaderAt(run, run.end);
   const isOpen = [harmOf, isCutOff, isUnknown].some(test => test(run, leader, run.end)); // more may be lost
   const deleted = run.deletions.findLast(each => each.is_truncation && each.time > run.since);
   const isBack = failures.some(({ old, fault }) => old === deleted?.broker && fault?.time < deleted.time);
   const isSimple = !lost.count && !twice.count && !recognised.count;
+  const anyway = `, but the log has ${kept.count < abandoned.count ? `${kept.count} of them` : itOf(kept)}`;
   const outcomes = [
     lost.count && `${namedAre(lost)} lost: ${promised}, but not in the leader’s log`,
+    regained.count && `one leader lacked ${named(regained)}, but the last one has ${itOf(regained)}`,
     twice.count && `${namedAre(twice)} written twice, after a retry`,
     isOpen ? riskOf(run, run.end) : !lost.count && `no ${promised} record is lost${run.since ? " in this span" : ""}`,
     recognised.count && `${namedAre(recognised)} written only once, despite a retry`,
-    abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}`,
+    abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}${kept.count && !isOpen ? anyway : ""}`,
     waiting.count && `${namedAre(waiting)} not acknowledged`,
     isSimple && redirected.count && `${namedAre(redirected)} acknowledged after a retry`,
     deleted && `${who(deleted.broker)} ${isBack ? "came back, and" : "later"} deleted ${deletedOf(deleted)}`,

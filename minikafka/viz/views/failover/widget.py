@@ -20,6 +20,7 @@ TIMES_MS = (4_000, 4_080, 4_600, 12_000)
 FAULT_MS = 4_160
 """By then, the followers have the second order, but their next fetch has not reached the leader."""
 FAULTS = ("cut off", "kill")
+NOT_IN_SPAN = "No leader has failed in this span. Choose a wider one."
 NO_FAILURE = (
     "No leader has failed here. Call kill() on the leader's broker, and then sim.run(…). "
     "Replication(sim) shows a follower that fails."
@@ -84,11 +85,12 @@ class Failover(ThreeLogs, files="failover"):
         return f"Failover(acks={self.acks!r}, fault={self.fault!r})"
 
     def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
-        for fate in "lost", "twice", "recognised":
+        for fate in "lost", "regained", "twice", "recognised":
             for each in partitions:
                 if writes := each.having(fate):
                     return each, writes[0], each.offset_of(writes[0], 0)
-        failures = [(at, each) for each in partitions for at in each.changes(each.partition.leader)]
+        # The picture ends with a partition's last leader, so it has the records at that change.
+        failures = [(at, it) for it in partitions for at in it.changes(it.partition.leader)[-1:]]
         failures += [
             (at, each)
             for each in partitions
@@ -96,7 +98,7 @@ class Failover(ThreeLogs, files="failover"):
             if each.partition.leader.at(at) == event.node
         ]
         if not failures and not self.is_built_in:
-            raise Missing(NO_FAILURE)
+            raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
         moment, chosen = failures[0] if failures else (partitions[0].run.last, partitions[0])
         focus = chosen.unanswered_at(moment)
         return chosen, focus, chosen.offset_of(focus, 0)

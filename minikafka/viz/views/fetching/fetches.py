@@ -209,7 +209,8 @@ class Fetches:
     def _add_waiting_records(self, fetch: Fetch, moment: int) -> None:
         for key, entry in fetch.asked.items():
             log, offset = self._log(fetch, key), entry.fetch_offset
-            end = log.high_watermark.at(moment)
+            is_strict = fetch.request.isolation_level
+            end = log.stable_at(moment) if is_strict else log.high_watermark.at(moment)
             while offset < end and (batch := log.batch_with(offset, moment)):
                 time = self._readable_at(log, batch, moment)
                 count = 0 if batch.marker else batch.end - offset

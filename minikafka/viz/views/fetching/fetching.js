@@ -3,9 +3,9 @@
 import { Picture, thousands } from "../../widgets/drawing.js";
 import { cross, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
-import { clipped, READ, straightArrow } from "../view.shapes.js";
+import { clipped, READ, recordText, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawOutages, filmFrom, INSTRUMENTS, labelsOn, LEFT, listed } from "../view.timing.js";
-import { joined, outageText, recordText, scaleOf, sum, TimedView, waitText } from "../view.timing.js";
+import { joined, outageText, scaleOf, sum, TimedView, waitText } from "../view.timing.js";
 
 const DOTS_Y = 32;
 const TOP = 62;
@@ -115,7 +115,7 @@ function drawFetch({ p, x, put, now, floor, perByte, scene }, fetch, i) {
     if (time >= fetch.since) p.line(x(time), DOTS_Y, x(time), y, { stroke: "edge", stroke_width: 0.6 });
     p.rect(from, y, right - from, tall, { rx: 3, ...GROUNDS.landing, stroke_width: 1.3 });
     const wait = waitText(until - time);
-    const amount = count === 1 ? "" : count ? counted(count, "record") : "not for the program";
+    const amount = count === 1 ? "" : count ? counted(count, "record") : "a marker, or aborted";
     const name = records?.map(recordText).join(", ") || amount;
     const timed = name ? [joined(name, wait)] : [`waits ${wait}`, wait];
     const middle = y + tall / 2 + 4;
@@ -154,6 +154,19 @@ function drawReturn({ p, x, put, now, floor, scene }, fetch, i) {
     put(side, floor + 28, [bars.length ? counted(records, "record") : "empty"], "ink-2", { ...look, bold: 0 });
   if (jump?.time <= now)
     put(Math.max(LEFT, at - 6), floor + 52, [`moves from offset ${jump.from} to ${jump.to}`], "read-text", { bold: 1 });
+}
+
+// Several empty fetches in a row are too narrow for their own labels, so they share one.
+function drawIdle({ x, put, now, floor, scene }) {
+  const runs = [[]];
+  for (const fetch of scene.fetches.filter(({ until }) => until !== null && until <= now))
+    if (fetch.reason === "time" && !fetch.bars.length && x(fetch.until) - x(fetch.since) < 44) runs.at(-1).push(fetch);
+    else runs.push([]);
+  for (const run of runs.filter(each => each.length > 1)) {
+    const [left, right] = [x(run[0].since), x(run.at(-1).until)];
+    const wordings = [`each waits ${waitText(scene.wait)}, and returns empty`, "each returns empty", "empty"];
+    put((left + right) / 2, floor - 12, wordings, "read-text", { align: 0.5, room: right - left, ground: "read-soft" });
+  }
 }
 
 // A response's records in the consumer: a pile that each poll makes lower.
@@ -216,6 +229,7 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
     put(LEFT - 8, DOTS_Y + 4, ["already in the log", "older"], "write-text", { size: 12, room: firstDot - LEFT });
   const begun = fetches.filter(({ since }) => since <= now);
   p.group(() => begun.forEach((fetch, i) => drawFetch(frame, fetch, i)));
+  drawIdle(frame);
   if (least > 1) {
     p.line(LEFT - 8, enough, width, enough, { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" });
     const look = { size: 12, bold: 1, halo: "surface" };

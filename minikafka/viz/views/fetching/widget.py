@@ -10,11 +10,10 @@ from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Piece
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, left_out
 from minikafka.viz.views.timing import (
     ChosenArrivals,
     TimedView,
-    left_out,
     outages,
     record_text,
     settings_text,
@@ -87,7 +86,9 @@ class Fetching(TimedView, files="fetching"):
         request = drawn[0].request
         keys = sorted({key for fetch in fetches for key in fetch.asked})
         names = [f"{topic}-{index}" for topic, index in keys]
-        is_start = len(keys) == 1 and not run.since and fetches[0].refused is None
+        own = (it for (name, _), each in links.items() if name == consumer for it in each)
+        is_first = not any(it.sent < fetches[0].sent and keys[0] in it.asked for it in own)
+        is_start = is_first and len(keys) == 1 and not run.since and fetches[0].refused is None
         other_brokers = sum(name == consumer for name, _ in links) - 1
         scene = {
             "since": drawn[0].since,
@@ -114,8 +115,10 @@ class Fetching(TimedView, files="fetching"):
         }
         settings |= {name: given[name] for name in relevant if relevant[name] and name in given}
         read = ", ".join(names) if len(names) <= 3 else f"{names[0]} and {len(names) - 1} more"
+        began_earlier = drawn[0].since < run.since and not self.is_built_in
         notes = [
             f"Drawn: {len(drawn)} of {len(fetches):,} fetches." * (len(drawn) < len(fetches)),
+            "A fetch that began before that time is drawn whole." * began_earlier,
             "A bar may hold several batches." * any(len(it.pieces) > MOST_PIECES for it in drawn),
             "Some polls are left out." * any(len(it.polls) > MOST_POLLS for it in drawn),
             "Bytes count only after open transactions end." * request.isolation_level,

@@ -78,9 +78,9 @@ function drawHandOver(p, { owner, former, hold, pause, lacks, cells }, { columns
   if (former && !isNamed) p.text(x, top - 2, fitting([`was ${former}’s`, "moved"], room), "read-text", 12);
   if (!pause) return hasPauses && p.text(x, top + 18, fitting(["did not pause", "no pause"], room), "ink-2", 12);
   const time = duration(pause);
-  const line = fitting([`no ${lacks} for ${time}`], room);
+  const line = fitting([`had no ${lacks} for ${time}`], room);
   if (line) return p.text(x, top + 18, line, "ink-2", 12);
-  p.text(x, top + 12, `no ${lacks}`, "ink-2", 12);
+  p.text(x, top + 12, fitting([`had no ${lacks}`], room) || `no ${lacks}`, "ink-2", 12);
   p.text(x, top + 26, fitting([`for ${time}`, time], room), "ink-2", 12);
 }
 
@@ -113,7 +113,8 @@ function pictureOf(_, width, { step, next, part }, film) {
     commitPost(p, 9, top + 26, top + 13);
     const wordings = ["committed ", "commit ", ""].map(word => word + row.committed);
     p.text(14, top + 24, fitting(wordings, LEFT - 14), "commit-text", 12);
-    if (row.readable > row.committed) p.text(0, top + 39, `lag ${row.readable - row.committed}`, "ink-2", 12);
+    const lag = row.readable - row.committed; // from the commit, as in kafka-consumer-groups.sh
+    if (lag > 0) p.text(0, top + 39, fitting([`group lag ${lag}`, `lag ${lag}`], LEFT), "ink-2", 12);
   });
   const lines = wrapped(step.why ?? "", width, 13);
   p.height = TOP + (film.lanes.length - 1) * pitch + TALL + 28;

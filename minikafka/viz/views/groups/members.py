@@ -56,6 +56,7 @@ class Members:
         self._ids: dict[str, str] = {}  # the current one, by name
         self._phases: dict[str, str] = {}  # the state of each of the engine's consumers
         self._faults: dict[tuple[str, str], int] = {}  # since when a link is cut, or a node paused
+        self._static: set[str] = set()  # those with a group.instance.id
         self._leavers = {it.node for _, it in events if it.kind == "sent" and _leaves(it.what)}
         for moment, (_, node, kind, _, what) in events:
             if kind == "sent":
@@ -82,6 +83,8 @@ class Members:
     def _on_message(self, moment: int, message: Any) -> None:
         body, name = message.body, message.channel.client
         if isinstance(message, Request) and getattr(body, "group_id", "") == self.group:
+            if getattr(body, "group_instance_id", None) or getattr(body, "instance_id", None):
+                self._static.add(name)
             joins = body.NAME == "JoinGroup" or (body.NAME == HEARTBEAT and body.member_epoch == 0)
             if joins and self.states[name].last not in ("joining", "member"):
                 self.changes.append(Change(moment, "join", name))
@@ -106,6 +109,8 @@ class Members:
                 self._phases[name] = what["state"]
                 if what["event"] == "left":
                     self._end(moment, name, leaving)
+                elif what["event"] == "removed" and self._has_given_up(moment, name):
+                    self._end(moment, name, "slow", "static")
             case "partitions_created" if f"{what['topic']}-0" in self.owners:
                 if f"{what['topic']}-{what['partitions'] - 1}" not in self.owners:
                     self.changes.append(Change(moment, "grow", what["topic"]))
@@ -131,6 +136,13 @@ class Members:
             case "member_left" if what["why"] != "left" and what["member"] in self._names:
                 self._note_fault(self._names[what["member"]], coordinator=name)
                 self._remove(moment, what["member"], what["why"])
+
+    def _has_given_up(self, moment: int, name: str) -> bool:
+        """A static member that polls too late sends no request, and no response has removed it."""
+        events = self.run.trace.events
+        body = getattr(events[events[moment].cause].what, "body", None)
+        is_told = getattr(body, "error_code", 0) or getattr(body, "NAME", "") == "OffsetCommit"
+        return name in self._static and not is_told
 
     def _note_fault(self, name: str, coordinator: str) -> None:
         """A pause or a cut belongs to the story only once the group has removed the member."""
@@ -159,7 +171,7 @@ class Members:
         ends = [it.kind for it in self.changes if it.who == name and it.kind in ENDS]
         if ends and ends[-1] in SILENCES:
             self.changes.append(Change(moment, "removed", name, why=why))
-        elif self._ids[name] == member_id:
+        elif self._ids[name] == member_id and (why, ends[-1:]) != ("replaced", ["slow"]):
             self._end(moment, name, "removed", why)
 
     def _end(self, moment: int, name: str, how: str, why: str = "") -> None:

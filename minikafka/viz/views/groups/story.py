@@ -20,10 +20,10 @@ from minikafka.viz.views.offsets.logs import (
     Json,
     Logs,
     chosen_steps,
-    left_out,
     listed,
 )
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, left_out
+from minikafka.viz.views.timing import starts_of
 
 MOST_PARTITIONS, MOST_MEMBERS, MOST_WORDS = 6, 5, 23
 TOLD = {
@@ -37,6 +37,7 @@ TOLD = {
     "left": "{} left, and told the group.",
     "silent": "{} stopped without leaving the group.",
     "slow": "{} did not poll within max.poll.interval.ms, and left.",
+    "static": "{} did not poll within max.poll.interval.ms.",
     "removed": "The group removed {}.",
     "session timeout": "No heartbeat came, so the group removed {}.",
     "rebalance timeout": "The group removed {}, which did not rejoin in time.",
@@ -58,6 +59,7 @@ class Story:
                 "No group member has a partition yet. Give a consumer a group_id, subscribe, "
                 "and poll for a few seconds."
             )
+        starts_of(run, "group_id")  # it refuses two consumers that the trace cannot tell apart
         groups = (Members(run, name, logs.events) for name in self.groups)
         self.members = max(groups, key=lambda it: sum(at > run.before for at, *_ in it.changes))
         owners = self.members.owners
@@ -101,11 +103,12 @@ class Story:
             steps.insert(0, self._step(groups[0][0].moment - 1, words))
         steps.append({**self._step(self.run.last, self._summary()), "why": self._why()})
         note = left_out(
-            partitions=len(self.owners) - len(self.lanes),
-            members=len(self.members.states) - len(self.names),
-            groups=len(self.groups) - 1,
+            partition=len(self.owners) - len(self.lanes),
+            member=len(self.members.states) - len(self.names),
+            group=len(self.groups) - 1,
             steps=len(every) - len(groups),
         )
+        note = f"{note} {self.logs.note_on(self.members.states)}".strip()
         film = {"group": self.members.group, "lanes": [*self.lanes.values()], "steps": steps}
         return {"film": {**film, "topic": self.topic}, "note": note, "settings": self._settings()}
 
@@ -134,7 +137,8 @@ class Story:
 
     # --- rows ---
     def _own(self, reads: list[Deed]) -> list[Deed]:
-        return [each for each in reads if each.who in self.members.states]
+        own = (each for each in reads if each.who in self.members.states)
+        return [it for it in own if self.logs.group_of(it.who, it.moment) == self.members.group]
 
     def _lanes(self) -> dict[Partition, Json]:
         repeated = {it.partition.name: it.first for it in reversed(self.repeats)}
@@ -246,7 +250,7 @@ class Story:
 
     def _seconds(self, since: Change, until: Change) -> str:
         waited = self.run.history.time_of(until.moment) - self.run.history.time_of(since.moment)
-        return f"{waited / MS / 1_000:.1f} s"
+        return f"{waited / MS / 1_000:.1f} s" if waited >= 100 * MS else f"{waited / MS:.0f} ms"
 
     def _why(self) -> str:
         """Why a healthy member has lost partitions, or else what a takeover has waited for."""
@@ -268,7 +272,7 @@ class Story:
         if not (timeouts and self.moves and self.focus[-1].kind == "assign"):
             return ""
         rest = self._seconds(timeouts[-1], self.focus[-1])
-        return f"The timeout counts from the last heartbeat. The rebalance took another {rest}."
+        return f"The timeout began at the last heartbeat. The rebalance took another {rest}."
 
     def _repeated(self, reads: list[Deed]) -> str:
         """These records in words. After a seek, a member may also repeat committed ones."""
@@ -308,6 +312,11 @@ class Story:
         before, after = episode[0].moment - 1, episode[-1].moment
         moves = {it.name: new for it, (_, new) in self._moves(before, after).items()}
         if not moves and episode[-1].kind == "assign":
+            if len(self.owners) < len(self.members.owners):  # the reader has chosen some
+                names = [each.name for each in self.owners]
+                return f"The owner of {self._called(names)} stayed the same."
+            if not self.members.assignor and episode is self.episodes[-1]:
+                return "No partition has changed hands so far."  # KIP-848 takes a few heartbeats
             return "No partition changed hands."
         return self._gifts(moves, 12 // len(self.told))
 
@@ -318,7 +327,10 @@ class Story:
             said += [*(cause if episode is self.focus else cause[:1]), self._result(episode)]
         said = said or [self._sharing(self.run.last)]
         if self.repeats:
-            said.append(f"The group read {self._repeated(self.repeats)} again.")
+            earlier = sum(each.moment < self.since for each in self.repeats) if self.told else 0
+            some = f", {earlier} of them" if earlier < len(self.repeats) else ""
+            when = f"{some} earlier in the run" if earlier else ""
+            said.append(f"The group read {self._repeated(self.repeats)} again{when}.")
         paused = sum(self._pause(each, self.run.last)[0] > 0 for each in self.owners)
         if paused and len(self.owners) > 1 and len(" ".join(said).split()) <= MOST_WORDS:
             said.append(f"Reading paused in {paused} of {len(self.owners)} partitions.")

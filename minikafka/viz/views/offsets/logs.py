@@ -13,11 +13,13 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.trace import Event
 from minikafka.viz.tiny_runs import group_events
+from minikafka.viz.views.offsets.inferred import Read, inferred_reads
 from minikafka.viz.views.run import Run, text_of
 
 Json = dict[str, Any]
@@ -59,9 +61,17 @@ class Logs:
         self.deeds: list[Deed] = []  # of the kinds "read", "begin", "seek" and "reset"
         self.readers: dict[tuple[Batch, int], list[Deed]] = defaultdict(list)  # of each record
         self._named = {each.name: each for each in run.partitions}
-        self._outcomes: dict[Batch, Batch | None] = {}  # the marker of each transactional batch
         self._originals: dict[int, list[Batch]] = defaultdict(list)  # by the id of their bytes
-        self._read_batches()
+        for moment, batch in run.history.appended.items():
+            if batch.written == moment and batch.data is not None:
+                self._originals[id(batch.data)].append(batch)
+        self.has_transactions = any(it.decided >= 0 for it in run.history.appended.values())
+        self.unrecorded = {it.node for it in run.trace.of("position")} - self.settings.keys()
+        """The consumers of other libraries."""
+        self._groups: dict[str, Timeline[str | None]] = defaultdict(lambda: Timeline(None))
+        for call in run.trace.calls:
+            if call.kind == "configure" and "group_id" in call.what:
+                self._groups[call.node].set(call.after, call.what["group_id"])
         roles = {
             name: (processes.get(name), "group_id" in it) for name, it in self.settings.items()
         }
@@ -82,21 +92,32 @@ class Logs:
         """A client's setting, or None if the trace does not have it."""
         return self.settings.get(client, {}).get(name)
 
+    def group_of(self, client: str, moment: int) -> str | None:
+        """A later consumer with the same name may be in another group."""
+        return self._groups[client].at(moment)
+
+    def note_on(self, clients: Iterable[str]) -> str:
+        names = sorted(self.unrecorded.intersection(clients))
+        return (
+            f"The reads of {listed(names, 'clients')} are inferred from fetches." if names else ""
+        )
+
     def row(self, partition: Partition, moment: int, offsets: list[int]) -> Json:
         """A log at a moment, with a cell for each of these offsets that it has."""
-        log = log_of(partition, moment)
+        log = partition.log_at(moment)
         cells = {str(offset): self._cell(log, offset, moment) for offset in offsets}
         return {
             "start": log.start.at(moment),
             "end": log.end.at(moment),
             "readable": log.high_watermark.at(moment),
-            "hasGaps": bool(log.compacted or self._outcomes),  # an offset may have no record
+            "stable": log.stable_at(moment),
+            "hasGaps": bool(log.compacted or self.has_transactions),  # offsets without a record
             "cells": {offset: cell for offset, cell in cells.items() if cell},
         }
 
     def reads_of(self, partition: Partition, offset: int, moment: int) -> list[Deed]:
         """The polls that have returned a record."""
-        batch = log_of(partition, moment).batch_with(offset, moment)
+        batch = partition.log_at(moment).batch_with(offset, moment)
         reads = self.readers.get((batch, offset), []) if batch else []
         return [each for each in reads if each.moment <= moment]
 
@@ -107,7 +128,7 @@ class Logs:
 
     def lane(self, partition: Partition, anchors: Iterable[int]) -> Json:
         """A log's name, and the offsets that are worth a cell. A narrow picture takes the first."""
-        log = log_of(partition, self.run.last)
+        log = partition.log_at(self.run.last)
         ends = (change for each in partition.logs.values() for change in each.end)
         end = max((end for at, end in ends if at <= self.run.last), default=0)
         anchors = [*anchors, log.end.at(self.run.last) - 1, log.start.at(self.run.last)]
@@ -124,36 +145,29 @@ class Logs:
             cell["mark"] = "deleted"
         elif batch.marker:
             cell["mark"] = "marker"
-        elif self._is_aborted(batch, moment):
+        elif batch.is_aborted and batch.decided <= moment:
             cell["mark"] = "aborted"
         elif original := self.original_of(batch, log):
             cell |= {"mark": "copy", "of": original.base + offset - batch.base}
+        elif batch.decided > moment:
+            cell["mark"] = "open"
         return cell
-
-    def _is_aborted(self, batch: Batch, moment: int) -> bool:
-        marker = self._outcomes.get(batch)
-        return marker is not None and marker.marker == "abort" and marker.written <= moment
-
-    def _read_batches(self) -> None:
-        """Read backwards, so that a transaction's marker comes before its records."""
-        markers = {}
-        for moment, batch in reversed(self.run.history.appended.items()):
-            what = self.run.trace.events[moment].what
-            if batch.written == moment and batch.data is not None:
-                self._originals[id(batch.data)].insert(0, batch)
-            if batch.written == moment and "transaction" in what:
-                key = what["topic"], what["partition"], what["transaction"]
-                if batch.marker:
-                    markers[key] = batch
-                self._outcomes[batch] = markers.get(key)
 
     def _moves(self) -> list[Deed]:
         """Everything that changes a cursor. A position that a poll has moved is "taken"."""
         moves = [deed for each in self.run.partitions for deed in drops_of(each)]
         positions: dict[str, list[Deed]] = defaultdict(list)
+        inferred = inferred_reads(self.events, self.unrecorded)
         for moment, (_, node, kind, _, what) in self.events:
             if kind == "position" and (partition := self._partition_of(what)):
-                positions[node].append(Deed(moment, "seek", node, partition, 0, what["offset"]))
+                if moment in inferred:
+                    moves.append(self._inferred(moment, node, partition, inferred[moment]))
+                else:
+                    positions[node].append(Deed(moment, "seek", node, partition, 0, what["offset"]))
+            elif kind == "partitions_assigned" and node in self.unrecorded:
+                self._groups[node].set(moment, what["group"])
+                kept = (self._named[name] for name in what["partitions"] if name in self._named)
+                moves += [Deed(moment, "assigned", node, each, 0, 0) for each in kept]
             elif kind in ENDINGS or kind in ("partitions_revoked", "partitions_lost"):
                 names = self._named.keys() & what.get("partitions", self._named)
                 how = ENDINGS.get(kind, "stopped")
@@ -166,9 +180,14 @@ class Logs:
                 _mark_taken(positions[node], moves[-1])
         return [move for each in positions.values() for move in each] + moves
 
+    def _inferred(self, moment: int, who: str, partition: Partition, read: Read) -> Deed:
+        log, offsets = partition.log_at(moment), read.offsets
+        count = sum(not self._is_hidden(log, at, moment, read.hides_aborted) for at in offsets)
+        return Deed(moment, "read", who, partition, offsets.start, offsets.stop, count)
+
     def _follow(self, deed: Deed) -> None:
         moment, kind, who, partition, _, end, _ = deed
-        cursors, log = self.cursors[partition], log_of(partition, moment)
+        cursors, log = self.cursors[partition], partition.log_at(moment)
         old = cursors[who].last if who in cursors else Cursor()
         if kind == "read":
             self._note_read(deed)
@@ -178,6 +197,10 @@ class Logs:
         elif kind == "drop":
             for each in cursors.values():
                 each.set(moment, Cursor())
+        elif kind == "assigned":  # such a client reports only a position that has changed
+            committed = partition.commits.get(self.group_of(who, moment) or "", Timeline(ABSENT))
+            if old.ended == "stopped" and committed.at(moment) in (old.next, ABSENT):
+                cursors[who].set(moment, Cursor(old.next))
         elif kind in ENDINGS.values():
             if old.next != ABSENT and not old.ended:
                 cursors[who].set(moment, Cursor(old.next, kind))
@@ -200,12 +223,12 @@ class Logs:
         batch = log.batch_with(offset, moment)
         if batch is None:
             return False
-        is_aborted = hides_aborted and self._is_aborted(batch, moment)
+        is_aborted = hides_aborted and batch.is_aborted and batch.decided <= moment
         return is_aborted or not has_record(log, offset, moment)
 
     def _note_read(self, deed: Deed) -> None:
         self.deeds.append(deed)
-        log = log_of(deed.partition, deed.moment)
+        log = deed.partition.log_at(deed.moment)
         is_strict = self.setting(deed.who, "isolation_level") == "read_committed"
         has_all = deed.records == deed.end - deed.first
         for offset in range(deed.first, deed.end):
@@ -236,29 +259,44 @@ def _mark_taken(positions: list[Deed], poll: Deed) -> None:
         positions[first:end] = [each._replace(kind="taken") for each in positions[first:end]]
 
 
-def log_of(partition: Partition, moment: int) -> Log:
-    """The leader's log. Its offsets are ABSENT while the partition does not exist."""
-    return partition.logs.get(partition.leader.at(moment)) or Log()
-
-
 def has_record(log: Log, offset: int, moment: int) -> bool:
     batch = log.batch_with(offset, moment)
     return bool(batch and not batch.marker and log.compacted.get(offset, NOT_YET) > moment)
 
 
-def loss(moment: int, kind: str, who: str, partition: Partition, first: int) -> Deed:
-    """The deed that removes all records from the offset `first` on."""
-    log = log_of(partition, moment - 1)
-    offsets = range(max(first, log.start.at(moment - 1)), log.end.at(moment - 1))
-    count = sum(has_record(log, each, moment - 1) for each in offsets)
-    return Deed(moment, kind, who, partition, first, offsets.stop, count)
-
-
-def drops_of(partition: Partition) -> list[Deed]:
+def drops_of(partition: Partition) -> Iterator[Deed]:
     """The deletions of its topic."""
-    return [
-        loss(at, "drop", partition.topic, partition, 0) for at, to in partition.leader if not to
-    ]
+    for moment in (at for at, leader in partition.leader if not leader):
+        log = partition.log_at(moment - 1)
+        offsets = range(max(0, log.start.at(moment - 1)), log.end.at(moment - 1))
+        count = sum(has_record(log, each, moment - 1) for each in offsets)
+        yield Deed(moment, "drop", partition.topic, partition, 0, offsets.stop, count)
+
+
+def losses_of(partition: Partition, last: int) -> Iterator[Deed]:
+    """The records that have gone from the end of the log, and that no later leader has."""
+    final = partition.log_at(last)
+    counted = set()
+    cuts = {at for log in partition.logs.values() for at in _decreases(log.end)}
+    for at in sorted(cuts | {at for at, _ in (*partition.leader, *partition.has_restarted)}):
+        old, new = partition.log_at(at - 1), partition.log_at(at)
+        if new.end.at(at) == ABSENT:  # its topic is deleted
+            continue
+        first = end = old.end.at(at - 1)
+        count = 0
+        while first > max(old.start.at(at - 1), new.start.at(at)):
+            batch = old.batch_with(first - 1, at - 1)
+            if batch in (new.batch_with(first - 1, at), final.batch_with(first - 1, last)):
+                break
+            first -= 1
+            count += has_record(old, first, at - 1) and (batch, first) not in counted
+            counted.add((batch, first))
+        if count:
+            yield Deed(at, "lose", "", partition, first, end, count)
+
+
+def _decreases(offsets: Timeline[int]) -> Iterator[int]:
+    return (at for (_, old), (at, new) in pairwise(offsets) if new < old)
 
 
 def record_of(batch: Batch, offset: int) -> list[str | None]:
@@ -281,9 +319,3 @@ def listed(names: Iterable[object], noun: str = "") -> str:
     if noun and len(others) > 2:
         return f"{len(others) + 1} {noun}"
     return f"{', '.join(others)} and {last}" if others else last
-
-
-def left_out(**counts: int) -> str:
-    """A view's note. Each keyword is a plural noun."""
-    parts = [f"{n:,} {noun if n > 1 else noun[:-1]}" for noun, n in counts.items() if n > 0]
-    return f"Left out: {listed(parts)}." if parts else ""

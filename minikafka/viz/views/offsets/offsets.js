@@ -41,20 +41,21 @@ class Labels {
 }
 
 // A reader's position at `x`, and its lag up to the log's end.
-function drawReader(labels, [name, next, ended, group], [x, y], row, axis, isLarge) {
+function drawReader(labels, [name, next, ended, group, lag], [x, y], row, axis, isLarge) {
   const { p } = labels;
-  const lag = Math.max(0, row.readable - next);
   const colour = ended ? "ink-2" : "read-text";
   const doing = ended ? `${ended} at ${next}` : next < row.start ? `is still at ${next}` : `reads ${next} next`;
   const short = shortened(name, 110, 14, true);
   straightArrow(p, x, y - (isLarge ? 31 : 0), x, labels.ceilingAt(x) + 3, ended ? "edge" : "read");
   if (!isLarge) {
-    const full = [group ? `${name} (group ${group})` : name, name].map(who => `${who} ${doing} · lag ${lag}`);
+    const full = [group ? `${name} (group ${group})` : name, name].map(
+      who => `${who} ${doing}${ended ? "" : ` · lag ${lag}`}`,
+    );
     return labels.beside(x, y, [...full, `${short} ${doing}`, `${short}: ${next}`], colour);
   }
   const half = Math.max(textWidth(short, 14, true), textWidth(doing)) / 2;
   const centre = Math.min(x, p.width - half);
-  const endX = axis.edge(row.readable);
+  const endX = axis.edge(next + lag);
   labels.add(centre, y - 16, short, colour, { size: 14, bold: true, before: 0.5 });
   labels.add(centre, y, doing, colour, { before: 0.5 });
   if (ended) return;

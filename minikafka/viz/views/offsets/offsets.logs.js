@@ -12,6 +12,7 @@ const MARKS = {
   deleted: [GROUNDS.gone, "deleted", "gone"],
   marker: [{ ...GROUNDS.written, rx: 14 }, "marker"],
   aborted: [GROUNDS.written, "aborted", "abort"],
+  open: [GROUNDS.written, "still open", "open"],
   copy: [{ ...GROUNDS.landing, ...BOLD }, "copy"],
   again: [{ ...READ, ...BOLD }, "read again", "again"],
   moved: [{ ...GROUNDS.committed, ...BOLD }, "key moves", "moves"],

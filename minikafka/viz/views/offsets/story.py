@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from itertools import groupby
+from itertools import chain, groupby
 
 from minikafka.simulator.history import ABSENT, NOT_YET, Partition
 from minikafka.viz.labels import records_text
@@ -14,13 +14,11 @@ from minikafka.viz.views.offsets.logs import (
     Logs,
     chosen_steps,
     drops_of,
-    left_out,
     listed,
-    log_of,
-    loss,
+    losses_of,
     record_of,
 )
-from minikafka.viz.views.run import Missing, Run, text_of
+from minikafka.viz.views.run import Missing, Run, left_out, text_of
 
 MOST_READERS, MOST_GROUPS, MOST_LOSSES, MOST_WORDS = 3, 2, 2, 32
 MOST_LINES, LOG_LINES = 23, 3.75
@@ -75,27 +73,35 @@ class Story:
                 steps.append(self._step(moment, groups[at], self._sentence(groups[at])))
             steps.append(self._step(self.run.last, [], self._summary()))
         note = left_out(
-            partitions=len(self.partitions) - len(self.lanes),
-            readers=len({name for it in self.lanes for name in self._readers(it)[MOST_READERS:]}),
-            groups=len({name for it in self.lanes for name in self._groups(it)[MOST_GROUPS:]}),
+            partition=len(self.partitions) - len(self.lanes),
+            reader=len({name for it in self.lanes for name in self._readers(it)[MOST_READERS:]}),
+            group=len({name for it in self.lanes for name in self._groups(it)[MOST_GROUPS:]}),
             steps=len(groups) - len(chosen),
         )
+        inferred = self.logs.note_on(name for it in self.lanes for name in self._readers(it))
+        note = f"{note} {inferred}".strip()
         return {"film": {"lanes": [*self.lanes.values()], "steps": steps}, "note": note}
 
     # --- deeds ---
     def _writes(self) -> Iterator[Deed]:
         events = self.run.trace.events
-        for moment, batch in self.run.history.appended.items():
-            partition = self.run.history.partition_of(events[moment].what)
-            log = log_of(partition, moment)
-            is_new = batch.written == moment <= self.run.last
-            if not is_new or log.batch_with(batch.base, moment) is not batch:
+        for written, batch in self.run.history.appended.items():
+            if batch.written != written:
+                continue
+            # What a replaced leader writes counts only if it leads again, and still has it.
+            partition = self.run.history.partition_of(events[written].what)
+            elections = (at for at, _ in partition.leader if at > written)
+            for moment in chain([written], elections):
+                log = partition.log_at(moment)
+                if moment <= self.run.last and log.batch_with(batch.base, moment) is batch:
+                    break
+            else:
                 continue
             place = partition, batch.base, batch.end
             if batch.marker:
                 yield Deed(moment, "mark", batch.marker, *place)
             else:
-                who = events[batch.sent if batch.data else moment].node
+                who = events[batch.sent if batch.data else written].node
                 kind = "repeat" if self.logs.original_of(batch, log) else "write"
                 yield Deed(moment, kind, who, *place, batch.end - batch.base)
 
@@ -107,7 +113,8 @@ class Story:
         homes: dict[tuple[str, bytes], int] = {}
         for deed in writes:
             topic, index = deed.partition.topic, deed.partition.index
-            for record in self.run.history.appended[deed.moment].records if topic in grown else ():
+            batch = deed.partition.log_at(deed.moment).batch_with(deed.first, deed.moment)
+            for record in batch.records if batch and topic in grown else ():
                 if record.key is None:
                     continue
                 if deed.moment < grown[topic]:
@@ -126,16 +133,15 @@ class Story:
         creation = next((it for it in counts if it.what["partitions"] > partition.index), None)
         if creation and creation.kind == "partitions_created":
             yield Deed(_birth(partition), "grow", "", partition, 0, creation.what["partitions"])
-        moments = {at for log in partition.logs.values() for at, _ in (*log.start, *log.end)}
+        yield from losses_of(partition, self.run.last)
+        moments = {at for log in partition.logs.values() for at, _ in log.start}
         for at in sorted(moments | {at for at, _ in partition.leader}):
-            old, new = log_of(partition, at - 1), log_of(partition, at)
-            if ABSENT < new.end.at(at) < old.end.at(at - 1):
-                yield loss(at, "lose", "", partition, new.end.at(at))
+            old, new = partition.log_at(at - 1), partition.log_at(at)
             if ABSENT < old.start.at(at - 1) < new.start.at(at):
                 reason = self.run.trace.events[at].what.get("reason", "")
                 who = "Retention" if reason.startswith("retention") else "The broker"
                 yield Deed(at, "delete", who, partition, old.start.at(at - 1), new.start.at(at))
-        for offset, at in log_of(partition, self.run.last).compacted.items():
+        for offset, at in partition.log_at(self.run.last).compacted.items():
             yield Deed(at, "compact", "", partition, offset, offset + 1, 1)
 
     # --- rows ---
@@ -187,17 +193,14 @@ class Story:
             own = [each for each in deeds if each.partition is partition and each.records]
             for offset, cell in row["cells"].items():
                 reads = self.logs.reads_of(partition, int(offset), moment)
-                if len({each.who for each in reads}) < len(reads):
+                readers = {self.logs.group_of(it.who, it.moment) or it.who for it in reads}
+                if len(readers) < len(reads):
                     cell.setdefault("mark", "again")
                 if cell["record"][0] in keys:
                     cell.setdefault("mark", "moved")
                 if any(each.first <= int(offset) < each.end for each in own):
                     cell["just"] = own[0].kind
-            cursors = self.logs.cursors[partition]
-            row["readers"] = [
-                [self.logs.name(it), *cursors[it].at(moment), self.logs.setting(it, "group_id")]
-                for it in lane["readers"]
-            ]
+            row["readers"] = [self._reader(it, partition, moment, row) for it in lane["readers"]]
             row["commits"] = [[it, partition.commits[it].at(moment)] for it in lane["groups"]]
             losses = (it for it in self._losses(partition) if it.moment <= moment)
             row["losses"] = [[it.kind, it.first, it.records] for it in losses]
@@ -205,6 +208,13 @@ class Story:
             row["writers"] = [self.logs.name(it) for it, at in writers if at <= moment]
             rows.append(row)
         return {"sentence": sentence, "rows": rows, "who": deeds and self.logs.name(deeds[0].who)}
+
+    def _reader(self, name: str, partition: Partition, moment: int, row: Json) -> list[object]:
+        """Its name, its position, why it has ended, its group, and its lag."""
+        cursor = self.logs.cursors[partition][name].at(moment)
+        is_strict = self.logs.setting(name, "isolation_level") == "read_committed"
+        lag = max(0, row["stable" if is_strict else "readable"] - cursor.next)
+        return [self.logs.name(name), *cursor, self.logs.group_of(name, moment), lag]
 
     # --- sentences ---
     def _place(self, word: str, deeds: list[Deed]) -> str:
@@ -218,7 +228,7 @@ class Story:
     def _records(self, deeds: list[Deed]) -> str:
         count = sum(each.records for each in deeds)
         moment, _, _, partition, offset, *_ = deeds[0]
-        batch = log_of(partition, moment).batch_with(offset, moment)
+        batch = partition.log_at(moment).batch_with(offset, moment)
         if count != 1 or not batch or not batch.records:
             return records_text(count)
         key, value = record_of(batch, offset)
@@ -242,7 +252,7 @@ class Story:
             "repeat": f"A retry of {name} wrote {records} again.",
             "mark": f"A transaction ended. Its {who} marker takes an offset.",
             "read": f"{name} read {records}{self._place('from', deeds)}.",
-            "begin": f"{name} began at offset {end}{where}.",
+            "begin": f"{name} began{' again' * (first != ABSENT)} at offset {end}{where}.",
             "seek": f"{name} moved {way} from offset {first} to {end}{where}.",
             "reset": f"Offset {first} was not{where or ' in the log'}. "
             f"{name} reset its position to {end}.",
@@ -302,9 +312,12 @@ class Story:
             if kind == "commit" and len(groups := {each.who for each in deeds}) > 1:
                 sentence = f"{len(groups)} groups committed their offsets."
             fits = len(" ".join([*said, *facts, sentence]).split()) <= MOST_WORDS
-            if kind in LOSSES or (fits and not is_told):
+            if kind in (*LOSSES, "reset") or (fits and not is_told):
                 facts[sentence] = deeds[-1].moment
         said += sorted(facts, key=lambda each: facts[each])
+        rows = (self.logs.row(each, self.run.last, []) for each in self.lanes)
+        if any(row["stable"] < row["readable"] for row in rows):
+            said.append("A transaction is still open.")
         if self.run.has_span:
             return " ".join(said) or "Nothing was written or read in this time."
         return " ".join(said) or "No record has reached the log. Send one, and call flush()."

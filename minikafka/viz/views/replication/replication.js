@@ -73,7 +73,8 @@ function copyingOf({ run, write, original, copies, after }) {
 
 function answerOf({ run, write, committed, after }) {
   if (!write.acks) return `${producerOf(run)} asked for no acknowledgement`;
-  if (!(write.acknowledged <= run.end)) return `${producerOf(run)} has no acknowledgement`;
+  if (write.abandoned <= run.end) return `${producerOf(run)} gave up on ${named(write)}`;
+  if (!(write.acknowledged <= run.end)) return `${producerOf(run)} has no acknowledgement for ${named(write)}`;
   const when = after(write.acknowledged);
   if (write.refused) return `a retry was acknowledged ${when}`;
   if (!(committed <= write.tries.at(-1).answered)) return `the leader did not wait: acknowledged ${when}`;
@@ -84,7 +85,7 @@ function answerOf({ run, write, committed, after }) {
 function outcomeOf(facts, name) {
   const { run, write, original, committed, after } = facts;
   const { error } = write.tries.at(-1);
-  const answer = [write.acknowledged ?? run.end, answerOf(facts)];
+  const answer = [write.acknowledged ?? write.abandoned ?? run.end, answerOf(facts)];
   if (write.lost) {
     const loss = [write.lost, lossOf(run.totals.lost.count ? run.totals.lost : write)];
     return write.acks === 1 ? [[answer[0], `the leader acknowledged ${name} at once`], loss] : [loss];
@@ -152,7 +153,8 @@ function pictureOf(_, width, { time, part }, { facts }) {
   p.producer();
   drawHighWatermark(p, high, facts);
   const { to, answered, known, error } = write.tries.findLast(each => each.left <= time) ?? {};
-  if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, ["sends"], "write");
+  const sends = fitting([`sends ${named(write)}`], p.left - p.shopWide - 4, 13) || "sends";
+  if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, [sends], "write");
   if (write.acks && answered < time && known) {
     const words = time < known ? [] : [error ? "error" : "acknowledged", after(known)];
     drawExchange(p, orderOf(facts, known), p.wayTo(to, 10).reverse(), 18, words, error ? "lost" : "commit");
@@ -195,7 +197,7 @@ function drawFetch(p, follower, right) {
     ([at, , from, to, offset]) => at <= time + 1 && from === follower && to === p.leader && offset === last?.offset + 1,
   );
   if (!fetch || p.gap < 30 || run.logs[follower].some(cell => cell.left <= time && time < cell.since)) return;
-  const words = fitting([`I have ${last.record[1]}. More?`, "More?"], right - left - 46, 13);
+  const words = fitting([`I have ${last.record[1] || `offset ${last.offset}`}. More?`, "More?"], right - left - 46, 13);
   const inset = 13 * Math.sign(gap[1] - gap[0]);
   const y = between(gap[0] + inset, gap[1] - inset, Math.min(1, (time - fetch[0]) / (fetch[1] - fetch[0])));
   const wide = textWidth(words, 13) + 10;
@@ -257,7 +259,7 @@ function drawHighWatermark(p, offset, facts) {
   const title = fitting(wordings, room, 13, true) || "high watermark";
   p.text(x - 6, p.top - 9, title, "commit-text", x < 120 ? 11 : 13, { bold: 1, ...ending });
   if (hasMoved && p.isWide) callOut(p, `${orderOf(facts, committed)}`, Math.min(x + 14, p.width - 9), p.top - 13);
-  const below = fitting(["committed: readers may see it", "committed"], room - 16, 12);
+  const below = fitting(["committed: readers may see it", "committed"], x - 24 - (p.isWide ? p.left : 0), 12);
   p.text(x - 8, p.bottom + 15, below, "commit-text", 12, ending);
   p.text(x + 8, p.bottom + 15, fitting(["not committed yet", "not yet"], p.width - x - 8, 12), "ink-2", 12);
 }

@@ -124,7 +124,10 @@ class Files:
         offsets = [segment.base, *(each.batch.end for each in copies)]
         file = {"base": segment.base, "offsets": offsets, "places": places, "index": index[1:]}
         if offsets[-1] - segment.base <= MOST_VALUES:
-            file["values"] = [[text_of(it.value) for it in each.batch.records] for each in copies]
+            file["records"] = [
+                [[text_of(it.key), text_of(it.value)] for it in each.batch.records]
+                for each in copies
+            ]
         if seen < moment:
             return {**file, "deleted": self.run.trace.events[seen + 1].what.get("reason", "other")}
         later = (it for it in self.segments if segment.opened < it.opened <= moment < it.removed)

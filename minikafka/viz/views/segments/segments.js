@@ -14,7 +14,7 @@ import {
 } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
 import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
-import { between, CENTRED, partOf, READ, smooth, straightArrow } from "../view.shapes.js";
+import { between, CENTRED, partOf, READ, recordText, smooth, straightArrow, valueOf } from "../view.shapes.js";
 import { arrowHead, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/segment_browser/segment_browser.js";
 
@@ -54,14 +54,16 @@ function stepSentence(log, { kind, row, files, start, end, count, expired, cut, 
     const why = { size: "The next batch does not fit. ", time: "The file is older than segment.ms. " }[closed];
     return `${why ?? ""}The broker begins ${fileName(file.base)}.`;
   }
-  if ("compacted" in log)
-    return `Before compaction, ${log.name} had ${held}. Compaction then rewrote files, and removed ${plural(log.compacted, "record")}.`;
+  if ("compacted" in log) {
+    const growth = log.later > 0 ? `it has grown to offset ${end + log.later - 1}, and ` : "";
+    return `Before compaction, ${log.name} had ${held}. Since then, ${growth}compaction has removed ${plural(log.compacted, "record")}.`;
+  }
   if (isOff) return `${holds} But ${log.broker} has lost power. Restart it to see which records have survived.`;
   const limits = Object.entries({ size: "full", time: "older than segment.ms" })
     .filter(([why]) => files.some(({ closed }) => closed === why))
     .map(([, words]) => words);
   const facts = [
-    cut && `${cutText(cut)}${end > cut.offsets[0] ? ", and new records took their place" : ""}.`,
+    cut && `${cutText(cut)}.${end > cut.offsets[0] ? ` The next record got offset ${cut.offsets[0]} again.` : ""}`,
     files.some(({ base, deleted }) => !deleted && base < start) &&
       `The records before offset ${start} were deleted. Their bytes stay until their whole file is deleted.`,
     expired && `Retention has deleted ${plural(expired, "whole file")}.`,
@@ -147,11 +149,12 @@ function drawBatch(p, [left, right], y, words, look) {
   if (size) p.text(left + wide / 2, y + 5, words, "ink", size, CENTRED);
 }
 
-// A box has its offsets, and its values if they fit.
-const batchesOf = ({ offsets, places, values }, x) =>
+// A box has its offsets, and its keys and values if they fit.
+const batchesOf = ({ offsets, places, records }, x) =>
   offsets.slice(1).map((end, i) => {
     const [first, sides] = [offsets[i], places.slice(i, i + 2).map(x)];
-    const full = values?.[i].length ? [`${range(first, end)}: ${values[i].map(String).join(", ")}`] : [];
+    const ways = records?.[i].length ? [recordText, valueOf] : [];
+    const full = ways.map(textOf => `${range(first, end)} · ${records[i].map(textOf).join(", ")}`);
     return { first, end, sides, words: fitting(full, sides[1] - sides[0] - 8, 11) || range(first, end) };
   });
 
@@ -184,8 +187,9 @@ function drawFate(p, file, y, { x }, { cut, start, end }) {
     ? (DELETED[deleted] ?? ["deleted"])
     : (CLOSED[closed] ?? ["active: new records go here", "active"]);
   const held = heldText(deleted ? base : Math.max(base, start), offsets.at(-1));
+  const refilled = end > at ? [`${cutText(cut)}; a new record has offset ${at} now`] : [];
   const wordings = isCut
-    ? [cutText(cut), `lost: ${range(...cut.offsets)}`]
+    ? [...refilled, cutText(cut), `lost: ${range(...cut.offsets)}`]
     : [...fates.map(fate => `${held} · ${fate}`), ...fates];
   p.text(LEFT, y - 23, fitting(wordings, p.width - LEFT, 12), isCut ? "lost-text" : "ink-2", 12);
   if (!isCut || end > at || !cut.bytes) return;
@@ -235,7 +239,7 @@ function pictureOf({ log, offset, settings, is_built_in }, width, { step, next, 
   const scale = scaleOf(log, width);
   const search = "stage" in step && !("compacted" in log) ? log.searches[offset] : null;
   const isLast = index === steps.length - 1;
-  const isNew = first => (is_built_in || !isLast) && first >= steps[index - 1]?.end;
+  const isNew = first => (is_built_in || !isLast ? first >= steps[index - 1]?.end : first === step.cut?.offsets[0]);
   const lookOf = first =>
     isLast && first === search?.found ? READ : isNew(first) ? GROUNDS.landing : GROUNDS.committed;
   const when = "compacted" in log ? ", before compaction" : step.isOff ? ": no power" : "";

@@ -128,6 +128,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         log |= {"name": files.partition.name, "broker": files.broker}
         if files.last < run.last:
             log["compacted"] = sum(at <= run.last for at in files.log.compacted.values())
+            log["later"] = files.log.end.at(run.last) - steps[-1]["end"]
         notes = {
             f"{len(drawn)} of {len(files.segments)} files are drawn.": files.segments != segments,
             f"1 of {len(run.partitions)} partitions is drawn.": len(run.partitions) > 1,
