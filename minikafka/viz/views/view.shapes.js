@@ -85,19 +85,3 @@ export function recordAt(p, [x, y], record, { wide = 52, tall = 30, look = GROUN
 export function travellingRecord(p, points, part, words, options) {
   if (0 < part && part < 1) recordAt(p, pointAlong(points, smooth(part)), words, options);
 }
-
-// A log as a row of cells, each with its offset above it. `first` is the first offset, and `lookOf(offset)` may give a
-// cell another look.
-export function logRow(p, values, { left, top, wide, tall, first = 0, hasOffsets = true, lookOf }) {
-  values.forEach((value, i) => {
-    const x = left + (i + 0.5) * wide;
-    recordAt(p, [x, top + tall / 2], value, { wide: wide - 4, tall, look: lookOf?.(first + i) ?? GROUNDS.committed });
-    if (hasOffsets) p.text(x, top - 10, `${first + i}`, "ink", wide < 26 ? 11 : 14, { bold: 1, ...CENTRED });
-  });
-}
-
-// A bar that shows how much there is of something, such as bytes. A timer is a ring: `timerRing` in glyphs.js.
-export function gauge(p, x, y, wide, tall, part, idea) {
-  p.rect(x, y, wide, tall, { rx: 4, fill: "surface", stroke: "edge" });
-  if (part > 0) p.rect(x, y, wide * Math.min(1, part), tall, { rx: 4, fill: idea });
-}

@@ -164,7 +164,7 @@ def test_a_deleted_topic_is_no_failover_and_lends_nothing_to_its_successor(broke
     for host in hosts:
         host.kill()
     for view in Failover(sim), Replication(sim):
-        assert "An earlier topic" in view.note and "Not shown" not in view.note
+        assert "An earlier topic" in view.note and "Left out" not in view.note
         for step in steps_of(view):
             assert not {"old", "new leader"} & {*step["labels"]}
 
