@@ -17,7 +17,7 @@ are decoded when somebody asks for them.
 from __future__ import annotations
 
 import sys
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -78,8 +78,7 @@ class Batch:
     sent: int = NO_CAUSE  # the moment at which its produce request left
     data: Any = None  # its bytes in that request. A retry carries the same object
     marker: str = ""  # "commit" or "abort", if it ends a transaction
-    decided: int = -1  # the moment at which its transaction ended, if it is in one
-    is_aborted: bool = False  # from that moment on
+    transaction: int | None = None  # its producer's id, if it is in one
 
     @cached_property
     def records(self) -> list[Record]:
@@ -121,6 +120,7 @@ class Log:
         self._files: list[Segment] = []  # those that exist now
         self._kept: list[Copy] = []  # those that no truncation has removed, by offset
         self._cut: dict[int, list[Copy]] = defaultdict(list)  # the others, at each of their offsets
+        self._markers: dict[int | None, list[Batch]] = defaultdict(list)  # by producer, in order
         self._discarded: list[int] = []  # by a cleaning that is under way
 
     def batches_at(self, moment: int) -> list[Batch]:
@@ -138,10 +138,31 @@ class Log:
                 return copy.batch
         return None
 
+    def marker_of(self, batch: Batch, moment: int) -> str:
+        """How a batch's transaction has ended in this log: "commit", "abort", or "" if not yet."""
+        markers = self._markers[batch.transaction]
+        for at in range(bisect_right(markers, batch.base, key=_base), len(markers)):
+            if self.batch_with(markers[at].base, moment) is markers[at]:
+                return markers[at].marker
+        return ""
+
     def stable_at(self, moment: int) -> int:
         """The last stable offset: the high watermark, or else the first open transaction."""
-        undecided = [each.base for each in self.batches_at(moment) if each.decided > moment]
-        return min([self.high_watermark.at(moment), *undecided])
+        high_watermark = self.high_watermark.at(moment)
+        firsts: dict[int, int] = {}  # of each producer's open transaction
+        for batch in self.batches_at(moment):
+            if batch.transaction is None or batch.end > high_watermark:
+                continue
+            firsts.setdefault(batch.transaction, batch.base)
+            if batch.marker:
+                del firsts[batch.transaction]
+        return min([high_watermark, *firsts.values()])
+
+    def mark(self, result: str) -> None:
+        """The last batch is a marker."""
+        marker = self.copies[-1].batch
+        marker.marker = result
+        insort(self._markers[marker.transaction], marker, key=_base)
 
     def last_number(self, producer_id: int) -> Number:
         """The number of a producer's last batch."""
@@ -290,7 +311,6 @@ class History:
         self._deleted: set[str] = set()  # topic ids
         self._batches: dict[tuple[Key, int, int, int], Batch] = {}  # by base, end and epoch
         self._verifying: dict[tuple[str, Key, int], dict[Number, int]] = defaultdict(dict)
-        self._undecided: dict[tuple[Key, int], list[Batch]] = defaultdict(list)  # by producer id
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
         self._reports_commits = bool(trace.of("committed"))
         self.replicas = _find_replicas(trace)
@@ -385,9 +405,7 @@ class History:
         delivery = self._delivery_of(moment, key)
         if delivery or node == partition.leader.last or place not in self._batches:
             self._batches[place] = Batch(*place[1:], what["size_bytes"], moment)
-            if "transaction" in what:
-                self._batches[place].decided = NOT_YET
-                self._undecided[key, what["transaction"]].append(self._batches[place])
+            self._batches[place].transaction = what.get("transaction")
         if delivery:
             self._batches[place].sent = delivery.cause
             self._batches[place].data = self.produced(delivery.what.body).get(key)
@@ -419,13 +437,7 @@ class History:
         return NO_CAUSE
 
     def _on_marker(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        marker = self.partition_of(what).logs[node].copies[-1].batch
-        marker.marker = what["result"]
-        if marker.decided == NOT_YET:  # otherwise a follower has copied it
-            key = what["topic"], what["partition"]
-            for batch in self._undecided.pop((key, what["producer_id"])):
-                batch.decided = marker.written
-                batch.is_aborted = marker.marker == "abort"
+        self.partition_of(what).logs[node].mark(what["result"])
 
     def _on_position(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.partition_of(what).positions[node].set(moment, what["offset"])
@@ -464,6 +476,10 @@ def records_of(data: Any) -> list[Record]:
         for position, header in batches(view)
         for record in decode(view, position, header, check_crc=False)
     ]
+
+
+def _base(batch: Batch) -> int:
+    return batch.base
 
 
 def _is_produce(event: Event) -> bool:

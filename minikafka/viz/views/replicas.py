@@ -177,7 +177,7 @@ class Replicas:
             offset=drawn["reach"] - drawn["columns"],
         )
         notes = [*sorted(self._notes), others]
-        if any(batch.decided >= 0 for batch in focus.batches):
+        if any(batch.transaction is not None for batch in focus.batches):
             notes.append("A read_committed consumer also waits for the end of the transaction.")
         if unsent > 0:
             notes.append(f"{records_text(unsent)} never left the producer.")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from decimal import Decimal
 from numbers import Real
 from unicodedata import category, normalize
 
@@ -113,17 +114,23 @@ def text_of(data: bytes | None) -> str | None:
 
 
 def _without_names(text: str) -> str:
-    """`{"who": "kim", "day": 2}` becomes `{kim, 2}`, because all records have the same names."""
+    """`{"who": "kim", "day": 2}` becomes `{kim, 2}`, because records usually share their names.
+
+    An object without any text keeps its names, because they may be its data: `{"tea": 2}`.
+    """
     try:
-        fields = json.loads(text, parse_int=str, parse_float=str) if text[0] == "{" else None
-    except (ValueError, RecursionError):
+        values = [*_values_in(json.loads(text, parse_float=Decimal))] if text[0] == "{" else []
+    except (ValueError, ArithmeticError, RecursionError):
         return text
-    return _values_in(fields, depth=2) if fields else text
+    if not any(isinstance(each, str) for each in values):
+        return text
+    words = (str(each) if isinstance(each, str | Decimal) else json.dumps(each) for each in values)
+    return f"{{{', '.join(words)}}}"
 
 
-def _values_in(value: object, depth: int) -> str:
-    if not isinstance(value, dict | list):
-        return value if isinstance(value, str) else json.dumps(value)
-    parts = value.values() if isinstance(value, dict) else value
-    inside = ", ".join(_values_in(each, depth - 1) for each in parts) if depth else "…"
-    return f"{{{inside}}}" if isinstance(value, dict) else f"[{inside}]"
+def _values_in(value: object) -> Iterator[object]:
+    if isinstance(value, dict | list):
+        for each in value.values() if isinstance(value, dict) else value:
+            yield from _values_in(each)
+    else:
+        yield value

@@ -7,6 +7,7 @@ the microscope stores also answer a view's sliders without a kernel.
 from __future__ import annotations
 
 import re
+from collections.abc import Container
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
@@ -86,14 +87,17 @@ class TimedView(FirstView, instrument=Microscope):
         self._made.store()
 
 
-def starts_of(run: Run, setting: str) -> dict[str, list[Call]]:
+def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> dict[str, list[Call]]:
     """The "configure" calls of the clients that have this setting, by node.
 
     Raises Missing if two unlike clients have one name at once: a trace cannot tell them apart.
+    With `names`, other clients are ignored.
     """
     starts: dict[str, list[Call]] = {}
     for call in run.trace.calls:
         if call.kind != "configure" or setting not in call.what or call.time > run.until:
+            continue
+        if names is not None and call.node not in names:
             continue
         earlier = starts.setdefault(call.node, [])
         if earlier and earlier[-1].what != call.what:

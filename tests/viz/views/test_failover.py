@@ -275,3 +275,9 @@ def test_a_record_that_a_later_election_brings_back_is_not_lost():
     said = "One leader lacked “cake”, but the last one has it. No acknowledged record is lost."
     assert said in Failover(sim).text()
     assert "lost" not in Offsets(sim).text()
+    for host in hosts.values():
+        if not host.alive:
+            host.restart()
+    sim.admin().delete_topics(["orders"])
+    sim.run(2_000)
+    assert "deleted with 2 records" in Offsets(sim).text() and "lost" not in Offsets(sim).text()

@@ -310,6 +310,13 @@ def test_another_group_with_the_same_client_id_repeats_nothing(closes):
     assert "again" not in text and ("app joined" if closes else "own client_id") in text
 
 
+def test_consumers_outside_the_group_may_share_a_name():
+    sim = kitchen("join")
+    for reset in "earliest", "latest":
+        sim.consumer(client_id="peek", auto_offset_reset=reset)
+    assert "Cy joined" in Groups(sim).text()
+
+
 def test_a_handover_that_is_under_way_is_not_said_to_be_over():
     sim, _ = shop(0, 4)
     Cook(sim, "Ann", "KIP-848")
@@ -334,7 +341,7 @@ def test_repeats_before_the_told_rebalances_are_counted_apart():
 
 
 @pytest.mark.slow
-def test_the_reads_of_aiokafka_are_inferred_from_its_fetches(tmp_path):
+def test_a_consumer_of_aiokafka_is_drawn_by_its_fetches(tmp_path):
     pytest.importorskip("aiokafka", reason="needs the lab extra")
     script = tmp_path / "cook.py"
     script.write_text(AIOKAFKA, encoding="utf-8")
@@ -350,7 +357,7 @@ def test_the_reads_of_aiokafka_are_inferred_from_its_fetches(tmp_path):
     sim.run(20_000)
     assert (len(read), len({*read})) == (9, 6)
     text = Groups(sim).text()
-    assert "read 3 uncommitted records again" in text and "inferred from fetches" in text
+    assert "read 3 uncommitted records again" in text and "“read” means fetched" in text
     view = Offsets(sim)
-    assert sum(map(int, re.findall(r"read (\d+) records", view.text()))) == len(read)
+    assert sum(map(int, re.findall(r"fetched (\d+) records", view.text()))) == len(read)
     assert "moved" not in view.text() and "stopped" not in str(labels_of(view))

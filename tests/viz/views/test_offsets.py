@@ -379,3 +379,30 @@ def test_a_reset_is_told_however_much_else_has_happened():
 def test_a_record_that_another_member_of_the_group_reads_is_read_again():
     assert "again" in str(labels_of(Offsets(kitchen("kill", partitions=2))))
     assert "again" not in str(labels_of(Offsets(kitchen("leave", partitions=2))))
+
+
+def test_a_transaction_ends_as_the_leaders_log_says():
+    """An unclean election loses the abort marker, so the next commit marker decides."""
+    sim = mk.Simulator(seed=8)
+    configs = {"transaction_state_log_num_partitions": 1, "transaction_state_log_min_isr": 1}
+    leader, follower, *_ = sim.cluster(3, controllers=1, **configs)
+    unclean = {"unclean.leader.election.enable": True}
+    sim.admin().create_topics([mk.NewTopic("meals", replicas=[[1, 2]], configs=unclean)])
+    till = sim.producer(transactional_id="t")
+    till.init_transactions()
+    till.begin_transaction()
+    till.send("meals", b"cake").result()
+    follower.close()
+    sim.run(3_000)
+    till.abort_transaction()
+    sim.run(3_000)
+    assert "aborted" in labels_of(Offsets(sim))
+    leader.kill()
+    follower.restart()
+    sim.run(20_000)
+    assert Offsets(sim).text().endswith("A transaction is still open.")
+    till.begin_transaction()
+    till.send("meals", b"pie").result()
+    till.commit_transaction()
+    reader(sim, "careful", 2, isolation_level="read_committed")
+    assert not {"aborted", "still open"} & {*labels_of(Offsets(sim))}

@@ -81,7 +81,8 @@ def test_a_wrong_argument_is_named(view):
         (b"a very long order, number 17", "a very long o…ber 17"),
         (b'{"n": 17}', '{"n": 17}'),
         (b'{"who": "kim", "day": 2.50, "is_ok": true}', "{kim, 2.50, true}"),
-        (b'{"order": {"items": [1, 2], "id": 7}}', "{{[…], 7}}"),
+        (b'{"order": {"items": ["tea"], "id": 7}}', "{tea, 7}"),
+        (b'{"espresso": 1, "croissant": 2}', '{"espresso": …t": 2}'),
         (b'{"who": "kim", "day": 2, "mo', '{"who": "kim"…2, "mo'),
     ],
 )

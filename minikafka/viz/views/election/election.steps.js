@@ -199,7 +199,7 @@ function linkSteps(scene, column) {
     const hasLed = !column && hub && nodeAt(scene, hub, time).role === "Leader";
     const was = hasLed ? `the leader, ${nodeWord(hub)}, was cut off` : words.replace(" is ", " was ");
     const past = names.length < scene.controllers.length ? was + whom : was;
-    return { time, isFault: true, hasLed, sentence: `${words}${whom}.`, past };
+    return { time, isFault: true, hub, hasLed, sentence: `${words}${whom}.`, past };
   });
 }
 
@@ -298,8 +298,8 @@ function mainSteps(steps, win) {
 // One or two faults in the past tense. A node is named once.
 function faultsText([first, second]) {
   if (!second || second.past === first.past) return first.past;
-  const isSame = first.struck && first.struck === second.struck;
-  return `${first.past}, and ${isSame ? second.past.replace(/^.*node \d+,?/, "then it") : second.past}`;
+  const isSame = (first.struck ?? first.hub) && (first.struck ?? first.hub) === (second.struck ?? second.hub);
+  return `${first.past}, and ${isSame ? second.past.replace(/^.*?node \d+,?/, "then it") : second.past}`;
 }
 
 function endingOf(scene, steps, win) {

@@ -59,9 +59,9 @@ class Story:
                 "No group member has a partition yet. Give a consumer a group_id, subscribe, "
                 "and poll for a few seconds."
             )
-        starts_of(run, "group_id")  # it refuses two consumers that the trace cannot tell apart
         groups = (Members(run, name, logs.events) for name in self.groups)
         self.members = max(groups, key=lambda it: sum(at > run.before for at, *_ in it.changes))
+        starts_of(run, "group_id", self.members.states)  # it refuses members that share a name
         owners = self.members.owners
         self.owners = {it: owners[name] for name, it in named.items() if name in owners}
         topics = {name.rpartition("-")[0] for name in owners}

@@ -16,11 +16,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from minikafka.record.batch import batches
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.trace import Event
 from minikafka.viz.tiny_runs import group_events
-from minikafka.viz.views.offsets.inferred import Read, inferred_reads
 from minikafka.viz.views.run import Run, text_of
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
+from minikafka.wire.topics import partitions_of
 
 Json = dict[str, Any]
 MOST_CELLS, MOST_STEPS = 20, 8
@@ -65,9 +67,17 @@ class Logs:
         for moment, batch in run.history.appended.items():
             if batch.written == moment and batch.data is not None:
                 self._originals[id(batch.data)].append(batch)
-        self.has_transactions = any(it.decided >= 0 for it in run.history.appended.values())
+        self.has_transactions = any(
+            it.transaction is not None for it in run.history.appended.values()
+        )
         self.unrecorded = {it.node for it in run.trace.of("position")} - self.settings.keys()
-        """The consumers of other libraries."""
+        """The consumers of other libraries. A record counts as read when they have fetched it."""
+        self.strict = {
+            name
+            for name, it in self.settings.items()
+            if it.get("isolation_level") == "read_committed"
+        }
+        """The consumers that skip aborted records, and wait for open transactions."""
         self._groups: dict[str, Timeline[str | None]] = defaultdict(lambda: Timeline(None))
         for call in run.trace.calls:
             if call.kind == "configure" and "group_id" in call.what:
@@ -98,9 +108,9 @@ class Logs:
 
     def note_on(self, clients: Iterable[str]) -> str:
         names = sorted(self.unrecorded.intersection(clients))
-        return (
-            f"The reads of {listed(names, 'clients')} are inferred from fetches." if names else ""
-        )
+        if not names:
+            return ""
+        return f"The polls of {listed(names, 'clients')} are not recorded, so “read” means fetched."
 
     def row(self, partition: Partition, moment: int, offsets: list[int]) -> Json:
         """A log at a moment, with a cell for each of these offsets that it has."""
@@ -145,11 +155,11 @@ class Logs:
             cell["mark"] = "deleted"
         elif batch.marker:
             cell["mark"] = "marker"
-        elif batch.is_aborted and batch.decided <= moment:
+        elif log.marker_of(batch, moment) == "abort":
             cell["mark"] = "aborted"
         elif original := self.original_of(batch, log):
             cell |= {"mark": "copy", "of": original.base + offset - batch.base}
-        elif batch.decided > moment:
+        elif batch.transaction is not None and not log.marker_of(batch, moment):
             cell["mark"] = "open"
         return cell
 
@@ -157,13 +167,11 @@ class Logs:
         """Everything that changes a cursor. A position that a poll has moved is "taken"."""
         moves = [deed for each in self.run.partitions for deed in drops_of(each)]
         positions: dict[str, list[Deed]] = defaultdict(list)
-        inferred = inferred_reads(self.events, self.unrecorded)
         for moment, (_, node, kind, _, what) in self.events:
             if kind == "position" and (partition := self._partition_of(what)):
-                if moment in inferred:
-                    moves.append(self._inferred(moment, node, partition, inferred[moment]))
-                else:
-                    positions[node].append(Deed(moment, "seek", node, partition, 0, what["offset"]))
+                positions[node].append(Deed(moment, "seek", node, partition, 0, what["offset"]))
+            elif kind in ("sent", "delivered") and node in self.unrecorded:
+                moves += self._fetched(moment, node, getattr(what, "body", None))
             elif kind == "partitions_assigned" and node in self.unrecorded:
                 self._groups[node].set(moment, what["group"])
                 kept = (self._named[name] for name in what["partitions"] if name in self._named)
@@ -180,15 +188,29 @@ class Logs:
                 _mark_taken(positions[node], moves[-1])
         return [move for each in positions.values() for move in each] + moves
 
-    def _inferred(self, moment: int, who: str, partition: Partition, read: Read) -> Deed:
-        log, offsets = partition.log_at(moment), read.offsets
-        count = sum(not self._is_hidden(log, at, moment, read.hides_aborted) for at in offsets)
-        return Deed(moment, "read", who, partition, offsets.start, offsets.stop, count)
+    def _fetched(self, moment: int, who: str, body: object) -> Iterator[Deed]:
+        """The records that a message brings to a consumer of another library."""
+        if isinstance(body, FetchRequest) and body.isolation_level:
+            self.strict.add(who)
+        if not isinstance(body, FetchResponse):
+            return
+        for (topic, index), result in partitions_of(body).items():
+            headers = [header for _, header in batches(result.records or b"")]
+            if headers and (partition := self._named.get(f"{topic}-{index}")):
+                log = partition.log_at(moment)
+                first = max(headers[0].base_offset, partition.positions[who].at(moment))
+                offsets = range(first, headers[-1].next_offset)
+                count = sum(
+                    not self._is_hidden(log, at, moment, who in self.strict) for at in offsets
+                )
+                yield Deed(moment, "read", who, partition, first, offsets.stop, count)
 
     def _follow(self, deed: Deed) -> None:
         moment, kind, who, partition, _, end, _ = deed
         cursors, log = self.cursors[partition], partition.log_at(moment)
         old = cursors[who].last if who in cursors else Cursor()
+        if kind == "read" and old.ended and who in self.unrecorded:
+            return  # it drops a response that arrives during a rebalance
         if kind == "read":
             self._note_read(deed)
             position = partition.positions[who].at(moment)
@@ -199,8 +221,9 @@ class Logs:
                 each.set(moment, Cursor())
         elif kind == "assigned":  # such a client reports only a position that has changed
             committed = partition.commits.get(self.group_of(who, moment) or "", Timeline(ABSENT))
-            if old.ended == "stopped" and committed.at(moment) in (old.next, ABSENT):
-                cursors[who].set(moment, Cursor(old.next))
+            if old.ended:
+                offset = committed.at(moment)
+                cursors[who].set(moment, Cursor(old.next if offset == ABSENT else offset))
         elif kind in ENDINGS.values():
             if old.next != ABSENT and not old.ended:
                 cursors[who].set(moment, Cursor(old.next, kind))
@@ -223,13 +246,13 @@ class Logs:
         batch = log.batch_with(offset, moment)
         if batch is None:
             return False
-        is_aborted = hides_aborted and batch.is_aborted and batch.decided <= moment
+        is_aborted = hides_aborted and log.marker_of(batch, moment) == "abort"
         return is_aborted or not has_record(log, offset, moment)
 
     def _note_read(self, deed: Deed) -> None:
         self.deeds.append(deed)
         log = deed.partition.log_at(deed.moment)
-        is_strict = self.setting(deed.who, "isolation_level") == "read_committed"
+        is_strict = deed.who in self.strict
         has_all = deed.records == deed.end - deed.first
         for offset in range(deed.first, deed.end):
             batch = log.batch_with(offset, deed.moment)
@@ -275,18 +298,20 @@ def drops_of(partition: Partition) -> Iterator[Deed]:
 
 def losses_of(partition: Partition, last: int) -> Iterator[Deed]:
     """The records that have gone from the end of the log, and that no later leader has."""
-    final = partition.log_at(last)
+    drops = [at - 1 for at, leader in partition.leader if not leader]
     counted = set()
     cuts = {at for log in partition.logs.values() for at in _decreases(log.end)}
     for at in sorted(cuts | {at for at, _ in (*partition.leader, *partition.has_restarted)}):
         old, new = partition.log_at(at - 1), partition.log_at(at)
         if new.end.at(at) == ABSENT:  # its topic is deleted
             continue
+        latest = min([last, *(each for each in drops if each >= at)])
+        final = partition.log_at(latest)
         first = end = old.end.at(at - 1)
         count = 0
         while first > max(old.start.at(at - 1), new.start.at(at)):
             batch = old.batch_with(first - 1, at - 1)
-            if batch in (new.batch_with(first - 1, at), final.batch_with(first - 1, last)):
+            if batch in (new.batch_with(first - 1, at), final.batch_with(first - 1, latest)):
                 break
             first -= 1
             count += has_record(old, first, at - 1) and (batch, first) not in counted

@@ -212,8 +212,7 @@ class Story:
     def _reader(self, name: str, partition: Partition, moment: int, row: Json) -> list[object]:
         """Its name, its position, why it has ended, its group, and its lag."""
         cursor = self.logs.cursors[partition][name].at(moment)
-        is_strict = self.logs.setting(name, "isolation_level") == "read_committed"
-        lag = max(0, row["stable" if is_strict else "readable"] - cursor.next)
+        lag = max(0, row["stable" if name in self.logs.strict else "readable"] - cursor.next)
         return [self.logs.name(name), *cursor, self.logs.group_of(name, moment), lag]
 
     # --- sentences ---
@@ -301,7 +300,9 @@ class Story:
         if len(reads) > MOST_READERS:
             said.append(f"{len(reads)} consumers read {records_text(reads.total())} in all.")
         elif reads:
-            said.append(f"{listed(f'{name} read {records_text(n)}' for name, n in reads.items())}.")
+            verbs = dict.fromkeys(self.logs.unrecorded, "fetched")
+            parts = (f"{it} {verbs.get(it, 'read')} {records_text(n)}" for it, n in reads.items())
+            said.append(f"{listed(parts)}.")
         facts: dict[str, int] = {}  # with their moments
         for kind, same in groupby(self.notable, key=lambda each: each.kind):
             deeds = [*same][::-1]
@@ -315,7 +316,7 @@ class Story:
             if kind in (*LOSSES, "reset") or (fits and not is_told):
                 facts[sentence] = deeds[-1].moment
         said += sorted(facts, key=lambda each: facts[each])
-        rows = (self.logs.row(each, self.run.last, []) for each in self.lanes)
+        rows = (self.logs.row(each, self.run.last, []) for each in self.partitions)
         if any(row["stable"] < row["readable"] for row in rows):
             said.append("A transaction is still open.")
         if self.run.has_span:
