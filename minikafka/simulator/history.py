@@ -141,7 +141,9 @@ class Log:
     def marker_of(self, batch: Batch, moment: int) -> str:
         """How a batch's transaction has ended in this log: "commit", "abort", or "" if not yet."""
         markers = self._markers[batch.transaction]
-        for at in range(bisect_right(markers, batch.base, key=_base), len(markers)):
+        for at in range(
+            bisect_right(markers, batch.base, key=lambda each: each.base), len(markers)
+        ):
             if self.batch_with(markers[at].base, moment) is markers[at]:
                 return markers[at].marker
         return ""
@@ -162,7 +164,7 @@ class Log:
         """The last batch is a marker."""
         marker = self.copies[-1].batch
         marker.marker = result
-        insort(self._markers[marker.transaction], marker, key=_base)
+        insort(self._markers[marker.transaction], marker, key=lambda each: each.base)
 
     def last_number(self, producer_id: int) -> Number:
         """The number of a producer's last batch."""
@@ -476,10 +478,6 @@ def records_of(data: Any) -> list[Record]:
         for position, header in batches(view)
         for record in decode(view, position, header, check_crc=False)
     ]
-
-
-def _base(batch: Batch) -> int:
-    return batch.base
 
 
 def _is_produce(event: Event) -> bool:

@@ -92,7 +92,8 @@ def left_out(steps: int = 0, **counts: int) -> str:
 
 
 def counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"
+    ending = "es" if noun.endswith("ch") else "s"
+    return f"{count:,} {noun}{ending * (count != 1)}"
 
 
 def text_of(data: bytes | None) -> str | None:

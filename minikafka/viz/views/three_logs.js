@@ -7,7 +7,7 @@
 
 import { fitting, Picture, textWidth } from "../widgets/drawing.js";
 import { FirstView } from "./view.js";
-import { between, CENTRED, clipped, pointAlong, recordAt, straightArrow, valueOf } from "./view.shapes.js";
+import { between, CENTRED, clipped, pointAlong, recordAt, straightArrow } from "./view.shapes.js";
 import { crack, cross, crown, cut, DEAD, GROUNDS, tag, tick } from "../widgets/glyphs.js";
 import {
   cellsAt,
@@ -155,7 +155,7 @@ export class ThreeLogs extends Picture {
   producer() {
     const { run, time, shopTop, shopWide, isWide } = this;
     const column = isWide ? shopWide - 4 : shopWide / 2 - 4;
-    const names = run.listed.map(([, record]) => clipped(valueOf(record), column - 126, 13));
+    const names = run.listed.map(([, [, value]]) => clipped(value ?? "null", column - 126, 13));
     const indent = 8 + Math.max(...names.map(name => textWidth(name, 13)));
     tag(this, 0, shopTop, shopWide, { h: this.shopTall });
     this.text(10, shopTop + 20, clipped(run.producer, shopWide - 24, 14, true), "write-text", 14, { bold: 1 });

@@ -53,7 +53,8 @@ export function labelsOn(p) {
   const placed = [];
   function put(x, y, wordings, colour, { size = 11, align = 0, room = p.width, ground, ...more } = {}) {
     return wordings.filter(Boolean).some(words => {
-      const wide = textWidth(words, size, more.bold) * (/[A-Z_]{6}/.test(words) ? 1.15 : more.bold ? 1.08 : 1); // these run wider
+      const margin = /[A-Z_]{6}/.test(words) ? 1.15 : more.bold ? 1.08 : 1; // capitals and bold fonts vary more
+      const wide = textWidth(words, size, more.bold) * margin;
       const left = Math.max(0, Math.min(x - wide * align, p.width - wide));
       const touches = it => Math.abs(it.y - y) < 12 && left < it.right + 4 && it.left < left + wide + 4;
       if (wide > room || placed.some(touches)) return false;

@@ -191,8 +191,16 @@ def test_a_batch_fills_the_picture_before_earlier_records_do():
     sim.run(1_000)
     view = Replication(sim)
     labels = steps_of(view)[-1]["labels"]
-    assert labels.count("d") == 4 and "tea" not in labels and "I have null" not in str(labels)
-    assert any(each.startswith("tomb") for each in labels) and "box has" not in view.note
+    assert labels.count("d") == 4 and "tea" not in labels
+    assert "box has" not in view.note
+
+
+def test_a_follower_names_a_tombstone_by_its_offset():
+    sim, till, *_ = replicated.started()
+    for value in b"cake", b"pie", None:
+        till.send("orders", value, key=b"k").result()
+    sim.run(1_000)
+    assert "I have offset 3. More?" in steps_of(Replication(sim))[-1]["labels"]
 
 
 def test_a_refused_write_is_named_when_later_ones_succeed():
@@ -207,3 +215,22 @@ def test_a_refused_write_is_named_when_later_ones_succeed():
     sim.run(12_000)
     till.send("orders", b"pie").result()
     assert "The producer gave up on “cake”. Later, broker" in Replication(sim).text()
+
+
+def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
+    sim = mk.Simulator(seed=1)
+    brokers = tiny.cluster(sim, 3, num_partitions=3, default_replication_factor=3)
+    till = sim.producer()
+    till.send("first", b"tea").result()
+    leading = [it.node for it in sim.trace.of("quorum_role") if it.what["role"] == "Leader"][-1]
+    paused = next(host for host in brokers if host.name != leading)
+    paused.pause()
+    for index in range(3):
+        till.send("orders", b"cake", partition=index)
+    sim.run(500)
+    texts = [Replication(sim, topic="orders", partition=index).text() for index in range(3)]
+    assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
+
+
+def test_the_built_in_story_says_what_committed_means():
+    assert "committed: readers may see it" in steps_of(Replication())[0]["labels"]

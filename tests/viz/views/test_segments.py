@@ -224,3 +224,14 @@ def test_a_compacted_log_that_has_grown_does_not_lose_more_than_it_had():
     view = Segments(sim)
     assert "had offsets 0–3 in 2 files. Since then, it has grown to offset 11, and" in view.text()
     assert "1 · k1: tombstone" in labels_of(view)
+
+
+def test_a_new_leader_without_records_does_not_mean_that_none_was_sent():
+    sim = mk.Simulator(seed=8)
+    leader, *_ = sim.cluster(2, controllers=1)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2]])])
+    sim.cut("broker-1", "broker-2")
+    sim.producer(acks=1).send("orders", b"tea").result()
+    leader.kill()
+    sim.run(1_000)
+    assert Segments(sim).text().startswith("The current leader has no record.")

@@ -13,7 +13,7 @@ from minikafka.node import MS
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.batching.batches import Batch, Sender, senders_of
-from minikafka.viz.views.run import Missing, Run, left_out
+from minikafka.viz.views.run import Missing, Run, counted, left_out
 from minikafka.viz.views.timing import (
     TIMES_MS,
     ChosenArrivals,
@@ -82,7 +82,8 @@ class Batching(TimedView, files="batching"):
 
     def __repr__(self) -> str:
         total = self.scene.get("total", Counter())
-        return f"Batching({total['records']} records in {total['requests']} requests)"
+        records = counted(total["records"], "record")
+        return f"Batching({records} in {counted(total['requests'], 'request')})"
 
     @traitlets.validate("times_ms")
     def _check_times(self, proposal: Any) -> list[int]:

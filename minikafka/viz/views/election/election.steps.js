@@ -298,7 +298,8 @@ function mainSteps(steps, win) {
 // One or two faults in the past tense. A node is named once.
 function faultsText([first, second]) {
   if (!second || second.past === first.past) return first.past;
-  const isSame = (first.struck ?? first.hub) && (first.struck ?? first.hub) === (second.struck ?? second.hub);
+  const [one, other] = [first, second].map(step => step.struck ?? step.hub);
+  const isSame = one && one === other;
   return `${first.past}, and ${isSame ? second.past.replace(/^.*?node \d+,?/, "then it") : second.past}`;
 }
 
@@ -334,8 +335,9 @@ function endingOf(scene, steps, win) {
     !struck ||
     faults.some(each => each.struck === struck) ||
     (isFatal && !steps.some(each => each.struck === struck && each.time > time));
-  const later = steps.findLast(step => step.past && step.time > win.since && matters(step));
-  if (!steps.some(step => step.past && step.time > win.since) && deposed === deposedSentence(scene, win.time)) {
+  const afterwards = steps.filter(step => step.past && step.time > win.since);
+  const later = afterwards.findLast(matters);
+  if (!afterwards.length && deposed === deposedSentence(scene, win.time)) {
     const after = faults.length === 1 && !deposed ? `, ${duration(win.since - faults[0].time)} after the fault` : "";
     return { ...win, sentence: fault + sentences(split || cause, result + after) + deposed };
   }

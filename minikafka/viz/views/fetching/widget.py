@@ -10,7 +10,7 @@ from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Piece
-from minikafka.viz.views.run import Missing, Run, left_out
+from minikafka.viz.views.run import Missing, Run, counted, left_out
 from minikafka.viz.views.timing import (
     ChosenArrivals,
     TimedView,
@@ -73,7 +73,8 @@ class Fetching(TimedView, files="fetching"):
 
     def __repr__(self) -> str:
         total = self.scene.get("total", Counter())
-        return f"Fetching({total['records']} records in {total['fetches']} fetches)"
+        records = counted(total["records"], "record")
+        return f"Fetching({records} in {counted(total['fetches'], 'fetch')})"
 
     def _read(self, run: Run) -> dict[str, Any]:
         links = _links(run)

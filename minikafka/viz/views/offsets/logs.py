@@ -107,6 +107,7 @@ class Logs:
         return self._groups[client].at(moment)
 
     def note_on(self, clients: Iterable[str]) -> str:
+        """A view's note, if some of these clients belong to another library."""
         names = sorted(self.unrecorded.intersection(clients))
         if not names:
             return ""
@@ -120,7 +121,6 @@ class Logs:
             "start": log.start.at(moment),
             "end": log.end.at(moment),
             "readable": log.high_watermark.at(moment),
-            "stable": log.stable_at(moment),
             "hasGaps": bool(log.compacted or self.has_transactions),  # offsets without a record
             "cells": {offset: cell for offset, cell in cells.items() if cell},
         }
@@ -220,9 +220,9 @@ class Logs:
             for each in cursors.values():
                 each.set(moment, Cursor())
         elif kind == "assigned":  # such a client reports only a position that has changed
-            committed = partition.commits.get(self.group_of(who, moment) or "", Timeline(ABSENT))
+            commits = partition.commits.get(self.group_of(who, moment) or "", Timeline(ABSENT))
+            offset = commits.at(moment)
             if old.ended:
-                offset = committed.at(moment)
                 cursors[who].set(moment, Cursor(old.next if offset == ABSENT else offset))
         elif kind in ENDINGS.values():
             if old.next != ABSENT and not old.ended:
@@ -314,8 +314,9 @@ def losses_of(partition: Partition, last: int) -> Iterator[Deed]:
             if batch in (new.batch_with(first - 1, at), final.batch_with(first - 1, latest)):
                 break
             first -= 1
-            count += has_record(old, first, at - 1) and (batch, first) not in counted
-            counted.add((batch, first))
+            if has_record(old, first, at - 1) and (batch, first) not in counted:
+                counted.add((batch, first))  # it may come back, and go again
+                count += 1
         if count:
             yield Deed(at, "lose", "", partition, first, end, count)
 

@@ -78,8 +78,8 @@ class Story:
             group=len({name for it in self.lanes for name in self._groups(it)[MOST_GROUPS:]}),
             steps=len(groups) - len(chosen),
         )
-        inferred = self.logs.note_on(name for it in self.lanes for name in self._readers(it))
-        note = f"{note} {inferred}".strip()
+        readers = (name for each in self.lanes for name in self._readers(each))
+        note = f"{note} {self.logs.note_on(readers)}".strip()
         return {"film": {"lanes": [*self.lanes.values()], "steps": steps}, "note": note}
 
     # --- deeds ---
@@ -113,8 +113,10 @@ class Story:
         homes: dict[tuple[str, bytes], int] = {}
         for deed in writes:
             topic, index = deed.partition.topic, deed.partition.index
+            if topic not in grown:
+                continue
             batch = deed.partition.log_at(deed.moment).batch_with(deed.first, deed.moment)
-            for record in batch.records if batch and topic in grown else ():
+            for record in batch.records if batch else ():
                 if record.key is None:
                     continue
                 if deed.moment < grown[topic]:
@@ -200,7 +202,7 @@ class Story:
                     cell.setdefault("mark", "moved")
                 if any(each.first <= int(offset) < each.end for each in own):
                     cell["just"] = own[0].kind
-            row["readers"] = [self._reader(it, partition, moment, row) for it in lane["readers"]]
+            row["readers"] = [self._reader(it, partition, moment) for it in lane["readers"]]
             row["commits"] = [[it, partition.commits[it].at(moment)] for it in lane["groups"]]
             losses = (it for it in self._losses(partition) if it.moment <= moment)
             row["losses"] = [[it.kind, it.first, it.records] for it in losses]
@@ -209,10 +211,12 @@ class Story:
             rows.append(row)
         return {"sentence": sentence, "rows": rows, "who": deeds and self.logs.name(deeds[0].who)}
 
-    def _reader(self, name: str, partition: Partition, moment: int, row: Json) -> list[object]:
+    def _reader(self, name: str, partition: Partition, moment: int) -> list[object]:
         """Its name, its position, why it has ended, its group, and its lag."""
         cursor = self.logs.cursors[partition][name].at(moment)
-        lag = max(0, row["stable" if name in self.logs.strict else "readable"] - cursor.next)
+        log = partition.log_at(moment)
+        end = log.stable_at(moment) if name in self.logs.strict else log.high_watermark.at(moment)
+        lag = max(0, end - cursor.next)
         return [self.logs.name(name), *cursor, self.logs.group_of(name, moment), lag]
 
     # --- sentences ---
@@ -300,8 +304,10 @@ class Story:
         if len(reads) > MOST_READERS:
             said.append(f"{len(reads)} consumers read {records_text(reads.total())} in all.")
         elif reads:
-            verbs = dict.fromkeys(self.logs.unrecorded, "fetched")
-            parts = (f"{it} {verbs.get(it, 'read')} {records_text(n)}" for it, n in reads.items())
+            parts = []
+            for name, count in reads.items():
+                verb = "fetched" if name in self.logs.unrecorded else "read"
+                parts.append(f"{name} {verb} {records_text(count)}")
             said.append(f"{listed(parts)}.")
         facts: dict[str, int] = {}  # with their moments
         for kind, same in groupby(self.notable, key=lambda each: each.kind):
@@ -316,8 +322,9 @@ class Story:
             if kind in (*LOSSES, "reset") or (fits and not is_told):
                 facts[sentence] = deeds[-1].moment
         said += sorted(facts, key=lambda each: facts[each])
-        rows = (self.logs.row(each, self.run.last, []) for each in self.partitions)
-        if any(row["stable"] < row["readable"] for row in rows):
+        last = self.run.last
+        logs = (each.log_at(last) for each in self.partitions)
+        if any(log.stable_at(last) < log.high_watermark.at(last) for log in logs):
             said.append("A transaction is still open.")
         if self.run.has_span:
             return " ".join(said) or "Nothing was written or read in this time."

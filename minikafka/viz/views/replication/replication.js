@@ -259,7 +259,9 @@ function drawHighWatermark(p, offset, facts) {
   const title = fitting(wordings, room, 13, true) || "high watermark";
   p.text(x - 6, p.top - 9, title, "commit-text", x < 120 ? 11 : 13, { bold: 1, ...ending });
   if (hasMoved && p.isWide) callOut(p, `${orderOf(facts, committed)}`, Math.min(x + 14, p.width - 9), p.top - 13);
-  const below = fitting(["committed: readers may see it", "committed"], x - 24 - (p.isWide ? p.left : 0), 12);
+  // The words of an answer from the lowest broker are on this line too.
+  const isShared = p.isWide && write.tries.some(({ to }) => to === p.brokers.at(-1));
+  const below = fitting(["committed: readers may see it", "committed"], (isShared ? x - 8 - p.left : room) - 16, 12);
   p.text(x - 8, p.bottom + 15, below, "commit-text", 12, ending);
   p.text(x + 8, p.bottom + 15, fitting(["not committed yet", "not yet"], p.width - x - 8, 12), "ink-2", 12);
 }

@@ -144,7 +144,7 @@ function scaleOf({ steps, limit }, width) {
 function drawBatch(p, [left, right], y, words, look) {
   const wide = right - left;
   const gap = Math.min(1.5, wide / 8);
-  const size = [14, 11].find(each => textWidth(words, each) <= wide - 3);
+  const size = [14, 11].find(each => textWidth(words, each) <= wide - (words.includes(" ") ? 8 : 3));
   p.rect(left + gap, y - TALL / 2, Math.max(1, wide - 2 * gap), TALL, { rx: Math.min(7, wide / 5), ...look });
   if (size) p.text(left + wide / 2, y + 5, words, "ink", size, CENTRED);
 }

@@ -15,7 +15,7 @@ from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, counted
 from minikafka.viz.views.segments.files import MOST_BOXES, MOST_ENTRIES, Files, Json, walk
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
 from minikafka.wire.errors import ErrorCode
@@ -97,7 +97,8 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         if not self.log:
             return "Segments(no records)"
         last = self.log["steps"][-1]
-        return f"Segments({last['end'] - last['start']} records in {last['count']} files)"
+        records = counted(last["end"] - last["start"], "record")
+        return f"Segments({records} in {counted(last['count'], 'file')})"
 
     @traitlets.validate("offset")
     def _check_offset(self, proposal: Any) -> Any:
@@ -240,5 +241,8 @@ def _most_eventful(run: Run) -> Partition:
             removed = sum(run.before < each.removed <= run.last for each in copies)
             ranks[partition] = removed, len(log.segments), len(copies)
     if not ranks:
+        logs = (log for each in run.partitions for log in each.logs.values())
+        if any(each.end.at(run.last) > 0 for each in logs):
+            raise Missing("The current leader has no record. Failover(sim) shows the other logs.")
         raise Missing("No log has a record. Send one, and call the producer’s flush().")
     return max(ranks, key=lambda each: ranks[each])
