@@ -20,11 +20,12 @@ committed at once. The later files are *parts* that plug in, at the places that 
 Not done: transactions (engine/transaction/), security (engine/security/), and topic configs and
 all other administration (engine/broker/apis/). CreateTopics refuses configs, assignments and
 `validate_only`.
-Not done: the offset for a time (engine/broker/apis/k02_list_offsets.py), and placing replicas only
-on live brokers (engine/controller/placement.py).
+Not done: placing replicas only on live brokers (engine/controller/placement.py).
 Differs: a fetch that has reached the end of a closed segment still waits for its `min_bytes`.
 Differs: Metadata also lists dead brokers. A batch with an old `producer_epoch` gets the error
 OUT_OF_ORDER_SEQUENCE_NUMBER.
+Differs: an unknown producer must begin with sequence number 0. Kafka usually takes any number from
+it, because retention may have removed its earlier batches.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ from typing import Any, TypedDict, cast
 
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import BatchHeader, read_header, stamp
+from minikafka.record.errors import RecordError
 from minikafka.tiny.segments import Config, Entry, Log, batch_of, checked_batch
 from minikafka.tiny.tasks import ALL, TIMEOUT_MS, HangUp, Server, why_unknown
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -81,8 +83,9 @@ class ProduceResult(TypedDict):
     base_offset: int
 
 
-class ListOffsetsResult(TypedDict):
+class ListOffsetsResult(TypedDict, total=False):
     offset: int
+    timestamp: int  # of that record, after a search by time
 
 
 class Partition:
@@ -92,10 +95,12 @@ class Partition:
         self.broker = broker
         self.rules = broker.rules
         self.state = state
-        has_copies = len(state.replicas) > 1
-        self.log = Log(broker, state.topic, state.index, broker.config, has_copies)
+        self.log = self.open_log(has_copies=len(state.replicas) > 1)
         self.high_watermark = 0  # the records below this offset are committed
         self.epoch_start = 0  # where the log ended when this leader took over
+
+    def open_log(self, has_copies: bool) -> Log:
+        return Log(self.broker, self.state.topic, self.state.index, self.broker.config, has_copies)
 
     @property
     def is_leader(self) -> bool:
@@ -373,7 +378,7 @@ class Broker(Server):
     async def handle_list_offsets(
         self, request: list_offsets.ListOffsetsRequest
     ) -> list_offsets.ListOffsetsResponse:
-        """Tell a consumer where each partition begins, or where its committed records end."""
+        """Tell a consumer where the committed records begin, end, or reach a given time."""
 
         async def find(
             topic: str, index: int, asked: list_offsets.ListOffsetsPartition
@@ -385,9 +390,16 @@ class Broker(Server):
                 return ListOffsetsResult(offset=0)
             if asked.timestamp == list_offsets.LATEST:
                 return ListOffsetsResult(offset=partition.high_watermark)
-            self.report_lack("offsets by time")
-            # The code is not apt, but kafka-python would retry or hide any other.
-            raise KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+            if asked.timestamp < 0:  # later versions of the request have more special times
+                raise KafkaError(ErrorCode.UNSUPPORTED_VERSION)
+            try:
+                record = partition.log.first_record_since(asked.timestamp)
+            except RecordError as error:  # a compressed batch is stored without being decoded
+                self.warn_once(f"a search by time cannot read {partition.log.path}: {error}")
+                raise KafkaError(ErrorCode.CORRUPT_MESSAGE) from error
+            if record is None or record.offset >= partition.high_watermark:
+                return ListOffsetsResult(offset=-1)
+            return ListOffsetsResult(offset=record.offset, timestamp=record.timestamp)
 
         response = await self.for_each_partition(request, find)
         return cast(list_offsets.ListOffsetsResponse, response)

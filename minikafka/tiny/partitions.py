@@ -43,7 +43,7 @@ from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import records_in
 from minikafka.tiny.broker import METADATA, Broker, FetchResult, Part, Partition, State
 from minikafka.tiny.fetcher import FetchEntry, ListOffsetsEntry
-from minikafka.tiny.segments import MEGABYTE, EpochStart, batch_of
+from minikafka.tiny.segments import MEGABYTE, EpochStart, Log, batch_of
 from minikafka.tiny.tasks import ALL, NOBODY, TIMEOUT_MS, checked
 from minikafka.wire import schema, types
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -68,6 +68,20 @@ class Follower:
     caught_up_at: int  # when it last had the leader's whole log
     end_offset: int = -1  # unknown until it fetches
     end_at_last_fetch: float = inf  # where the leader's log ended then; inf before the first
+
+
+class ReplicaLog(Log):
+    """A log that tells its replica of each new batch."""
+
+    def __init__(self, replica: "Replica", has_copies: bool) -> None:
+        broker = replica.broker
+        state = replica.state
+        super().__init__(broker, state.topic, state.index, broker.config, has_copies)
+        self.replica = replica
+
+    def append(self, batch: bytes | bytearray) -> None:
+        super().append(batch)
+        self.replica.on_append()
 
 
 class Replica(Partition):
@@ -230,33 +244,42 @@ class Replica(Partition):
     async def follow(self, state: State) -> None:
         """Fetch from the leader, again and again, until the next state comes."""
         broker = self.broker
-        key = (state.topic, state.index)
         while True:
             await broker.wait(lambda: broker.may_serve(state.topic))
             if self.state is not state:
                 return
-            entry = FetchEntry(
-                fetch_offset=self.log.end_offset,
-                last_fetched_epoch=self.log.last_epoch,
-                current_leader_epoch=state.leader_epoch,
-                partition_max_bytes=MEGABYTE,
-            )
-            # Only a response brings the high watermark. While this log is ahead of it, wait less.
-            has_uncommitted = self.high_watermark < self.log.end_offset
-            request = with_partitions(
-                FetchRequest,
-                {key: entry},
-                replica_id=broker.node_id,
-                min_bytes=1,
-                max_wait_ms=50 if has_uncommitted else 500,
-            )
             try:
-                response = await broker.ask(broker.addresses[state.leader], request)
+                data = await self.fetch_from_leader()
                 if self.state is state:  # an old leader's response must not reach the log
-                    result = partitions_of(response)[key]
-                    self.copy(checked(result))
+                    self.copy(data)
             except KafkaError:
                 await broker.sleep(100)
+
+    async def fetch_from_leader(self) -> PartitionData:
+        """Ask the leader once for what follows this log. Raises KafkaError."""
+        broker = self.broker
+        state = self.state
+        if state.leader == NOBODY:
+            raise KafkaError(ErrorCode.LEADER_NOT_AVAILABLE)
+        key = (state.topic, state.index)
+        entry = FetchEntry(
+            fetch_offset=self.log.end_offset,
+            last_fetched_epoch=self.log.last_epoch,
+            current_leader_epoch=state.leader_epoch,
+            partition_max_bytes=MEGABYTE,
+        )
+        # Only a response brings the high watermark. While this log is ahead of it, wait less.
+        has_uncommitted = self.high_watermark < self.log.end_offset
+        request = with_partitions(
+            FetchRequest,
+            {key: entry},
+            replica_id=broker.node_id,
+            min_bytes=1,
+            max_wait_ms=50 if has_uncommitted else 500,
+        )
+        response = await broker.ask(broker.addresses[state.leader], request)
+        data: PartitionData = checked(partitions_of(response)[key])
+        return data
 
     def copy(self, data: PartitionData) -> None:
         """Append the leader's batches as they are, or remove what the leader does not have."""
@@ -285,11 +308,13 @@ class Replica(Partition):
             self.high_watermark = min(self.high_watermark, self.log.end_offset)
 
     # --- a second copy of the leader epochs ---
-    def commit(self, offset: int) -> None:
-        """`advance` and `copy` call this after each append, so it also stores a new epoch."""
+    def open_log(self, has_copies: bool) -> Log:
+        return ReplicaLog(self, has_copies)
+
+    def on_append(self) -> None:
+        """Store a new epoch before anybody hears of its batch. A restart would cut that off."""
         if self.log.has_copies and self.log.epoch_starts != self.stored_starts:
             self.store_epochs()
-        super().commit(offset)
 
     def store_epochs(self) -> None:
         """Write them as a batch, so that they have a checksum."""

@@ -24,7 +24,9 @@ only two voters need not wait.) If all voters are empty, the cluster is new. A v
 records of another cluster stops. The last two sections handle these cases. Skip them at first.
 
 Differs: a voter follows the candidate that it has voted for. In Kafka, it waits for the winner.
-Kafka's voters do not recover by themselves: one with a new disk must be removed and added again.
+Differs: a voter with a new disk recovers by itself. In Kafka's dynamic quorum, it must be removed
+and added again, which it does itself only with `controller.quorum.auto.join.enable=true`. A static
+quorum can neither remove nor add a voter.
 Not done: snapshots (engine/raft/snapshots.py), so a start applies the whole log. Not done: brokers
 that do not vote, and changing the voters (engine/raft/reconfiguration.py).
 """
@@ -308,21 +310,20 @@ class Raft(Replica):
             self.log.truncate(self.log.end_offset - 1)  # this drops the whole batch
         if self.log.end_offset < self.noted_end:
             self.note_end(UNKNOWN_END)
+        else:  # it may have crashed between an append and its note
+            self.note_end(self.log.end_offset)
 
     def note_end(self, offset: int) -> None:
         if offset != self.noted_end:
             self.noted_end = offset
             self.broker.files.replace(END_FILE, json.dumps(offset).encode())
 
-    def commit(self, offset: int) -> None:
-        """`advance` and `copy` call this after each append, so it also notes the log's new end."""
+    def on_append(self) -> None:
         # Write the epochs file first, and then END_FILE. After a crash in the other order,
         # `check_epochs` would cut off the batch, and `read_files` would take that for a loss.
-        super().commit(offset)
+        super().on_append()
         if not self.is_recovering:
             self.note_end(self.log.end_offset)
-        if offset > 0 and self.cluster_id == UNKNOWN_CLUSTER:
-            self.note_cluster_id()
 
     def truncate(self, offset: int) -> None:
         if not self.is_recovering:
@@ -378,6 +379,11 @@ class Raft(Replica):
                 self.note_end(self.log.end_offset)
 
     # --- a disk of another cluster ---
+    def commit(self, offset: int) -> None:
+        super().commit(offset)
+        if offset > 0 and self.cluster_id == UNKNOWN_CLUSTER:
+            self.note_cluster_id()
+
     def note_cluster_id(self) -> None:
         """A cluster is known by the checksum of its first committed batch."""
         first_batch = self.log.read_intact(offset=0, end_offset=1, max_bytes=MEGABYTE)

@@ -21,6 +21,7 @@ the copies on other machines.
 Not done: rolling by time (engine/log/segment.py), retention (engine/log/retention.py) and
 compaction (engine/log/cleaner.py), so a log only grows.
 Not done: index files and checkpoints, so a recovery reads the whole log (engine/log/recovery.py).
+Not done: a time index (engine/log/timestamps.py), so a search by time reads each earlier header.
 """
 
 import json
@@ -44,7 +45,7 @@ from minikafka.record.batch import (
 )
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.errors import CorruptBatch
-from minikafka.record.records import records_in
+from minikafka.record.records import Record, records_in
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 INDEX_INTERVAL_BYTES = 4_096
@@ -245,6 +246,16 @@ class Log:
             for record in records:
                 yield json.loads(record.value or b"")
             offset = records[-1].offset + 1
+
+    def first_record_since(self, timestamp: int) -> Record | None:
+        """The first record with this timestamp or a later one. Timestamps may be in any order."""
+        for segment in self.segments:
+            for position, header in segment.headers(position=0):
+                if header.max_timestamp >= timestamp:
+                    for record in records_in(segment.file.read(position, header.size_bytes)):
+                        if record.timestamp >= timestamp:
+                            return record
+        return None
 
     def end_of_epoch(self, epoch: int) -> EpochEnd:
         """Find the latest leader epoch up to `epoch`, and its end. partitions.py needs this."""
