@@ -21,7 +21,7 @@ from minikafka import viz
 from minikafka.lab.course.chapters import CHAPTERS, LESSONS, Chapter
 from minikafka.lab.course.exercises import RULES
 from minikafka.lab.course.predictions import question_of
-from minikafka.lab.course.scratch import OPTIONAL, REQUIRED
+from minikafka.lab.course.scratch import IDS, OPTIONAL, REQUIRED
 from minikafka.lab.course.scratch.lessons import show_tiny
 from minikafka.lab.course.source import show_rule
 
@@ -33,15 +33,20 @@ class Length(NamedTuple):
     words: int
     lines: int
     widgets: int
+    diagrams: int
     predictions: int
     exercises: int
     rules: int
     """Exercises in which the reader writes a rule, or a function of the tiny Kafka."""
+    stages: int
+    """The stages of these functions, except the first of each."""
 
     @property
     def minutes(self) -> int:
         reading = self.words / 120 + self.lines / 12 + self.predictions / 2
-        return 5 * ceil((reading + 2 * self.widgets + 5 * self.exercises + 10 * self.rules) / 5)
+        looking = 2 * self.widgets + self.diagrams
+        writing = 5 * self.exercises + 10 * self.rules + 4 * self.stages
+        return 5 * ceil((reading + looking + writing) / 5)
 
 
 def length_of(chapter: Chapter) -> Length:
@@ -63,7 +68,7 @@ def _length_of_cells(cells: list[Any]) -> Length:
     prose = " ".join(cell.source for cell in cells if cell.cell_type == "markdown")
     cards = [question_of(name) for name in re.findall(r'\bask\(\s*"([^"]+)"', code)]
     prose += "".join(f" {it['question']} {it.get('choices', '')} {it['why']}" for it in cards)
-    exercises = {*re.findall(r'\bcheck\(\s*"([^"]+)"', code)} - {*OPTIONAL}
+    exercises = {IDS.get(it, it) for it in re.findall(r'\bcheck\(\s*"([^"]+)"', code)} - {*OPTIONAL}
     shown = [code, *(show_rule(name).code for name in re.findall(r'show_rule\("(\w+)"', code))]
     parts = re.findall(r'show_tiny\(((?:"[\w.]+"(?:, )?)+)\)', code)  # not the folded answers
     shown += [show_tiny(*re.findall(r"[\w.]+", names)).code for names in parts]
@@ -72,9 +77,11 @@ def _length_of_cells(cells: list[Any]) -> Length:
         words=len(re.findall(r"\w\S*", re.sub(r"\]\([^)]*\)", "]", prose))),
         lines=sum(bool(line) for text in shown for line in text.splitlines()),
         widgets=sum(name in WIDGETS for name in re.findall(r"(\w+)\(", code)),
+        diagrams=len(re.findall(r"show_(?:case|logs)\(", code)),
         predictions=len(cards),
         exercises=len(exercises) - rules,
         rules=rules,
+        stages=len(re.findall(r"\*\*Stage [2-9]:", prose)),
     )
 
 
@@ -89,7 +96,7 @@ def _without_optional(cells: list[Any]) -> Iterator[Any]:
 
 
 def main() -> None:
-    print("| chapter |", " | ".join(Length._fields), "| minutes | sittings |\n" + "|---" * 9 + "|")
+    print("| chapter |", " | ".join(Length._fields), "| minutes | sittings |\n" + "|---" * 11 + "|")
     for chapter in CHAPTERS + LESSONS:
         length = length_of(chapter)
         numbers = (f"{each:,} |" for each in (*length, length.minutes))

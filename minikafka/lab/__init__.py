@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from minikafka.lab.course.incidents import Incident
     from minikafka.lab.course.live import LiveChart, goal
     from minikafka.lab.course.predictions import ask, predict, reveal
+    from minikafka.lab.course.scratch.diagrams import show_case, show_logs
     from minikafka.lab.course.scratch.folder import export_kafka
     from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
     from minikafka.lab.course.scratch.way import show_map
@@ -53,6 +54,8 @@ __all__ = [
     "rehearse",
     "reveal",
     "search",
+    "show_case",
+    "show_logs",
     "show_map",
     "show_rule",
     "show_tiny",
@@ -69,6 +72,8 @@ _WHERE = {
     "reveal": "course.predictions",
     "show_rule": "course.source",
     "show_tiny": "course.scratch.lessons",
+    "show_case": "course.scratch.diagrams",
+    "show_logs": "course.scratch.diagrams",
     "show_map": "course.scratch.way",
     "my_kafka": "course.scratch.lessons",
     "export_kafka": "course.scratch.folder",

@@ -193,7 +193,7 @@ def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) ->
     found = re.search(r"\*\*You need:\*\*(.*?)\*\*Time:\*\* (\d+) minutes", top)
     assert found and int(found[2]) == timings.length_of(chapter).minutes
     longest = max(each.minutes for each in timings.sittings_of(chapter))
-    assert longest <= (70 if chapter.number in ("B6", "B7") else 60), "a sitting fits into an hour"
+    assert longest <= 60, "a sitting fits into an hour"
     earlier = [each.file for each in IN_READING_ORDER[: IN_READING_ORDER.index(chapter)]]
     assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= set(earlier)
 

@@ -15,7 +15,7 @@ from typing import Any
 
 from minikafka.lab.course import progress
 from minikafka.lab.course.exercises import EXERCISES
-from minikafka.lab.course.scratch import OPTIONAL
+from minikafka.lab.course.scratch import READING_ORDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,8 +30,9 @@ class Chapter:
 
     @property
     def exercises(self) -> list[str]:
+        if self.number in READING_ORDER:
+            return list(READING_ORDER[self.number])
         own = [name for name in EXERCISES if name[:2] == self.number and name not in MOVED]
-        own.sort(key=OPTIONAL.__contains__)  # as in the notebook, an optional one comes last
         return own + [name for name, number in MOVED.items() if number == self.number]
 
 

@@ -151,7 +151,8 @@ function progressText(chapters, accepted) {
   const open = [...ahead, ...every].find(each => !accepted.includes(each));
   const count = every.filter(each => accepted.includes(each)).length;
   const chapter = chapters.find(each => each.exercises.includes(open));
-  const next = open ? `next up: exercise ${open} in “${chapter.title}”` : "you are done";
+  const name = open?.startsWith("B") ? `task ${chapter.exercises.indexOf(open) + 1}` : `exercise ${open}`;
+  const next = open ? `next up: ${name} in “${chapter.title}”` : "you are done";
   return `${count} of ${plural(every.length, "exercise")} accepted; ${next}.`;
 }
 
@@ -474,7 +475,7 @@ class Progress extends Part {
       {
         class: isDone ? "mk-done" : null,
         role: "listitem",
-        title: `exercise ${exercise}: ${isDone ? "accepted" : "unsolved"}`,
+        title: `exercise ${number}: ${isDone ? "accepted" : "unsolved"}`,
       },
       element("span", { class: "mk-said" }, `exercise ${number}, ${isDone ? "accepted" : "unsolved"}`),
       isDone

@@ -248,7 +248,7 @@ def test_an_export_has_a_readme_marks_and_a_score(tmp_path):
     progress.keep("Log.append", our_code("Log.append"))
     progress.keep("Log.read", endless)
     export_kafka(folder := tmp_path / "ada")
-    assert "| B1.1 | `Log.append` | segments.py | me |" in (folder / "README.md").read_text()
+    assert "| B1, task 1 | `Log.append` | segments.py | me |" in (folder / "README.md").read_text()
     assert (folder / "segments.py").read_text(encoding="utf-8").count("# Written by me") == 2
     command = [sys.executable, "-m", "pytest", "-q", "ada"]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout

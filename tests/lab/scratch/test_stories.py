@@ -13,13 +13,13 @@ from minikafka.lab import check, my_kafka, search
 from minikafka.lab.course import progress
 from minikafka.lab.course.chapters import LESSONS
 from minikafka.lab.course.scratch import DECISIONS, FUNCTIONS, TASKS
-from minikafka.lab.course.scratch.judging import STORIES
+from minikafka.lab.course.scratch.judging import STORIES, stages_of
 from minikafka.lab.course.scratch.kafka import Kafka, definitions, our_code, texts_with
 from minikafka.lab.course.scratch.lessons import judge
 from minikafka.lab.course.scratch.stories.failover import shop
 from minikafka.lab.course.source import PASTABLE
 
-from .attempts import ANSWERS, MISTAKES
+from .attempts import ANSWERS, MISTAKES, STEPS_BACK
 from .attempts.raft import REPORTED
 from .mutants import mutants
 
@@ -49,10 +49,17 @@ def cells_of(number):
     return cells, ["".join(cell["source"]) for cell in cells]
 
 
+def place_of(exercise):
+    """The index of the learner's cell."""
+    calls = f'check("{exercise}"', f'check("{TASKS[exercise]}"'
+    (at,) = (i for i, text in enumerate(cells_of(exercise[:2])[1]) if any(c in text for c in calls))
+    return at
+
+
 def task_cells(exercise):
     """The texts of the learner's cell, of the hints, and of the folded answer."""
     cells, texts = cells_of(exercise[:2])
-    (at,) = (i for i, text in enumerate(texts) if f'check("{exercise}"' in text)
+    at = place_of(exercise)
     shown = [each["data"]["text/markdown"] for each in cells[at + 2].get("outputs", ())]
     folded = "".join(shown[0]) if shown else texts[at + 2]
     return texts[at], texts[at + 1], re.search(r"<details>.*?```python\n(.*?)```", folded, re.S)[1]
@@ -144,6 +151,17 @@ def test_mistakes_are_refused(name):
 def test_a_mistake_that_rarely_shows_is_refused(name, right, wrong):
     assert right in our_code(name)
     assert not verdict_of(name, our_code(name).replace(right, wrong)).is_accepted
+
+
+@pytest.mark.parametrize("name", [name for name in TASKS.values() if stages_of(name)])
+def test_each_stage_can_hold_without_the_later_ones(name):
+    code = answer_of(name)
+    for missing, changes in zip(range(len(stages_of(name)), 1, -1), STEPS_BACK[name], strict=True):
+        for old, new in changes.items():
+            assert old in code
+            code = code.replace(old, new)
+        why = verdict_of(name, code).why
+        assert why.count("✓ Stage") == missing - 1 and f"✗ Stage {missing} fails" in why, why
 
 
 def test_a_picture_shows_who_has_sent_what():

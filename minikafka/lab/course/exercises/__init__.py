@@ -49,7 +49,7 @@ from minikafka.lab.course.exercises import (
 from minikafka.lab.course.exercises.loops import EndlessLoop, limited
 from minikafka.lab.course.exercises.untouched import fingerprint_of
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
-from minikafka.lab.course.scratch import TASKS
+from minikafka.lab.course.scratch import IDS, TASKS
 from minikafka.simulator.budget import OverBudget, budget
 
 
@@ -101,10 +101,13 @@ def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
 
         check("00.1", (10, 4, ...))  # not yet: the lag is missing
 
+    A task of *Build Kafka* also has its function's name, such as "Log.append". The verdict is true
+    only if the answer is accepted, so a test can say `assert check(…)`.
+
     Raises KeyError for an exercise that does not exist. An answer that raises is rejected with its
     error. Accepted answers are recorded (progress.py).
     """
-    verdict = _judge(exercise, answer, rule)
+    verdict = _judge(IDS.get(exercise, exercise), answer, rule)
     return replace(verdict, fingerprint=fingerprint_of(sys._getframe(1), verdict.why))
 
 

@@ -27,6 +27,9 @@ class Verdict:
     draw: Callable[[], object] | None = field(default=None, compare=False)
     fingerprint: str = field(default="", compare=False)
 
+    def __bool__(self) -> bool:
+        return bool(self.is_accepted)
+
     def _parts(self) -> tuple[tuple[str, str], str, str]:
         if self.is_accepted:
             return banners.PASSED, "accepted:", self.why

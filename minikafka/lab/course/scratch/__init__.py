@@ -11,6 +11,7 @@ judging.py    plays the stories
 diagnosis.py  says what went wrong, and where
 stories/      the stories, in a file for each notebook
 lessons.py    checks a learner's functions, keeps them, and shows ours
+diagrams.py   draws the hard case of a task
 way.py        draws a record's way, and follows one through their functions
 folder.py     writes their Kafka to a folder, with its tests
 """
@@ -44,6 +45,18 @@ DECISIONS = {
 """In these, the learner writes what a rule of `minikafka/rules/` decides for our function."""
 
 TASKS = dict(sorted((FUNCTIONS | DECISIONS).items()))
-"""The function of each exercise."""
+"""The function of each exercise. Progress files have these ids, so an id never changes."""
+IDS = {name: exercise for exercise, name in TASKS.items()}
+READING_ORDER = {
+    "B1": ["B1.1", "B1.2", "B1.3"],
+    "B2": ["B2.1", "B2.2", "B2.3"],
+    "B3": ["B3.1", "B3.2", "B3.4", "B3.3"],
+    "B4": ["B4.3", "B4.2", "B4.1"],
+    "B5": ["B5.3", "B5.1", "B5.2", "B5.4"],
+    "B6": ["B6.4", "B6.3", "B6.5", "B6.1", "B6.2"],
+    "B7": ["B7.4", "B7.3", "B7.2", "B7.5", "B7.1"],
+    "B8": ["B8.4", "B8.1", "B8.2", "B8.3"],
+}
+"""The tasks of each notebook. A reader knows a task by its place here, and by its function."""
 OPTIONAL = ("B3.3", "B7.1", "B8.3")
 REQUIRED = {exercise: name for exercise, name in TASKS.items() if exercise not in OPTIONAL}

@@ -5,17 +5,19 @@ from __future__ import annotations
 import ast
 import re
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from importlib import import_module
+from itertools import islice
 
 from minikafka.lab.course.scratch.kafka import OURS, NoReturn, find, our_code
 from minikafka.simulator.budget import OverBudget
 from minikafka.wire.errors import KafkaError
 
 AWAITED = {"ask", "ask_controller", "ask_for_votes", "decide", "leave", "sleep", "store", "wait"}
-AWAITED |= {"wait_for_change", "wait_until_settled"}
+AWAITED |= {"fetch_from_leader", "wait_for_change", "wait_until_settled"}
 ATTRIBUTES = {*re.findall(r"\.(\w+)", "".join(OURS.values()))}
 
+MAX_UNIT_TRIES = 24
 TIME = re.compile(r"_ms$|_at$|_until$|\bnow$")
 
 
@@ -78,11 +80,21 @@ def slip(function: ast.AST | None) -> str:
     return ""
 
 
-def with_other_units(code: str) -> Iterator[tuple[str, str]]:
-    """Copies of a function in which one time has another unit, each with a sentence about it.
+def wrong_unit(code: str, passes: Callable[[str], object]) -> str:
+    """A sentence about the place where a function mixes up milliseconds and microseconds, or "".
 
-    If such a copy passes, the learner has mixed up milliseconds and microseconds there.
+    The function must pass with exactly one other unit there. If a still larger or smaller one
+    passes too, the change has only switched off a condition, and the unit may well be right.
     """
+    for before, time, after, why in islice(_other_units(code), MAX_UNIT_TRIES):
+        further = (f"{before}(({time}) {scale}){after}" for scale in ("* 1000", "/ 1000"))
+        if passes(f"{before}({time}){after}") and not any(map(passes, further)):
+            return why
+    return ""
+
+
+def _other_units(code: str) -> Iterator[tuple[str, str, str, str]]:
+    """The code before a time, that time in another unit, the code after it, and a sentence."""
     lines = code.split("\n")
     for node in reversed([*ast.walk(ast.parse(code))]):  # the innermost first
         if not isinstance(node, ast.Name | ast.Attribute | ast.BinOp):
@@ -98,13 +110,9 @@ def with_other_units(code: str) -> Iterator[tuple[str, str]]:
         else:
             continue
         line = lines[node.lineno - 1].encode()
-        before, after = line[: node.col_offset].decode(), line[node.end_col_offset :].decode()
+        before = "\n".join([*lines[: node.lineno - 1], line[: node.col_offset].decode()])
+        after = "\n".join([line[node.end_col_offset :].decode(), *lines[node.lineno :]])
         why = f"Check the unit and the rounding of `{text}`. `now` counts microseconds, a name"
         why += " with `_ms` counts milliseconds, and `MS` is 1000."
         for other in others:
-            changed = [
-                *lines[: node.lineno - 1],
-                f"{before}({other}){after}",
-                *lines[node.lineno :],
-            ]
-            yield "\n".join(changed), why
+            yield before, other, after, why

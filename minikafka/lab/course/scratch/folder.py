@@ -7,7 +7,7 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
-from minikafka.lab.course.scratch import OPTIONAL, TASKS
+from minikafka.lab.course.scratch import OPTIONAL, READING_ORDER, TASKS
 from minikafka.lab.course.scratch.kafka import OURS, Kafka, definitions, find, our_code, texts_with
 from minikafka.lab.course.scratch.lessons import own_functions
 
@@ -79,12 +79,14 @@ def export_kafka(folder: str | Path = "my_kafka", *, overwrite: bool = False) ->
         print("Nothing was written, because none of your functions has been accepted yet.")
         return
     marked, readme = {}, README.format(folder=folder.resolve().name)
-    for exercise, name in TASKS.items():
-        mark = f"# Written by me, for exercise {exercise}." if name in own else NOT_WRITTEN
-        marked[name] = f"{mark}\n{own.get(name) or our_code(name)}"
-        label = exercise + " (optional)" * (exercise in OPTIONAL)
-        author = "me" if name in own else "minikafka"
-        readme += f"| {label} | `{name}` | {find(name)[0]}.py | {author} |\n"
+    for lesson, exercises in READING_ORDER.items():
+        for number, exercise in enumerate(exercises, 1):
+            name, label = TASKS[exercise], f"{lesson}, task {number}"
+            mark = f"# Written by me, for {label}." if name in own else NOT_WRITTEN
+            marked[name] = f"{mark}\n{own.get(name) or our_code(name)}"
+            label += " (optional)" * (exercise in OPTIONAL)
+            author = "me" if name in own else "minikafka"
+            readme += f"| {label} | `{name}` | {find(name)[0]}.py | {author} |\n"
     files = {f"{name}.py": text for name, text in texts_with(marked).items()}
     files |= {"test_kafka.py": TESTS, "conftest.py": SCORE, "README.md": readme}
     exported = {}

@@ -8,6 +8,9 @@
 
 A story looks at what happens: files, responses, and their times. It never looks at the code, so any
 right solution passes. The learner sees the first story that fails, and its picture at that moment.
+
+A hard function is built in *stages*, each of which adds one promise. `stages` sorts its stories
+into them. A function that keeps the first two promises must pass the stories of those two stages.
 """
 
 from __future__ import annotations
@@ -37,13 +40,16 @@ from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import partitions_of, with_partitions
 
+Play = Callable[["Run"], None]
+
 
 @dataclass(frozen=True, slots=True)
 class LessonStory:
     """`play` has a docstring that says what happens. `promise` is what must hold in it."""
 
-    play: Callable[[Run], None]
+    play: Play
     promise: str
+    stage: str = ""
 
     @property
     def told(self) -> str:
@@ -54,12 +60,24 @@ STORIES: dict[str, list[LessonStory]] = defaultdict(list)
 """The stories for each function, the simplest first."""
 
 
-def story(*functions: str, promise: str = "") -> Callable[[Callable[[Run], None]], None]:
-    def add(play: Callable[[Run], None]) -> None:
+def story(*functions: str, promise: str = "") -> Callable[[Play], Play]:
+    def add(play: Play) -> Play:
         for name in functions:
             STORIES[name].append(LessonStory(play, promise))
+        return play
 
     return add
+
+
+def stages(name: str, *rows: tuple[str, *tuple[Play, ...]]) -> None:
+    """Sort all stories of a function into stages. Each row has a title, and then its stories."""
+    left = {each.play: each for each in STORIES[name]}
+    STORIES[name] = [replace(left.pop(play), stage=row[0]) for row in rows for play in row[1:]]
+    assert not left, f"a story of {name} has no stage"
+
+
+def stages_of(name: str) -> list[str]:
+    return list(dict.fromkeys(each.stage for each in STORIES[name] if each.stage))
 
 
 def batch(count: int = 1, offset: int = 0, size: int = 3, epoch: int = 0, **fields: Any) -> bytes:
@@ -243,11 +261,31 @@ def judge(kafka: Kafka, name: str) -> Verdict:
             promise = run.broken_promise or each.promise
             if is_told and promise:
                 lines.append(f"The promise: {promise}")
+            if each.stage:
+                lines = _with_stages(lines, stages_of(name), each.stage)
             return Verdict(False, "\n".join(lines), run.picture if is_told else None)
         picture = run.picture or picture
     _show(outputs[0])
-    survived = [f"✓ {each.told}" for each in STORIES[name]]
-    return Verdict(True, "\n".join([f"`{name}` has survived these runs:", *survived]), picture)
+    if titles := stages_of(name):
+        lines = [f"`{name}` has survived {len(STORIES[name])} runs, so all stages hold:"]
+        lines += [f"✓ Stage {number}: {title}" for number, title in enumerate(titles, 1)]
+    else:
+        lines = [f"`{name}` has survived these runs:", *(f"✓ {it.told}" for it in STORIES[name])]
+    return Verdict(True, "\n".join(lines), picture)
+
+
+def _with_stages(lines: list[str], titles: list[str], failed: str) -> list[str]:
+    """Add to the lines of a refusal which stages hold."""
+    place = titles.index(failed) + 1
+    lines = [f"in stage {place}, {lines[0]}", *lines[1:], ""]
+    for number, title in enumerate(titles, 1):
+        if number < place:
+            lines.append(f"✓ Stage {number} holds: {title}")
+        elif number == place:
+            lines.append(f"✗ Stage {number} fails: {title}")
+        else:
+            lines.append(f"○ Stage {number} is not tried yet: {title}")
+    return lines
 
 
 def _show(output: StringIO) -> None:

@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import lru_cache
 from importlib import import_module
 from io import StringIO
-from itertools import islice
 from textwrap import fill
 from types import FunctionType
 from typing import Any
@@ -19,14 +18,12 @@ from minikafka import tiny
 from minikafka.lab.course import progress
 from minikafka.lab.course.exercises.verdict import Verdict, not_yet
 from minikafka.lab.course.scratch import DECISIONS, LESSONS, REQUIRED, TASKS
-from minikafka.lab.course.scratch.diagnosis import with_other_units
+from minikafka.lab.course.scratch.diagnosis import wrong_unit
 from minikafka.lab.course.scratch.earlier import uses_what_is_gone
 from minikafka.lab.course.scratch.judging import STORIES, judge
 from minikafka.lab.course.scratch.kafka import Kafka, find, fits, our_code, texts_with
 from minikafka.lab.course.scratch.storable import STATE, code_for
 from minikafka.lab.course.source import PASTABLE, Source
-
-MAX_UNIT_TRIES = 24
 
 for lesson in LESSONS:
     import_module(f"minikafka.lab.course.scratch.stories.{lesson}")  # it registers its stories
@@ -101,9 +98,8 @@ def check_function(name: str, function: Any) -> Verdict:
         return not_yet("this decision is yours to write. Do not ask minikafka's `rules` for it.")
     verdict = judge(Kafka(texts_with({name: with_own_lists})), name)
     if not verdict.is_accepted:
-        for changed, why in islice(with_other_units(code), MAX_UNIT_TRIES):
-            if _quietly({name: changed}, name).is_accepted:
-                return replace(verdict, why=verdict.why.replace("\n", f"\n{why}\n", 1))
+        if why := wrong_unit(code, lambda changed: _quietly({name: changed}, name)):
+            return replace(verdict, why=verdict.why.replace("\n", f"\n{why}\n", 1))
         return verdict
     if remade:
         anew = f"In your Kafka, each call gets {remade}."

@@ -65,10 +65,11 @@ class _Needs(Script):
                     raise ValueError(f"`global {name}` cannot be stored. {STATE}")
                 case ast.Import([ast.alias(module), *_]) | ast.ImportFrom(str(module)):
                     _require_installed(module)
-                case ast.Name("display" | "get_ipython" as name) if (
-                    name not in function.__globals__
-                ):
-                    raise ValueError(f"`{name}` exists only in a notebook. Use `print`")
+                case ast.Call(ast.Name("get_ipython")):  # IPython puts it in place of such a line
+                    line = "a line that begins with `%` or `!`, such as `%time`,"
+                    raise ValueError(f"{line} works only in a notebook. Remove it")
+                case ast.Name("display") if "display" not in function.__globals__:
+                    raise ValueError("`display` exists only in a notebook. Use `print`")
         return self._with_names(function, code)
 
     def of(self, value: Any) -> str:

@@ -15,7 +15,7 @@ MISTAKES = {
         ("if self.state is state:", "if self.state.leader == state.leader:", "can lead again"),
         ("if self.state is state:", "if True:", "broker 3 leads, but has copied a response"),
         ("await broker.sleep(100)", "pass", "fetches in that time. Sleep after each error"),
-        ("50 if has_uncommitted else 500", "0", "fetches in 500 idle ms"),
+        ("await self.fetch_from_leader()", "self.fetch_from_leader()", "Without `await`"),
     ],
     "Replica.on_fetch": [
         (
@@ -41,6 +41,20 @@ MISTAKES = {
         ("follower.caught_up_at", "follower.fetched_at", "still fetches, but last caught up"),
         (" or follower.end_offset == self.log.end_offset", "", "but has the whole log"),
         ("is_alive and ", "", "has been silent for 1.1 s"),
+    ],
+}
+
+STEPS_BACK = {
+    "Replica.advance": [{"return": "pass"}, {" or replica in self.joining": ""}],
+    "Replica.on_fetch": [
+        {"follower.end_at_last_fetch = self.log.end_offset": "pass"},
+        {"follower.caught_up_at = now": "pass", "follower.fetched_at = now": "pass"},
+    ],
+    "Replica.belongs_in_isr": [{"self.epoch_start": "0"}, {"is_alive and": "False and"}],
+    "Replica.copy": [{"theirs.end_offset >= 0": "False"}, {"self.commit(": "("}],
+    "Replica.follow": [
+        {"await broker.wait(": "("},
+        {"self.state is not state": "False", "self.state is state": "True"},
     ],
 }
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
-from minikafka.lab.course.scratch.judging import Run, batch, story
+from minikafka.lab.course.scratch.diagrams import show_logs
+from minikafka.lab.course.scratch.judging import Run, batch, stages, story
 from minikafka.node import MS, NEVER
 from minikafka.simulator.hardware import Link
 from minikafka.wire.messages.fetch import PartitionData
@@ -24,7 +26,13 @@ def start(run: Run, **configs: int) -> None:
 def create(run: Run) -> None:
     run.picture = None  # there is no partition to draw yet
     run.create(1, 3)
-    run.picture = run.draw
+    run.picture = partial(draw_logs, run)
+
+
+def draw_logs(run: Run) -> object:
+    replicas = {broker: run.partition(broker) for broker in run.hosts}
+    logs = {f"broker {key}{' (leader)' * it.is_leader}": it for key, it in replicas.items()}
+    return show_logs("The three logs at the end of the story", logs)
 
 
 def lone_replica(run: Run, leader: int, count: int = 0) -> Any:
@@ -66,22 +74,13 @@ def keeps_order(run: Run) -> None:
     assert replica.log.end_offset == 6, "the log does not end at 6. `append` takes one batch"
 
 
-@story("Replica.advance", promise="Whoever may be elected has every committed record.")
-def commits(run: Run) -> None:
-    """The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR varies."""
+def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, str]) -> Any:
     replica = lone_replica(run, leader=1, count=10)
     replica.followers[2].end_offset = 8
     replica.followers[3].end_offset = 5
-    for before, isr, joining, min_isr, wanted, case in (
-        (2, [1, 2, 3], [], 2, 5, "all three are in sync"),
-        (2, [1, 2], [], 2, 8, "broker 3 is out of the ISR"),
-        (2, [1], [], 1, 10, "the leader is alone in the ISR, and `min_isr` is 1"),
-        (2, [1, 2], [3], 2, 5, "broker 3 is `joining`, so the controller may already elect it"),
-        (2, [1], [], 2, 2, "the leader is alone in the ISR, and `min_isr` is 2"),
-        (2, [1], [2], 2, 2, "`min_isr` is 2, and the second replica is only `joining`"),
-        (2, [1, 2, 3], [], 4, 5, "`min_isr` is 4, but all three replicas are in sync"),
-        (6, [1, 2, 3], [], 2, 6, "6 records were committed before"),
-    ):
+    logs = {"broker 1 (leader)": replica, "broker 2": [0] * 8, "broker 3": [0] * 5}
+    run.picture = partial(show_logs, "After your advance", logs)
+    for before, isr, joining, min_isr, wanted, case in cases:
         replica.state = replace(replica.state, isr=isr)
         replica.high_watermark = before
         replica.joining = set(joining)
@@ -89,29 +88,82 @@ def commits(run: Run) -> None:
         replica.advance()
         got = replica.high_watermark
         assert got == wanted, f"{case}. The high watermark must be {wanted}, but is {got}"
+    return replica
+
+
+@story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
+def commits(run: Run) -> None:
+    """The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR varies."""
+    replica = expect_commits(
+        run,
+        (2, [1, 2, 3], [], 2, 5, "all three are in sync"),
+        (2, [1, 2], [], 2, 8, "broker 3 is out of the ISR"),
+        (2, [1], [], 1, 10, "the leader is alone in the ISR, and `min_isr` is 1"),
+        (6, [1, 2, 3], [], 2, 6, "6 records were committed before"),
+    )
+    run.picture = None
     replica.high_watermark = 2
     replica.followers[2].end_offset = -1
     replica.advance()
     assert replica.high_watermark == 2, "broker 2 has not fetched yet, but the high watermark moves"
 
 
-@story("Replica.belongs_in_isr", promise="Who keeps up stays. Who has all that is committed joins.")
-def belongs(run: Run) -> None:
+@story("Replica.advance", promise="Each replica that may be elected has every committed record.")
+def waits_for_a_joiner(run: Run) -> None:
+    """The ISR is [1, 2], and the leader has asked the controller to add broker 3."""
+    case = "broker 3 is `joining`, so the controller may already elect it"
+    expect_commits(run, (2, [1, 2], [3], 2, 5, case))
+
+
+@story("Replica.advance", promise="The leader commits only while the ISR is large enough.")
+def needs_copies(run: Run) -> None:
+    """Two records are committed. The ISR and `min_isr` vary."""
+    expect_commits(
+        run,
+        (2, [1], [], 2, 2, "the leader is alone in the ISR, and `min_isr` is 2"),
+        (2, [1], [2], 2, 2, "`min_isr` is 2, and the second replica is only `joining`"),
+        (2, [1, 2, 3], [], 4, 5, "`min_isr` is 4, but all three replicas are in sync"),
+    )
+
+
+@story("Replica.belongs_in_isr", promise="A follower that keeps up stays in the ISR.")
+def stays(run: Run) -> None:
     """The leader has 10 records, and 6 are committed. A follower may lag for 500 ms."""
-    replica = lone_replica(run, leader=1, count=10)
-    replica.high_watermark = 6
-    assert replica.belongs_in_isr(1), "the leader itself does not belong in the ISR"
-    for is_in, end, lag_ms, silence_ms, epoch_start, wanted, case in (
+    expect_members(
+        run,
         (True, 6, 400, 0, 0, True, "caught up 400 ms ago"),
         (True, -1, 400, 400, 10, True, "has not yet fetched from a leader that began 400 ms ago"),
         (True, 9, 600, 0, 0, False, "still fetches, but last caught up 600 ms ago"),
         (True, 10, 5_000, 5_000, 0, True, "has been silent for 5 s, but has the whole log"),
+    )
+
+
+@story("Replica.belongs_in_isr", promise="A live follower with all committed records joins.")
+def joins(run: Run) -> None:
+    """The leader has 10 records, and 6 are committed. `caught_up_at` does not matter here."""
+    expect_members(
+        run,
         (False, 6, 5_000, 900, 0, True, "fetched 900 ms ago, and has all committed records"),
         (False, 5, 400, 0, 0, False, "lacks a committed record"),
+        (False, 10, 1_100, 1_100, 0, False, "has the whole log, but has been silent for 1.1 s"),
+    )
+
+
+@story("Replica.belongs_in_isr", promise="To join, a follower needs all that may be committed.")
+def joins_a_new_leader(run: Run) -> None:
+    """The leader took over with 8 records, but its high watermark is still 6."""
+    expect_members(
+        run,
         (False, 7, 400, 0, 8, False, "has 7 records, but the last leader may have committed 8"),
         (False, 8, 400, 0, 8, True, "has all 8 records that the leader began with"),
-        (False, 10, 1_100, 1_100, 0, False, "has the whole log, but has been silent for 1.1 s"),
-    ):
+    )
+
+
+def expect_members(run: Run, *cases: tuple[bool, int, int, int, int, bool, str]) -> None:
+    replica = lone_replica(run, leader=1, count=10)
+    replica.high_watermark = 6
+    assert replica.belongs_in_isr(1), "your function does not return True for the leader itself"
+    for is_in, end, lag_ms, silence_ms, epoch_start, wanted, case in cases:
         replica.state = replace(replica.state, isr=[1, 2, 3] if is_in else [1, 2])
         replica.epoch_start = epoch_start
         follower = replica.followers[3]
@@ -224,7 +276,7 @@ def outage(run: Run) -> None:
     count += run.count("Fetch", 1_000, "broker-2")
     run.picture = None
     assert count < 99, f"broker 2 sends {count} fetches in that time. Sleep after each error"
-    run.picture = run.draw
+    run.picture = partial(draw_logs, run)
     run.hosts[1].restart()
     run.sim.run(300)
     run.wait(run.produce(batch()), 500)
@@ -299,6 +351,20 @@ def start_without_fetches(run: Run) -> None:
     run.picture = None  # it would show broker 3's real log, which stays empty
 
 
+@story("Replica.on_fetch", promise="A follower that has the whole log is caught up now.")
+def reaches_the_end(run: Run) -> None:
+    """The leader has 10 records. Broker 2 fetches from offset 10, and broker 3 from offset 4."""
+    replica = lone_replica(run, leader=1, count=10)
+    replica.broker.now += 100 * MS
+    for broker, offset, words in (2, 10, "is not"), (3, 4, "is"):
+        follower = replica.followers[broker]
+        replica.on_fetch(follower, offset)
+        assert (follower.caught_up_at == replica.broker.now) == (offset == 10), (
+            f"broker {broker} has {offset} of 10 records, but its `caught_up_at` {words} `now`"
+        )
+        assert follower.fetched_at == replica.broker.now, "after a fetch, `fetched_at` is not `now`"
+
+
 @story("Replica.on_fetch", promise=KEEPS_UP)
 def is_one_behind(run: Run) -> None:
     """A record comes every 100 ms. Each time, broker 3 has what the leader had at its fetch
@@ -351,3 +417,35 @@ def has_less(run: Run) -> None:
         f"the high watermark is {mark}, but broker 3 has 1 record. A follower's `end_offset` is "
         "that of its last fetch, even if it goes back"
     )
+
+
+stages(
+    "Replica.advance",
+    ("commit what the whole ISR has", commits, copies, waits_for_the_leader),
+    ("wait for joining followers too", waits_for_a_joiner),
+    ("commit nothing with too few copies", needs_copies),
+)
+stages(
+    "Replica.on_fetch",
+    ("note how much the follower has", copies, waits_for_the_leader, has_less),
+    ("note the time", reaches_the_end),
+    ("be fair on a busy log", is_one_behind, falls_behind, is_rare),
+)
+stages(
+    "Replica.belongs_in_isr",
+    ("decide who stays", stays, waits_for_the_leader),
+    ("decide who joins", joins, falls_behind),
+    ("be careful as a new leader", joins_a_new_leader),
+)
+stages(
+    "Replica.copy",
+    ("append the batches", keeps_order),
+    ("follow the high watermark", copies, waits_for_the_leader, catches_up),
+    ("truncate where the logs part", diverges),
+)
+stages(
+    "Replica.follow",
+    ("keep fetching", copies, outage),
+    ("stop when the state changes", changes_leader, leads_again, diverges),
+    ("wait until the broker may serve", may_not_serve),
+)
