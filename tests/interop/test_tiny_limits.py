@@ -6,6 +6,7 @@ A test that takes `broker` also runs against Apache Kafka, which validates the t
 import asyncio
 import subprocess
 import sys
+import time
 from contextlib import closing, contextmanager
 
 import aiokafka
@@ -97,6 +98,31 @@ def test_a_large_batch_and_invalid_acks_are_refused(broker, size_bytes, acks, er
     assert [each and each.name() for each in errors] == [error]
 
 
+@pytest.mark.parametrize("codec", ["none", "gzip"])
+def test_a_search_by_time_finds_the_first_record_that_is_not_older(broker, codec):
+    topic, now = f"limits-time-{codec}", int(time.time()) * 1_000
+    with mk.Producer(broker.address, compression_type=codec, linger_ms=1_000) as producer:
+        for batch in (10, 30, 20), (5,), (40, 50):
+            for ms in batch:
+                producer.send(topic, b"tea", partition=0, timestamp_ms=now + ms)
+            producer.flush()
+
+    async def with_aiokafka():
+        async with aiokafka.AIOKafkaConsumer(bootstrap_servers=broker.address) as consumer:
+            return await consumer.offsets_for_times({aiokafka.TopicPartition(topic, 0): now + 31})
+
+    with closing(kafka.KafkaConsumer(bootstrap_servers=broker.address)) as consumer:
+        for ms, wanted in {0: (0, 10), 20: (1, 30), 50: (5, 50), 51: None}.items():
+            asked = {kafka.TopicPartition(topic, 0): now + ms}
+            (found,) = consumer.offsets_for_times(asked, timeout_ms=WAIT_S * 1_000).values()
+            assert (found and (found.offset, found.timestamp - now)) == wanted
+    with confluent_consumer(broker, {}) as consumer:
+        asked = [confluent_kafka.TopicPartition(topic, 0, now + 31)]
+        assert consumer.offsets_for_times(asked, WAIT_S)[0].offset == 4
+    assert [each.offset for each in run(with_aiokafka()).values()] == [4]
+    assert b"offset 4" in kcat(broker, "-Q", "-t", f"{topic}:0:{now + 31}").stdout
+
+
 # --- what tiny lacks ---
 @pytest.mark.parametrize(
     ("feature", "topic", "validate_only"),
@@ -113,26 +139,6 @@ def test_create_topics_names_what_it_lacks(tiny, feature, topic, validate_only):
     with pytest.raises(confluent_kafka.KafkaException, match=f"does not support {feature}"):
         futures["refused"].result(WAIT_S)
     assert "refused" not in admin.list_topics(timeout=WAIT_S).topics
-
-
-def test_an_offset_by_time_fails_at_once(tiny):
-    async def with_aiokafka():
-        async with aiokafka.AIOKafkaConsumer(bootstrap_servers=tiny.address) as consumer:
-            await consumer.offsets_for_times({aiokafka.TopicPartition("orders", 0): 1_000})
-
-    feature = "offsets by time"
-    with closing(kafka.KafkaConsumer(bootstrap_servers=tiny.address)) as consumer:
-        asked = {kafka.TopicPartition("orders", 0): 1_000}
-        with names(tiny, feature), pytest.raises(kafka.errors.TopicAuthorizationFailedError):
-            consumer.offsets_for_times(asked, timeout_ms=WAIT_S * 1_000)
-    with confluent_consumer(tiny, {}) as consumer:
-        asked = [confluent_kafka.TopicPartition("orders", 0, 1_000)]
-        with names(tiny, feature), pytest.raises(confluent_kafka.KafkaException, match="TOPIC_AUT"):
-            consumer.offsets_for_times(asked, WAIT_S)
-    with names(tiny, feature), pytest.raises(aiokafka.errors.TopicAuthorizationFailedError):
-        run(with_aiokafka())
-    with names(tiny, feature):
-        assert b"offsets_for_times failed" in kcat(tiny, "-Q", "-t", "orders:0:1000").stderr
 
 
 def test_a_transaction_fails_at_once(tiny):

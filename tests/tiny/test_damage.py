@@ -9,12 +9,14 @@ import pytest
 import minikafka as mk
 from minikafka import tiny
 from minikafka.record.batch import batches
+from minikafka.record.builder import BatchBuilder
 from minikafka.tiny.tasks import Tasks
 from minikafka.wire.messages.fetch import FetchRequest
-from minikafka.wire.topics import with_partitions
+from minikafka.wire.messages.list_offsets import ListOffsetsRequest
+from minikafka.wire.topics import partitions_of, with_partitions
 
 from .stories import flip
-from .test_broker import read, started, write
+from .test_broker import ask, read, started, write
 
 LOG = f"t-0/{0:020}.log"
 METADATA_LOG = f"__cluster_metadata-0/{0:020}.log"
@@ -388,3 +390,59 @@ def test_a_waiting_fetch_ends_with_its_connection():
     assert len(host.node.waiting) == before + 50
     sim.run(200)
     assert len(host.node.waiting) == before and not host.node.responding
+
+
+@pytest.mark.parametrize("topic", ["t", "__cluster_metadata"])
+def test_a_restart_keeps_a_batch_of_a_new_epoch_that_was_only_appended(topic):
+    """A learner's `advance` need not call `commit`."""
+    _, (host, *_) = with_orders()
+    replica = host.node.partitions[topic, 0]
+    end = replica.log.end_offset
+    batch = BatchBuilder()
+    batch.append(0, None, b"tea")
+    host.node.metadata.learn(9, -1)
+    replica.log.append(batch.build(end, 9))
+    assert host.node.metadata.noted_end == host.node.metadata.log.end_offset
+    replica.check_epochs()  # as a restart does
+    assert replica.log.end_offset == end + 1
+
+
+def test_a_restart_keeps_what_a_leader_has_taken_while_it_could_not_commit():
+    sim = mk.Simulator(seed=1)
+    one, two, _ = tiny.cluster(sim, default_replication_factor=2, min_insync_replicas=2)
+    write(sim, b"a")
+    one.kill()
+    sim.run(15_000)
+    producer = tiny.Producer(sim, sim.address(), "t", acks=1)
+    producer.send(b"b")
+    producer.close()
+    two.kill()
+    one.restart()
+    two.restart()
+    sim.run(20_000)
+    assert read(sim) == [b"a", b"b"]
+
+
+def offset_since(sim, timestamp):
+    request = with_partitions(ListOffsetsRequest, {("t", 0): {"timestamp": timestamp}})
+    return partitions_of(ask(sim, request))["t", 0]
+
+
+def test_a_search_by_time_names_a_damaged_batch():
+    sim, (host,) = with_orders(1)
+    flip(host.files, LOG, 65, 1)
+    assert offset_since(sim, 0).error_code == mk.ErrorCode.CORRUPT_MESSAGE
+
+
+def test_a_search_by_time_finds_only_committed_records():
+    sim, hosts = with_orders(log_segment_bytes=100)
+    since = sim.now // 1_000
+    follower = next(host for host in hosts[1:] if not host.node.metadata.is_leader)
+    follower.pause()
+    tiny.Producer(sim, "broker-1:9092", "t").send(b"d")
+    sim.run(100)
+    assert hosts[0].node.partitions["t", 0].log.end_offset == 4
+    assert offset_since(sim, since).offset == -1
+    follower.resume()
+    sim.run(100)
+    assert offset_since(sim, since).offset == 3

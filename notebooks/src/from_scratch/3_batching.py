@@ -59,7 +59,7 @@ def seconds_for_100_orders(flushes):
 ask("B3.a", f"100 orders take {seconds_for_100_orders(flushes=100):.0f} s.")
 
 # %% [markdown]
-# ## B3.1 · `Producer.send`: fill a batch
+# ## Task 1 · `Producer.send`: fill a batch
 #
 # A topic's logs are its [partitions](../glossary.ipynb#partition), and each has a number, its
 # *index*. A record may have a [key](../glossary.ipynb#key), such as a customer's name. The same key
@@ -97,7 +97,7 @@ for _ in range(4):
 # | `self.block(lambda: self.leaders)` | waits until the partitions are known; call it first |
 # | `with self.host.entered() as now:` | do the rest in here: tasks pause, and wake afterwards |
 # | `now`, `MS` | the time in microseconds; 1000 |
-# | `self.partition_for(key)` | the index of the record's partition |
+# | `self.partition_for(key)` | the index of its partition; without a key, it may be random |
 # | `self.queues[index]` | a `deque` of batches, the oldest first; it may be empty |
 # | `Batch()` | an empty batch; it has `is_closed` and `estimated_size_bytes` |
 # | `batch.append(timestamp_ms, key, value)` | adds a record; the timestamp is an int |
@@ -111,12 +111,9 @@ def send(self: Producer, value: bytes | None, key: bytes | None = None) -> None:
     ...
 
 
-check("B3.1", send)
+check("Producer.send", send)
 
 # %% [markdown]
-# In the pictures, LEO is the *log end offset*, which the next record gets. HW is the *high
-# watermark*, below which consumers may read.
-#
 # <details><summary>Hint 1</summary>
 #
 # Several batches can wait in a queue. Which one may take a record without changing the order?
@@ -134,7 +131,7 @@ check("B3.1", send)
 show_tiny("Producer.send", folded=True)
 
 # %% [markdown]
-# ## B3.2 · `Producer.linger`: wait for the first ready batch
+# ## Task 2 · `Producer.linger`: wait for the first ready batch
 #
 # A batch waits `linger.ms` for more records. It is *ready* earlier if it is full, or if the program
 # flushes. The task for each broker is an `async def` function, which awaits `linger` before each
@@ -187,7 +184,7 @@ async def linger(self: Producer, broker: int) -> None:
     ...
 
 
-check("B3.2", linger)
+check("Producer.linger", linger)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
@@ -208,7 +205,7 @@ check("B3.2", linger)
 show_tiny("Producer.linger", folded=True)
 
 # %% [markdown]
-# ## B3.4 · `Partition.find_duplicate`: recognize a retry
+# ## Task 3 · `Partition.find_duplicate`: recognize a retry
 #
 # If no response comes, the producer cannot know whether its batch was written. So it sends the
 # batch again, and the leader must not write it twice. Comparing the values would be wrong, because
@@ -268,7 +265,7 @@ def find_duplicate(self: Partition, new: BatchHeader) -> int | None:
     ...
 
 
-check("B3.4", find_duplicate)
+check("Partition.find_duplicate", find_duplicate)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
@@ -313,7 +310,10 @@ check("B3.4", find_duplicate)
 # It seems enough to compare with the latest batch. But when a connection breaks, five responses can
 # be lost together, and the retries begin with the oldest. That is why the log remembers five.
 #
-# ## B3.3 · Optional: `Producer.seal`: number the records
+# Apache Kafka usually lets an unknown producer begin with any number, because retention may have
+# deleted its earlier batches. The tiny Kafka deletes nothing, so it can demand 0.
+#
+# ## Task 4 · Optional: `Producer.seal`: number the records
 #
 # This is the producer's half. Its task calls `seal` each time that it sends a batch.
 
@@ -352,7 +352,7 @@ def seal(self: Producer, batch: Batch) -> bytes:
     ...
 
 
-check("B3.3", seal)
+check("Producer.seal", seal)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>

@@ -13,7 +13,7 @@
 # %% [markdown]
 # # B6 · Partitions: three copies
 #
-# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 150
+# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 140
 # minutes, in three sittings.
 #
 # A [partition](../glossary.ipynb#partition) is one log of a topic. It has copies, its
@@ -268,8 +268,8 @@ print("at that time, the leader's log ended at", follower.end_at_last_fetch)
 # |---|---|
 # | `self.advance()` | the function of task 1 |
 # | `self.broker.now` | the time |
-# | `follower.fetched_at`, `follower.caught_up_at` | when it last fetched; when it was last caught up |
-# | `follower.end_at_last_fetch` | the end of the *leader's* log at that fetch; at first, infinity |
+# | `follower.fetched_at`, `follower.caught_up_at` | when it last fetched, and last caught up |
+# | `follower.end_at_last_fetch` | the *leader's* end at the last fetch; at first, infinity |
 
 
 # %%
@@ -338,13 +338,14 @@ stuck_follower(broken, replica_lag_time_max_ms=500).partition(1).state.isr
 # out of the ISR. Broker 1 commits three records, and broker 2 takes over before it hears of that.
 
 # %%
-run = three_brokers(kafka, replica_lag_time_max_ms=500)
+run = three_brokers(kafka)
 run.produce(batch(2))
+run.sim.run(100)
 run.hosts[3].pause()
-run.appoint(1, isr=[1, 2])  # the controller names a leader, in a new epoch
+run.appoint(1, isr=[1, 2])  # the controller begins epoch 1, with this ISR
 run.sim.run(100)
 print("the write has:", run.produce(batch(3)).outcome)
-run.appoint(2)
+run.appoint(2)  # the controller makes broker 2 the leader
 run.sim.run_until(lambda: run.partition(2).is_leader, 100)
 print("when broker 2 took over, its log ended at", run.partition(2).epoch_start)
 draw("Broker 2 has just become the leader", run)

@@ -15,7 +15,7 @@ from minikafka.lab.course.scratch.judging import judge
 from minikafka.lab.course.scratch.kafka import our_code
 from minikafka.lab.course.scratch.way import follow_record
 
-from .test_stories import run_cell
+from .test_stories import answer_of, run_cell
 
 pytestmark = pytest.mark.slow
 
@@ -213,6 +213,34 @@ def test_a_forgotten_return_is_named():
 def test_a_wrong_unit_is_named(name, right, wrong, named):
     why = run_cell(cell(name, code=our_code(name).replace(right, wrong))).why
     assert named in re.search(r"Check the unit and the rounding of `.*?`", why)[0]
+
+
+def test_a_right_unit_is_not_blamed():
+    """A limit that is 1,000 times too large would switch off the wrong condition."""
+    too_strict = "is_alive and self.broker.now - follower.caught_up_at <= 500 * MS and"
+    code = answer_of("Replica.belongs_in_isr").replace("is_alive and", too_strict)
+    why = run_cell(cell("Replica.belongs_in_isr", code=code)).why
+    assert "it must join" in why and "unit" not in why
+
+
+def test_a_verdict_is_true_only_if_it_accepts():
+    assert run_cell(cell("Log.read"))
+    assert not run_cell(cell("Log.read", "return b''"))
+    assert not run_cell("check('00.1', (0, 0, 0))")
+
+
+def test_a_functions_name_gives_the_tick_of_its_id():
+    assert run_cell(f"{answer_of('Replica.advance')}\ncheck('Replica.advance', advance)")
+    assert progress.done().exercises == ["B6.4"]
+
+
+@pytest.mark.parametrize("line", ["%time self.index", "x = %time 1", "!echo tea"])
+def test_a_magic_is_named_as_the_learner_wrote_it(line, tmp_path):
+    code = f"def f(self, offset):\n    {line}\nprint(check('B1.2', f))"
+    code = f"from minikafka.lab import check\n{code}"
+    shell = "import IPython; IPython.InteractiveShell.instance()"
+    said = run_python(f"{shell}.run_cell({code!r})", tmp_path)
+    assert "begins with `%` or `!`" in said and "get_ipython" not in said
 
 
 def test_a_decision_may_not_be_left_to_its_rule():

@@ -1,10 +1,14 @@
 """A page shows a task's hard case and its names before it asks for the function."""
 
 import re
+import tomllib
+from xml.etree import ElementTree
 
 import pytest
 
+from minikafka.lab import show_case, show_logs
 from minikafka.lab.course.scratch import READING_ORDER, TASKS
+from minikafka.lab.course.scratch.diagrams import CASES
 from minikafka.lab.course.scratch.judging import stages_of
 from minikafka.lab.course.scratch.lessons import STORIES
 
@@ -56,3 +60,24 @@ def test_each_name_in_the_table_has_been_at_work(exercise):
     first_column = " ".join(re.findall(r"^\| (.*?) \|", table, re.MULTILINE))
     names = {*re.findall(r"(?<=\.)\w+|\w+(?=\()|\b[A-Z_]{2,}\b", first_column)}
     assert names and names <= {*re.findall(r"\w+", code)}
+
+
+@pytest.mark.parametrize("file", sorted(CASES.glob("*.toml")), ids=lambda file: file.stem)
+def test_each_case_is_shown_with_all_of_its_words(file):
+    for key, case in tomllib.loads(file.read_text(encoding="utf-8")).items():
+        assert f'show_case("{file.stem}.{key}")' in "".join(cells_of(file.stem)[1])
+        shapes = show_case(f"{file.stem}.{key}").picture.shapes
+        drawn = "".join("".join(each.text for each in shapes).split())
+        for step in case["steps"].splitlines():
+            assert "".join(step.partition(": ")[2].lstrip("!").split()) in drawn
+
+
+def test_a_diagram_of_logs_keeps_text_as_text():
+    diagram = show_logs("<b>", {"a & b": [0, 2], "c": []})
+    assert repr(diagram) == "<b>\na & b: e0 e2\nc: empty"
+    assert {"<b>", "a & b", "e2"} <= {*ElementTree.fromstring(diagram._repr_svg_()).itertext()}
+
+
+def test_an_unknown_case_is_named():
+    with pytest.raises(ValueError, match=r"no case 'B6\.tea'"):
+        show_case("B6.tea")

@@ -270,3 +270,11 @@ def test_narrow_empty_fetches_share_a_label():
         producer.send("orders", value).result()
         assert consumer.poll(1_000) and not consumer.poll(8_000)
     assert "each waits 500 ms, and returns empty" in labels_of(Fetching(sim))
+
+
+def test_fetches_from_an_empty_log_of_the_tiny_kafka_are_drawn():
+    sim = mk.Simulator(seed=7)
+    tiny.cluster(sim, brokers=1, parts=[])
+    tiny.Consumer(sim, sim.address(), "orders").poll(1_200)
+    view = Fetching(sim)
+    assert not view.missing and "2 fetches" in view.text()

@@ -45,7 +45,7 @@ def show_logs(title: str, logs: Mapping[str, Any]) -> Diagram:
     A log is a list of epochs, or a partition of the tiny Kafka, which also has a high watermark.
     """
     rows = {name: _epochs_of(log) for name, log in logs.items()}
-    longest = max(map(len, rows.values()))
+    longest = max(map(len, rows.values()), default=0)
     left = LETTER * max(map(len, [*rows, "offset"])) + 20
     picture = Picture(max(WIDTH, left + CELL * longest + 150), 48 + ROW * len(rows), title)
     picture.text(0, 12, title, size=14, bold=1)

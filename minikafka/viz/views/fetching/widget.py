@@ -169,6 +169,8 @@ def _links(run: Run) -> dict[tuple[str, str], list[Fetch]]:
     keys = {(each.topic, each.index) for each in run.partitions}
     links = defaultdict(list)
     every = Fetches(run).found
+    if not keys:  # the tiny Kafka's only copy of a log has no event until it gets a record
+        keys = {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
     for fetch in every:
         last = fetch.polls[-1][0] if fetch.polls else fetch.until or run.until
         if last >= run.since and not keys.isdisjoint(fetch.asked):

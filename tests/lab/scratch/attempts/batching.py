@@ -1,5 +1,11 @@
 MISTAKES = {
     "Producer.send": [
+        ("batch.index = index", "batch.index = self.partition_for(key)", "different partitions"),
+        ("self.queues[index]", "self.queues[self.partition_for(key)]", "different partitions"),
+        ("partition_for(key)", "partition_for(key or b'')", "all twelve go to the same"),
+        ("partition_for(key)", "partition_for(key or None)", "An empty key is a key"),
+        ("key, value)", "key, value or b'')", "become (b'bob', b''"),
+        ("now // MS", "(batch.opened_at or now) // MS", "its own key, value and time"),
         ("if batch.estimated", "if has_open_batch and batch.estimated", "can already fill it"),
         (" and not queue[-1].is_closed", "", "the batches have 3 records, not 3 and 1"),
         ("queue[-1].is_closed", "queue[0].is_closed", "only if the *last* one is closed"),
@@ -12,6 +18,8 @@ MISTAKES = {
         ),
     ],
     "Producer.linger": [
+        ("min(times,", "min(times[:1],", "the full batch of partition 1 still waits"),
+        ("next_batches(broker)", "next_batches(1)", "broker 2's batch still waits"),
         ("while first_ready_at", "if first_ready_at", "Do you look again after each wait?"),
         (" / MS", "", "the first record has not reached the broker"),
         (" / MS", "", "The promise: `linger` returns when a batch is ready, and not before."),

@@ -15,7 +15,7 @@ MISTAKES = {
         ("if self.state is state:", "if self.state.leader == state.leader:", "can lead again"),
         ("if self.state is state:", "if True:", "broker 3 leads, but has copied a response"),
         ("await broker.sleep(100)", "pass", "fetches in that time. Sleep after each error"),
-        ("await self.fetch_from_leader()", "self.fetch_from_leader()", "Without `await`"),
+        ("self.copy(data)", "self.copy(data); await broker.sleep(500)", "acks=all has"),
     ],
     "Replica.on_fetch": [
         (

@@ -96,8 +96,8 @@ def fills(run: Run) -> None:
 
 @story("Producer.send", promise="A full batch leaves at once.")
 def is_large(run: Run) -> None:
-    """linger.ms is 50. One record is larger than batch.size."""
-    start_shop(run, linger_ms=50, batch_size=100).send(b"tea" * 50)
+    """linger.ms is 50. With its key, one record is larger than batch.size."""
+    start_shop(run, linger_ms=50, batch_size=100).send(b"tea" * 9, b"bob" * 9)
     run.sim.run(10)
     assert len(run.records()) == 2, "the batch still waits. Its first record can already fill it"
 
@@ -161,7 +161,85 @@ def keeps_order(run: Run) -> None:
         assert 0 <= records[0].timestamp - int(run.since_ms) <= 1, "a timestamp must be in ms"
 
 
-@story("Producer.seal", promise="A retry has the same bytes, so it is written once.")
+@story("Producer.send", promise="Each record goes to the partition that `partition_for` chooses.")
+def has_no_keys(run: Run) -> None:
+    """There are two partitions. Twelve batches have no key, and eight have an empty key."""
+    shop = start_shop(run, 2, linger_ms=0)
+    run.picture = None
+    for _ in range(12):
+        shop.send(b"tea")
+        places = {index for index, queue in shop.queues.items() if queue}
+        places |= {each.index for queue in shop.queues.values() for each in queue}
+        places.add(run.trace.of("batch_opened")[-1].what["partition"])
+        assert len(places) == 1, (
+            "a batch's queue, its `index` and its event name different partitions. Without a key, "
+            "`partition_for` can answer differently each time"
+        )
+        run.sim.run(10)
+    assert run.records()[1:] and run.records(index=1), "all twelve go to the same partition"
+    for _ in range(8):
+        shop.send(b"tea", b"")
+        queue = shop.queues[shop.partition_for(b"")]
+        assert queue, "a record goes to another partition than its key's. An empty key is a key too"
+        run.sim.run(10)
+
+
+@story("Producer.send", promise="A record keeps its own key, value and time.")
+def keeps_each_record(run: Run) -> None:
+    """Three records are sent 10 ms apart. Some keys and values are None, and some are empty."""
+    shop = start_shop(run, linger_ms=50)
+    run.picture = None
+    sent = []
+    for key, value in (None, b"tea"), (b"bob", None), (b"", b""):
+        sent.append((key, value, run.sim.now // MS))
+        shop.send(value, key)
+        run.sim.run(10)
+    run.sim.run(50)
+    assert len(run.records()) == 4, f"{len(run.records()) - 1} of the three records arrive"
+    for (key, value, time), got in zip(sent, run.records()[1:], strict=True):
+        assert (got.key, got.value) == (key, value) and abs(got.timestamp - time) <= 1, (
+            f"the key, value and time {key, value, time} become {got.key, got.value, got.timestamp}"
+        )
+
+
+@story("Producer.linger", promise="Any batch of this broker can be the first that is ready.")
+def overtakes(run: Run) -> None:
+    """linger.ms is 50, and two partitions have open batches. One of them becomes full: in the
+    first round the younger, and in the second the older. Another batch opens behind it."""
+    shop = start_shop(run, 2, linger_ms=50, batch_size=150)
+    run.picture = None
+    for index in 1, 0:
+        count = len(run.records(index=index))
+        for key in KEYS:
+            shop.send(b"tea", key)
+            run.sim.run(5)
+        for value in b"tea" * 50, b"tea":
+            shop.send(value, KEYS[index])
+        run.sim.run(8)
+        assert run.records(index=index)[count:], f"the full batch of partition {index} still waits"
+        run.sim.run(44.5)
+        assert len(run.records(index=index)) == count + 3, "the batch behind it waits too long"
+        run.sim.run(10)
+
+
+@story("Producer.linger", promise="Only the batches of this broker end its wait.")
+def has_two_brokers(run: Run) -> None:
+    """linger.ms is 50. The two partitions have different leaders, and get records 30 ms apart."""
+    run.picture = None
+    run.start(2, [run.kafka.Replication])
+    run.create(2)
+    shop = run.kafka.Producer(run.sim, "broker-1:9092", "orders", "shop", linger_ms=50, acks=1)
+    for key in KEYS:
+        shop.send(b"tea", key)
+        run.sim.run(30)
+    assert not run.records(2, 1), "broker 2's batch leaves when broker 1's batch is ready"
+    run.sim.run(40)
+    assert run.records(2, 1), "after 70 ms, broker 2's batch still waits"
+
+
+@story(
+    "Producer.send", "Producer.seal", promise="A retry has the same bytes, so it is written once."
+)
 def retries(run: Run) -> None:
     """The response for a batch is lost, so the shop sends it again. Then it sends another."""
     shop = start_shop(run, linger_ms=0, request_timeout_ms=100)
