@@ -349,31 +349,42 @@ class Broker(Server):
     async def handle_fetch(self, request: fetch.FetchRequest) -> fetch.FetchResponse:
         """Read again whenever a partition changes, until there is enough, or the time is over."""
         deadline = self.now + request.max_wait_ms * MS
-        max_bytes = max(request.max_bytes, 1)  # even a limit of 0 gets the first batch
-        asked = partitions_of(request)
-
-        def snapshot() -> list[tuple[State, int, int]]:
-            partitions = [self.partitions[key] for key in asked]
-            return [(each.state, each.log.end_offset, each.high_watermark) for each in partitions]
-
+        max_bytes = max(request.max_bytes, 1)
         while True:
-            results = {}
+            results = self.read_partitions(request)
             size_bytes = 0
             may_wait = self.now < deadline
-            for (topic, index), entry in asked.items():
-                partition_limit = max(entry.partition_max_bytes, 1)
-                room = min(max_bytes - size_bytes, partition_limit)
-                try:
-                    result = self.led(topic, index).read(entry, request.replica_id, room)
-                except KafkaError as error:
-                    result = FetchResult(records=b"", error_code=error.code)
+            for result in results.values():
+                size_bytes += len(result["records"])
                 if "error_code" in result or "diverging_epoch" in result:
                     may_wait = False  # the reader must hear of that at once
-                size_bytes += len(result["records"])
-                results[topic, index] = result
             if self.rules.answers_fetch(size_bytes, request.min_bytes, max_bytes, may_wait):
                 return with_partitions(fetch.FetchResponse, results)
-            await self.wait_for_change(snapshot, timeout_ms=(deadline - self.now) / MS)
+            await self.wait_for_partitions(request, timeout_ms=(deadline - self.now) / MS)
+
+    def read_partitions(self, request: fetch.FetchRequest) -> dict[tuple[str, int], FetchResult]:
+        """What each partition of a fetch has now, within the request's limits, or its error."""
+        results = {}
+        left_bytes = max(request.max_bytes, 1)  # even a limit of 0 gets the first batch
+        for (topic, index), entry in partitions_of(request).items():
+            room = min(left_bytes, max(entry.partition_max_bytes, 1))
+            try:
+                result = self.led(topic, index).read(entry, request.replica_id, room)
+            except KafkaError as error:
+                result = FetchResult(records=b"", error_code=error.code)
+            left_bytes -= len(result["records"])
+            results[topic, index] = result
+        return results
+
+    async def wait_for_partitions(self, request: fetch.FetchRequest, timeout_ms: float) -> None:
+        """Wait until one of the partitions of a fetch changes, or until the timeout."""
+        keys = [key for key in partitions_of(request) if key in self.partitions]
+
+        def snapshot() -> list[tuple[State, int, int]]:
+            partitions = [self.partitions[key] for key in keys]
+            return [(each.state, each.log.end_offset, each.high_watermark) for each in partitions]
+
+        await self.wait_for_change(snapshot, timeout_ms)
 
     async def handle_list_offsets(
         self, request: list_offsets.ListOffsetsRequest

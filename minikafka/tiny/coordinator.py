@@ -314,7 +314,11 @@ class Coordinator(Part):
         )
         if refusal is not None:
             raise KafkaError(ErrorCode[refusal])
-        value = [request.group_id, topic, index, asked.committed_offset, asked.committed_metadata]
+        await self.store_offset(request.group_id, topic, index, asked)
+
+    async def store_offset(self, group_id: str, topic: str, index: int, asked: AskedOffset) -> None:
+        """Write an offset to the log of all offsets, and wait until it is safe there."""
+        value = [group_id, topic, index, asked.committed_offset, asked.committed_metadata]
         try:
             await self.broker.led(OFFSETS, 0).store(("offset", value))
         except KafkaError as error:  # the consumer then looks for its coordinator again

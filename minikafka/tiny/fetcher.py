@@ -22,7 +22,7 @@ of the group must read the same topic.
 """
 
 from dataclasses import dataclass
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from minikafka.record.batch import batches
 from minikafka.record.records import Record, records_in
@@ -164,9 +164,8 @@ class Consumer(Client):
         """Wait until one of this broker's partitions needs records, and ask for them."""
         await self.node.wait(lambda: self.wanted_from(broker))
         wanted = self.wanted_from(broker)
-        request = self.request_for(wanted)
-        response = await self.node.ask(self.brokers[broker], request, self.request_timeout_ms)
-        for (_, index), result in partitions_of(response).items():
+        results = await self.ask_for(broker, wanted)
+        for index, result in results.items():
             position = wanted[index]
             if self.positions.get(index) != position:
                 continue  # the position has changed meanwhile, so this result is out of date
@@ -184,6 +183,12 @@ class Consumer(Client):
                 # Step over batches with nothing for the program, such as a transaction's marker.
                 for _, header in batches(data):
                     self.move(index, header.next_offset)
+
+    async def ask_for(self, broker: int, wanted: dict[int, Position]) -> dict[int, Any]:
+        """Send one request for these positions. Returns its results by partition."""
+        request = self.request_for(wanted)
+        response = await self.node.ask(self.brokers[broker], request, self.request_timeout_ms)
+        return {index: result for (_, index), result in partitions_of(response).items()}
 
     def request_for(
         self, wanted: dict[int, Position]

@@ -13,24 +13,26 @@
 # %% [markdown]
 # # B4 · The fetcher: a consumer that waits
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 50 minutes.
+# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 90 minutes,
+# in two sittings.
 #
-# A broker pushes nothing. A consumer asks for records with a [fetch](../glossary.ipynb#fetch)
-# request. You write both sides of it.
+# A broker never sends records by itself. A consumer asks for them with a request, a
+# [fetch](../glossary.ipynb#fetch). You first write two functions of the consumer, and then the
+# broker's side. Our consumer is called *billing*, because its program writes a bill for each order.
 
 # %%
 import minikafka as mk
-from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
+from minikafka.lab import ask, check, my_kafka, show_case, show_map
 from minikafka.lab.course.scratch.judging import Run, batch
 from minikafka.node import MS
 from minikafka.record.records import records_in
 from minikafka.tiny.broker import Broker
 from minikafka.tiny.fetcher import Consumer
 from minikafka.tiny.tasks import checked
-from minikafka.viz import Fetching
-from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.viz import Fetching, Offsets
+from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages import fetch
-from minikafka.wire.topics import partitions_of, with_partitions
+from minikafka.wire.topics import with_partitions
 
 kafka = my_kafka()
 show_map("B4")
@@ -49,230 +51,100 @@ idle.poll(1_000)
 ask("B4.idle", f"Billing has sent about {round(idle.node.request_count, -1)} requests.")
 
 # %% [markdown]
-# ## B4.1 · `Broker.handle_fetch`: wait and wake
+# ## Task 1 · `Consumer.poll`: hand out records
 #
-# If a consumer slept between its fetches, records would be late. Kafka lets the *fetch* wait at the
-# broker instead. This is called *long polling*.
+# A topic has one or more logs, its [partitions](../glossary.ipynb#partition). A partition's number
+# is its *index*. The consumer fetches in the background, and keeps the records in the dict
+# `fetched`. The program takes them from there by calling `poll`.
 #
-# A topic consists of one or more logs, its [partitions](../glossary.ipynb#partition). A fetch has
-# an *entry* for each partition that it reads, under the *key* `(topic, index)`. Records are stored
-# and sent in [batches](../glossary.ipynb#batch).
+# For each partition, the consumer also keeps a [position](../glossary.ipynb#position): the offset
+# of the next record for the program. The next fetch begins there.
 #
-# `Run` is your workbench. This fetch wants 100 bytes, but the log has only 91. To try your own
-# function later, write `handle_fetch(broker, request)` here.
-
-# %%
-run = Run(kafka)
-broker = run.start()
-run.create()  # the topic "orders", with one partition
-run.produce(batch(3))
-
-entries = {("orders", 0): {"fetch_offset": 0, "partition_max_bytes": 1_000}}
-request = with_partitions(fetch.FetchRequest, entries, min_bytes=100, max_wait_ms=500)
-job = run.wait(run.begin(broker.handle_fetch(request), broker=1))
-print(len(job.part.records), "bytes after", job.took_ms, "ms")
-
-# %% [markdown]
-# **Goal:** return a response with a result for each entry, neither too early nor too late.
-#
-# **Promise:**
-#
-# - The response leaves as soon as it has `request.min_bytes` of records in all, or a partition has
-#   an error, or `request.max_wait_ms` have passed since the request came.
-# - Each partition is read with the limit `entry.partition_max_bytes`. All share
-#   `request.max_bytes`, in the order of the request.
-# - A partition with a `KafkaError` gets the result `{"records": b"", "error_code": error.code}`.
-# - A waiting fetch wakes only when one of its partitions changes, or when its time is over.
-#
-# | You may use | It gives |
-# |---|---|
-# | `partitions_of(request)` | a dict of the entries, by key |
-# | `self.led(topic, index)` | the partition, or raises `KafkaError` |
-# | `partition.read(entry, request.replica_id, max_bytes)` | a result, or raises `KafkaError` |
-# | `result["records"]` | its bytes |
-# | `with_partitions(fetch.FetchResponse, results)` | the response, from a dict of results by key |
-# | `self.partitions[key]` | a partition that exists |
-# | `partition.log.end_offset` | the end of its records |
-# | `partition.high_watermark` | the end of those that consumers may read |
-# | `partition.state` | who leads it, which means who serves it |
-# | `await self.wait_for_change(look, timeout_ms)` | a pause until `look()` returns another value |
-# | `self.now`, `MS` | the time in microseconds, and 1000 |
-#
-# Your function runs as a *task*: at each `await`, other tasks run, so **anything may have changed
-# afterwards**.
+# **The hard case** is a `poll` that must leave some records behind. Below, two partitions have
+# three records each, but each `poll` may return only four records.
 
 
 # %%
-async def handle_fetch(self: Broker, request):
-    # your code
-    ...
-
-
-check("B4.1", handle_fetch)
-
-# %% [markdown]
-# In the pictures, LEO is the *log end offset*, which the next record gets. HW is the *high
-# watermark*, below which consumers may read.
-#
-# <details><summary>Hint 1</summary>
-#
-# Read first, and decide then. If you must wait, read everything again afterwards. How much of the
-# time is left by then?
-# </details>
-#
-# <details><summary>Hint 2: the steps</summary>
-#
-# 1. Compute the deadline once: `self.now + request.max_wait_ms * MS`.
-# 2. In a loop, read each entry. Its limit is its own, or what is left of `request.max_bytes`.
-# 3. Return if there are enough bytes, or an error, or if the deadline has come.
-# 4. Otherwise wait for `(deadline - self.now) / MS`. With `//`, the last wait can be 0, and the
-#    loop spins. `look` returns a list with the three changing values of each partition.
-# </details>
-
-# %% [markdown]
-# <details><summary>Answer</summary>
-#
-# ```python
-# async def handle_fetch(self, request):
-#     deadline = self.now + request.max_wait_ms * MS
-#     entries = partitions_of(request)
-#
-#     def look():
-#         partitions = [self.partitions[key] for key in entries]
-#         return [(each.state, each.log.end_offset, each.high_watermark) for each in partitions]
-#
-#     while True:
-#         results = {}
-#         size_bytes = 0
-#         has_error = False
-#         for key, entry in entries.items():
-#             room = min(entry.partition_max_bytes, request.max_bytes - size_bytes)
-#             try:
-#                 results[key] = self.led(*key).read(entry, request.replica_id, room)
-#             except KafkaError as error:
-#                 results[key] = {"records": b"", "error_code": error.code}
-#                 has_error = True
-#             size_bytes += len(results[key]["records"])
-#         if size_bytes >= request.min_bytes or has_error or self.now >= deadline:
-#             return with_partitions(fetch.FetchResponse, results)
-#         await self.wait_for_change(look, (deadline - self.now) / MS)
-# ```
-# </details>
-
-# %% [markdown]
-# A new record is not the only change that matters. With several copies, a record becomes readable
-# later, when only the high watermark moves.
-#
-# ## B4.2 · `Consumer.talk_to`: fetch once
-#
-# A consumer's [position](../glossary.ipynb#position) is the offset of the next record for its
-# program. At first it is `"earliest"` or `"latest"`, until the broker has said which offset that
-# is. A task for each broker calls `talk_to` again and again. The records then wait in `fetched`:
-
-
-# %%
-def new_billing():
-    run = Run(kafka)
-    run.start()
-    run.create()
-    run.produce(batch(3))
-    settings = {"auto_offset_reset": "earliest", "max_poll_records": 2}
+def shop(kafka, partitions=1, **settings):
+    run = Run(kafka)  # a simulator with a client
+    run.start()  # starts one broker
+    run.create(partitions)  # creates the topic "orders"
+    for index in range(partitions):
+        run.produce(batch(3), index)  # writes a batch of three records
+    settings["auto_offset_reset"] = "earliest"  # billing starts at the first record
     billing = kafka.Consumer(run.sim, "broker-1:9092", "orders", "billing", **settings)
-    run.sim.run(50)  # its task calls `billing.talk_to(1)`
-    return billing
+    run.sim.run(50)  # 50 ms pass, and billing fetches
+    return run, billing
 
 
-billing = new_billing()
-print("positions:", billing.positions)
-print("fetched:", [record.offset for record in billing.fetched[0]])
+def offsets(lists):
+    return {index: [record.offset for record in lists[index]] for index in lists}
+
+
+run, billing = shop(kafka, partitions=2, max_poll_records=4)
+print("fetched before:", offsets(billing.fetched), " limit:", billing.max_poll_records)
+print("poll returns:  ", offsets(billing.poll()))
+print("fetched after: ", offsets(billing.fetched), " positions:", billing.positions)
+Offsets(run.sim, title="After one poll")
 
 # %% [markdown]
-# **Goal:** wait until something is wanted from this broker, send one request, and use each result.
+# Each position stops at the first record that the program has not seen. The *lag* counts the
+# records from there to the end of the log.
 #
-# **Promise:**
+# Here is a `poll` that forgets the positions. Each call of `my_kafka()` makes a new copy of the
+# code, so we can replace a method in one copy without harm.
+
+
+# %%
+def forgetful(self, timeout_ms=0):
+    self.block(lambda: self.fetched.get(0), timeout_ms)  # waits until partition 0 has records
+    with self.host.entered():
+        return {0: self.fetched.pop(0)}
+
+
+broken = my_kafka()
+broken.fetcher.Consumer.poll = forgetful
+run, billing = shop(broken)
+print("first poll:", offsets(billing.poll(100)), " second poll:", offsets(billing.poll(100)))
+
+# %% [markdown]
+# Each customer gets a second bill. To prevent that, `poll` must set the new position with `move`.
 #
-# - `self.fetched[index]` gets the result's records from the position on, in order. The position
-#   stays.
-# - A position of `"earliest"` or `"latest"` moves to `result.offset`. Such a result has no records.
-# - A position can change while you wait. A result for an old position has no effect, even if it is
-#   an error.
-# - If `result.error_code` is `ErrorCode.OFFSET_OUT_OF_RANGE`, the partition starts again. Any other
-#   error is raised, so that the consumer looks for the right broker.
+# `with self.host.entered():` is a *lock*. The background work stops during that block, and notices
+# your changes when the block ends. So change the consumer only inside the lock, and wait only
+# outside it. Here we take three records by hand:
+
+# %%
+run, billing = shop(kafka)
+with billing.host.entered():
+    billing.fetched[0] = []
+    billing.move(0, 3)
+print("positions:", billing.positions, " the program waits in poll:", billing.is_polling)
+
+# %% [markdown]
+# **Goal.** Return a dict from an index to a list of records. Leave out partitions that give no
+# records.
 #
-# | You may use | It gives |
+# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
+# next stage to the same function.
+#
+# - **Stage 1: hand out the records.** Wait until any partition has a fetched record, but at most
+#   for `timeout_ms`. Take the records out of `fetched`, in order, and move each position past them.
+# - **Stage 2: keep to the limit.** Return as many records as you can, up to `self.max_poll_records`
+#   for all partitions together. The rest stays in `fetched`.
+# - **Stage 3: say when the program waits.** Set `self.is_polling` to True before the wait, and to
+#   False after it. A waiting program has finished its earlier records, so its partitions can safely
+#   go to another consumer (B5).
+#
+# **You may use**
+#
+# | name | what it is |
 # |---|---|
-# | `self.wanted_from(broker)` | a dict of the positions that need records, by index |
-# | `await self.node.wait(condition)` | a pause until `condition()` is true |
-# | `self.request_for(wanted)` | the request for such a dict |
-# | `await self.node.ask(self.brokers[broker], request)` | the response |
-# | `partitions_of(response)` | a dict of the results, by `(topic, index)` |
-# | `checked(result)` | the result, or raises its error |
-# | `records_in(result.records)` | a list of records, each with an `offset` |
-# | `self.positions.get(index)` | the position now, or None |
-# | `self.move(index, offset)` | sets a position, and tells the pictures |
-# | `self.start_at(index, None)` | starts a partition again |
-
-
-# %%
-async def talk_to(self: Consumer, broker):
-    # your code
-    ...
-
-
-check("B4.2", talk_to)
-
-# %% [markdown]
-# <details><summary>Hint 1</summary>
-#
-# A broker sends whole batches. The position is 4, and a batch has the offsets 3 to 5. What must
-# `fetched` get?
-# </details>
-#
-# <details><summary>Hint 2: the steps</summary>
-#
-# 1. Wait until `self.wanted_from(broker)` is not empty. Call it again, and keep the dict.
-# 2. Ask, and loop: `for (topic, index), result in partitions_of(response).items():`.
-# 3. Skip a result if the position is no longer the wanted one. Then handle the errors.
-# 4. If the position is a string, move. Otherwise keep the records from the position on.
-# </details>
-
-# %%
-show_tiny("Consumer.talk_to", folded=True)
-
-# %% [markdown]
-# A broker never splits a batch, so the first one can begin before the position. If you keep all its
-# records, the program gets some twice. (The folded answer also skips batches that have no
-# records for the program. You do not need that.)
-#
-# ## B4.3 · `Consumer.poll`: hand out records
-#
-# The program calls `poll`, so it is no task, and has no `await`. Billing takes two records at most:
-
-# %%
-billing = new_billing()
-print("polled:", [record.offset for record in billing.poll()[0]])
-print("positions:", billing.positions)
-print("fetched:", [record.offset for record in billing.fetched[0]])
-
-# %% [markdown]
-# **Goal:** wait up to `timeout_ms` for any record. Return a dict with a list of records for each
-# index that has some.
-#
-# **Promise:**
-#
-# - The program gets each record once, and in order: all that are fetched, up to
-#   `self.max_poll_records` in all.
-# - Afterwards, each position is the offset of the next record for the program.
-# - `self.is_polling` is true exactly while the program waits here. Only then may a consumer give
-#   its partitions to another.
-# - The consumer changes only under its lock, and does not wait under it.
-#
-# | You may use | It gives |
-# |---|---|
-# | `with self.host.entered():` | the lock. The tasks wake when it ends |
-# | `self.block(condition, timeout_ms)` | a pause until `condition()` is true, or the time is over |
-# | `self.fetched` | a list of records for each index. A list may be empty |
-# | `self.move(index, offset)` | sets a position, and tells the pictures |
+# | `self.fetched` | a dict from an index to a list of records; a list may be empty |
+# | `self.block(condition, timeout_ms)` | waits until `condition()` is true, or the time is over |
+# | `with self.host.entered():` | the lock |
+# | `record.offset`, `self.move(index, offset)` | a record's offset; sets a position |
+# | `self.max_poll_records`, `self.is_polling` | the limit of stage 2; the flag of stage 3 |
 
 
 # %%
@@ -281,31 +153,336 @@ def poll(self: Consumer, timeout_ms=0):
     ...
 
 
-check("B4.3", poll)
+check("Consumer.poll", poll)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# You need two `with` blocks, with `self.block` between them.
+# `any(self.fetched.values())` is true if any list has a record. For stage 2, count in a variable
+# `room` how many more records you may take.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Under the lock, set `is_polling`.
-# 2. Block until any list in `self.fetched` has a record.
-# 3. Under the lock, clear `is_polling`, and keep a variable `room`.
-# 4. Of each list, `records[:room]` are taken, and `records[room:]` stay. Move the position past the
-#    last one taken.
+# 1. Inside the lock, set `is_polling` to True.
+# 2. Outside the lock, block until any list has a record.
+# 3. Take the lock again, and set `is_polling` to False.
+# 4. From each list, take `records[:room]`, and leave `records[room:]`.
+# 5. If you took any, move to the last taken offset plus 1, and reduce `room`.
 # </details>
 
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# def poll(self, timeout_ms=0):
+#     with self.host.entered():
+#         self.is_polling = True
+#     self.block(lambda: any(self.fetched.values()), timeout_ms)
+#     with self.host.entered():
+#         self.is_polling = False
+#         polled = {}
+#         room = self.max_poll_records
+#         for index, records in self.fetched.items():
+#             taken = records[:room]
+#             if taken:
+#                 polled[index] = taken
+#                 self.fetched[index] = records[room:]
+#                 self.move(index, taken[-1].offset + 1)
+#                 room -= len(taken)
+#         return polled
+# ```
+# </details>
+
+# %% [markdown]
+# ## Task 2 · `Consumer.talk_to`: fetch once
+#
+# Now you write the background work, which needs no lock. The consumer calls `talk_to` again and
+# again for each broker. One call sends one request, and gets a *result* for each partition in it.
+#
+# A new consumer knows no offsets. Its position is the word `"earliest"` or `"latest"`, and the
+# broker's result says which offset that is. This `talk_to` only prints the results for three
+# positions:
+
+
 # %%
-show_tiny("Consumer.poll", folded=True)
+async def explore(self, broker):
+    results = await self.ask_for(broker, {0: "latest"})  # partition 0, at this position
+    print("latest is offset", results[0].offset)
+    results = await self.ask_for(broker, {0: 1})
+    print("position 1 gets", [record.offset for record in records_in(results[0].records)])
+    results = await self.ask_for(broker, {0: 99})
+    print("position 99 is out of range:", results[0].error_code == ErrorCode.OFFSET_OUT_OF_RANGE)
+    self.start_at(0, None)  # None: there is no saved offset to start from
+    print("after start_at, the position is", self.positions.get(0))
+    await self.node.wait(lambda: False)  # waits for ever, so that this prints only once
+
+
+broken = my_kafka()
+broken.fetcher.Consumer.talk_to = explore
+run, billing = shop(broken)
+
+# %% [markdown]
+# Position 1 also gets record 0, because a response always begins at the start of a
+# [batch](../glossary.ipynb#batch). The consumer must drop that record.
+#
+# **The hard case** is a position that changes during the `await`. For example, in B5 a consumer can
+# go back to a saved position.
+
+# %%
+show_case("B4.moved")
+
+# %% [markdown]
+# The next cell plays that case with a `talk_to` that keeps whatever comes. A partition is *wanted*
+# when it has no records in `fetched`.
+
+
+# %%
+async def trusting(self, broker):
+    await self.node.wait(lambda: self.wanted_from(broker))
+    wanted = self.wanted_from(broker)
+    print("wanted positions:", wanted)
+    results = await self.ask_for(broker, wanted)
+    checked(results[0])  # raises the result's error, if it has one
+    if isinstance(wanted[0], str):
+        self.move(0, results[0].offset)
+    else:
+        self.fetched[0] = records_in(results[0].records)
+
+
+broken = my_kafka()
+broken.fetcher.Consumer.talk_to = trusting
+run, billing = shop(broken)
+billing.poll()  # takes the records 0 to 2, so the next fetch asks for 3
+billing.move(0, 1)
+run.produce(batch(3))
+run.sim.run(50)
+print("the position is", billing.positions[0], "but fetched has", offsets(billing.fetched))
+
+# %% [markdown]
+# **Goal.** Wait until something is wanted from `broker`. Ask for it once, and use each result.
+#
+# **Promise.**
+#
+# - **Stage 1: fetch from the position.** If the wanted position is `"earliest"` or `"latest"`, move
+#   to `result.offset`. Otherwise, put the records from the position on into `self.fetched[index]`,
+#   and do not move.
+# - **Stage 2: handle errors.** After `OFFSET_OUT_OF_RANGE`, start that partition again. Raise any
+#   other error. The consumer then looks for the partition's *leader*: the broker that serves it
+#   now.
+# - **Stage 3: ignore old results.** If a position has changed since you asked, skip its result.
+#   Skip it even if it has an error.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `self.wanted_from(broker)` | a dict from an index to a position; it may be empty |
+# | `await self.node.wait(condition)` | waits until `condition()` is true |
+# | `await self.ask_for(broker, wanted)` | results by index, perhaps for only a part of `wanted` |
+# | `result.offset` | the offset that `"earliest"` or `"latest"` stands for |
+# | `records_in(result.records)` | the list of fetched records |
+# | `result.error_code`, `checked(result)` | the result's error; raises it, if there is one |
+# | `self.move(index, offset)`, `self.start_at(index, None)` | sets a position; starts again |
+# | `self.positions.get(index)` | the position now, or None if the consumer has lost the partition |
+
+
+# %%
+async def talk_to(self: Consumer, broker):
+    # your code
+    ...
+
+
+check("Consumer.talk_to", talk_to)
+
+# %% [markdown]
+# <details><summary>Hint 1</summary>
+#
+# Begin with `trusting`, and loop over `results.items()`. After the `await`, `wanted` still has the
+# positions that you asked for.
+# </details>
+#
+# <details><summary>Hint 2: the steps</summary>
+#
+# 1. Wait, keep `wanted`, and ask. Do the next steps for each result.
+# 2. Skip the result if the position is no longer `wanted[index]`.
+# 3. After `OFFSET_OUT_OF_RANGE`, start again, and skip the result. Otherwise call `checked`.
+# 4. If the position is a string, move. Otherwise keep the records from the position on.
+# </details>
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def talk_to(self, broker):
+#     await self.node.wait(lambda: self.wanted_from(broker))
+#     wanted = self.wanted_from(broker)
+#     results = await self.ask_for(broker, wanted)
+#     for index, result in results.items():
+#         position = wanted[index]
+#         if self.positions.get(index) != position:
+#             continue
+#         if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
+#             self.start_at(index, None)
+#             continue
+#         checked(result)
+#         if isinstance(position, str):
+#             self.move(index, result.offset)
+#         else:
+#             records = records_in(result.records)
+#             self.fetched[index] = [record for record in records if record.offset >= position]
+# ```
+# </details>
+
+# %% [markdown]
+# ## Break
+#
+# Your consumer fetches records, and hands them out. When you return, run all cells above this one.
+
+# %% [markdown]
+# ## Task 3 · `Broker.handle_fetch`: wait and wake
+#
+# At the top of this page, an idle consumer sent 250 requests in a second. It could sleep between
+# its fetches, but then new records would be late. Kafka lets the *fetch* wait at the broker
+# instead. This is called *long polling*.
+#
+# A fetch says: "Respond when you have `min_bytes` of records for me, but wait at most
+# `max_wait_ms`."
+#
+# **The hard case** is a fetch that wakes up, and still has too little. Below, billing wants 400
+# bytes within 500 ms. The log has 91 bytes. A small batch of 71 bytes arrives after about 200 ms,
+# and another after about 400 ms.
+
+
+# %%
+def slow_day(kafka):
+    run, billing = shop(kafka, fetch_min_bytes=400, fetch_max_wait_ms=500)
+    for pause_ms in 150, 200:
+        run.sim.run(pause_ms)
+        run.produce(batch(1))
+    billing.poll(2_000)
+    return run.sim
+
+
+Fetching(slow_day(kafka), title="The fetch waits for 500 ms in all")
+
+# %% [markdown]
+# The broker looks at the log after each batch, finds too little, and waits for the *rest* of the
+# 500 ms. The next function waits for the whole 500 ms again after each batch. The broker's clock,
+# `self.now`, counts microseconds, and `MS` is 1000.
+
+
+# %%
+async def too_patient(self, request):
+    while True:
+        began = self.now
+        await self.wait_for_partitions(request, request.max_wait_ms)  # a new batch ends this wait
+        waited_ms = (self.now - began) / MS
+        print("the fetch wakes after", waited_ms, "ms")
+        if waited_ms >= request.max_wait_ms:
+            results = self.read_partitions(request)
+            return with_partitions(fetch.FetchResponse, results)
+
+
+broken = my_kafka()
+broken.broker.Broker.handle_fetch = too_patient
+Fetching(slow_day(broken), title="Each batch restarts the wait")
+
+# %% [markdown]
+# Look at the time axis: the response leaves after 900 ms instead of 500 ms. On a busy log, this
+# fetch would never get a response.
+#
+# `read_partitions` does the reading. Each call reads again from the offsets in the request, and
+# keeps to the request's size limits. In the broker, a result is a dict. It has the key
+# `"error_code"` only if its partition has an error. `with_partitions` makes a request or a response
+# from a dict. This request asks partition 1 for an offset that does not exist:
+
+# %%
+run, billing = shop(kafka, partitions=2)
+broker = run.hosts[1].node  # in your function, this is `self`
+entries = {
+    ("orders", 0): {"fetch_offset": 0, "partition_max_bytes": 1_000},
+    ("orders", 1): {"fetch_offset": 99, "partition_max_bytes": 1_000},
+}
+request = with_partitions(fetch.FetchRequest, entries, min_bytes=400, max_wait_ms=500)
+print("the fetch wants", request.min_bytes, "bytes")
+for key, result in broker.read_partitions(request).items():
+    print(key, "has", len(result["records"]), "bytes. An error:", "error_code" in result)
+
+# %% [markdown]
+# **Goal.** Return the response to a fetch, neither too early nor too late.
+#
+# **Promise.**
+#
+# - **Stage 1: respond with what is there.** The response has the current result of each partition.
+# - **Stage 2: wait for enough bytes.** Respond as soon as all results together have at least
+#   `request.min_bytes`. If `request.max_wait_ms` have passed since the request came, respond with
+#   less. In between, wake up only when a partition changes. Not every change brings records.
+# - **Stage 3: report an error at once.** If any result has an error, respond with all results now,
+#   so that the consumer can act. An error can also appear after a wait, for example when a
+#   partition gets another leader.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `self.read_partitions(request)` | a dict from `(topic, index)` to a result |
+# | `result["records"]`, `"error_code" in result` | its bytes; whether it has an error |
+# | `with_partitions(fetch.FetchResponse, results)` | makes the response |
+# | `await self.wait_for_partitions(request, ms)` | waits for a change, at most for `ms` |
+# | `request.min_bytes`, `request.max_wait_ms` | how much the fetch wants; how long it may wait |
+# | `self.now`, `MS` | the time in microseconds; 1000 |
+
+
+# %%
+async def handle_fetch(self: Broker, request):
+    # your code
+    ...
+
+
+check("Broker.handle_fetch", handle_fetch)
+
+# %% [markdown]
+# <details><summary>Hint 1</summary>
+#
+# First read, and then decide. After each wait, read again, and count the bytes from 0. How much of
+# the time is left by then?
+# </details>
+#
+# <details><summary>Hint 2: the steps</summary>
+#
+# 1. Compute the deadline once: `self.now + request.max_wait_ms * MS`.
+# 2. In a loop, read the partitions, and add up the bytes of the results.
+# 3. Respond if there are enough bytes, or a result has an error, or the deadline has come.
+# 4. Otherwise wait for `(deadline - self.now) / MS`. Do not use `//`: it rounds 0.5 ms down to 0,
+# and the loop would never end.
+# </details>
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def handle_fetch(self, request):
+#     deadline = self.now + request.max_wait_ms * MS
+#     while True:
+#         size_bytes = 0
+#         has_error = False
+#         results = self.read_partitions(request)
+#         for result in results.values():
+#             size_bytes += len(result["records"])
+#             if "error_code" in result:
+#                 has_error = True
+#         if size_bytes >= request.min_bytes or has_error or self.now >= deadline:
+#             return with_partitions(fetch.FetchResponse, results)
+#         await self.wait_for_partitions(request, (deadline - self.now) / MS)
+# ```
+# </details>
 
 # %% [markdown]
 # ## Your consumer waits
 #
-# Each blue box is one fetch. Move `fetch.min.bytes` to 1: no record waits, but each needs a fetch
-# of its own.
+# Each blue box is one fetch. This run uses the functions that `check` has accepted. Move
+# `fetch.min.bytes` to 1. Then no record waits, but each record needs a fetch of its own.
 
 # %%
 kafka = my_kafka()
@@ -320,7 +497,8 @@ Fetching(kafka=kafka)
 # - **Transactions.** A consumer can skip aborted records
 #   ([engine/consumer/fetcher.py](../../minikafka/engine/consumer/fetcher.py)).
 #
-# [tiny/fetcher.py](../../minikafka/tiny/fetcher.py) has the whole consumer.
+# [tiny/fetcher.py](../../minikafka/tiny/fetcher.py) has the whole consumer. Its `talk_to` also
+# steps over the marker that ends a transaction. The tiny broker never writes such markers.
 
 # %% [markdown]
 # ## Two questions
@@ -329,15 +507,16 @@ Fetching(kafka=kafka)
 #
 # <details><summary>Answer</summary>
 #
-# A consumer saves its positions, and continues there after a crash. A saved position beyond the
-# records in `fetched` would skip records that the program has never seen.
+# A consumer saves its positions, and continues there after a crash. The crash erases `fetched`. If
+# the saved position were already past those records, the program would never see them.
 # </details>
 #
 # **2.** `min_bytes` is 1, and you raise `max_wait_ms` from 500 to 5,000. Do records arrive later?
 #
 # <details><summary>Answer</summary>
 #
-# No. The first record ends the wait. The limit only decides how often an idle consumer asks.
+# No. Any record has more than 1 byte, so the first record ends the wait. `max_wait_ms` only decides
+# how often an idle consumer asks.
 # </details>
 
 # %% [markdown]

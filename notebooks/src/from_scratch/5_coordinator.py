@@ -13,18 +13,20 @@
 # %% [markdown]
 # # B5 · The coordinator: sharing the work
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 60 minutes.
+# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 100
+# minutes, in two sittings.
 #
-# A topic consists of several logs, its [partitions](../glossary.ipynb#partition). The consumers of
-# a [group](../glossary.ipynb#group) share them. One broker, the
-# [coordinator](../glossary.ipynb#coordinator), keeps the list of members.
+# A topic has one or more logs, its [partitions](../glossary.ipynb#partition). The consumers of a
+# [group](../glossary.ipynb#group) share them, so that each partition has one reader. One broker,
+# the [coordinator](../glossary.ipynb#coordinator), keeps the list of the group's *members*. You
+# write four of its functions, for Kafka's *classic* group protocol.
 
 # %%
-from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
+from minikafka.lab import ask, check, my_kafka, show_case, show_map
 from minikafka.lab.course.scratch.judging import Run, batch
 from minikafka.lab.course.scratch.stories.coordinator import start_pair
 from minikafka.node import MS
-from minikafka.tiny.coordinator import COMPLETING, EMPTY, OFFSETS, STABLE, Coordinator, Group
+from minikafka.tiny.coordinator import COMPLETING, EMPTY, STABLE, Coordinator, Group
 from minikafka.viz import Groups, Offsets
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import offset_commit, sync_group
@@ -35,63 +37,209 @@ show_map("B5")
 # %% [markdown]
 # ## Without this piece
 #
-# Billing starts two consumers without a group. There are 8 orders.
+# Two consumers without a group write a bill for each order that they read. There are 8 orders.
 
 # %%
-run = Run(kafka)
-run.start()
-run.create()
+run = Run(kafka)  # a simulator with a client
+run.start()  # starts one broker
+run.create()  # creates the topic "orders"
 run.produce(batch(8))
-at = run.sim, "broker-1:9092", "orders"
-for name in "ab":
-    kafka.Consumer(*at, name, auto_offset_reset="earliest").poll(1_000)
+for name in "a", "b":
+    reader = kafka.Consumer(run.sim, "broker-1:9092", "orders", name, auto_offset_reset="earliest")
+    reader.poll(1_000)
 ask("B5.bills", Offsets(run.sim, title="Without a group"))
 
 # %% [markdown]
-# ## B5.1 · `Group.begin_generation`: end the barrier
+# ## Task 1 · `Group.watch`: expel a silent member
 #
-# When a member comes or goes, the group *rebalances*:
+# A consumer that crashes cannot say goodbye. So each member regularly sends a *heartbeat*, a
+# request that means "I am alive". If a member is silent for its whole *session timeout*, the
+# coordinator *expels* it: it removes the member from the group.
 #
-# | `state` | what happens |
-# |---|---|
-# | `PREPARING` | Each member gives up its partitions, and sends JoinGroup, which waits. |
-# | `COMPLETING` | A new *generation* has begun. All send SyncGroup, to get their partitions. |
-# | `STABLE` | The members read, and send *heartbeats*: signs of life. |
+# When a member comes or goes, the group divides the partitions again. This is a *rebalance*. Each
+# member sends a JoinGroup request, and gets the response only when all members have joined.
+#
+# **The hard case** is a member that waits for that response. Below, the session timeout is 1000 ms,
+# and the coordinator makes a mistake:
+
+# %%
+show_case("B5.waiting")
+
+# %% [markdown]
+# The next cell plays that case with the right `watch`, so `b` stays. The coordinator has notes on
+# each member, under a name that it has chosen. Its clock counts microseconds, and `MS` is 1000.
 
 
 # %%
-def pair():
+def pair(kafka):
     run = Run(kafka)
-    a, b = start_pair(run)  # two members in generation 2
-    return run, run.hosts[1].node.parts[0].group("g"), a, b
+    a, b = start_pair(run)  # a broker, and two members of the group "g"
+    coordinator = run.hosts[1].node.parts[0]
+    return coordinator, coordinator.group("g"), a, b
 
 
-run, group, a, b = pair()
-for each in (b, a):
-    each.join()  # the first join starts `group.begin_generation()`
-    print(each.name, "has joined:", group.state, group.generation)
+coordinator, group, a, b = pair(kafka)  # in your function, `group` is `self`
+b.join()  # b sends JoinGroup
+a.beat(for_ms=1_500)  # a sends a heartbeat every 100 ms
+member = group.members[b.id]
+print("b is called", b.id, "and may be silent for", member.request.session_timeout_ms, "ms")
+print("b has been silent for", (group.broker.now - member.heard_at) / MS, "ms")
+print("b waits in JoinGroup:", member.has_joined)
 
 # %% [markdown]
-# **Goal:** end `PREPARING`, and add 1 to `self.generation`. That answers the joins.
+# The coordinator calls `watch` once for each new member. The version below is only a timer, so it
+# expels even a member that sends heartbeats. Each call of `my_kafka()` makes a new copy of the
+# code, so we can replace a method in one copy without harm.
+
+
+# %%
+async def only_a_timer(self, name):
+    await self.broker.sleep(self.members[name].request.session_timeout_ms)
+    await self.leave(name)
+
+
+broken = my_kafka()
+broken.coordinator.Group.watch = only_a_timer
+coordinator, group, a, b = pair(broken)
+print("a's last heartbeat gets", a.beat(for_ms=1_500))
+
+# %% [markdown]
+# **Goal.** Watch one member for as long as `name` is in `self.members`.
 #
-# **Promise:**
+# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
+# next stage to the same function.
 #
-# - The group waits until all have joined, but only for the longest rebalance timeout. Members can
-#   come and go meanwhile.
-# - Only those that have joined stay. Each gets a whole new session, and must join the next
-#   rebalance again.
-# - `self.state` becomes `COMPLETING`, or `EMPTY` without members.
+# - **Stage 1: expel a silent member.** Do that when its silence reaches its session timeout, or at
+#   most 100 ms later. Look the member up again after each sleep: it may have left, and each
+#   JoinGroup replaces its notes with a new object.
+# - **Stage 2: keep a member that waits.** A member is never expelled while it waits in JoinGroup.
 #
-# | You may use | It gives |
+# **You may use**
+#
+# | name | what it is |
 # |---|---|
-# | `self.members` | a dict of members by name, perhaps empty |
-# | `member.has_joined` | whether it waits in JoinGroup |
-# | `member.heard_at` | its last sign of life, from which its *session* counts |
-# | `member.request.rebalance_timeout_ms` | how long it may take to join |
-# | `self.broker.now`, `MS` | the time in microseconds, and 1000 |
-# | `await self.broker.wait(condition, timeout_ms)` | a pause until `condition()` is true |
+# | `self.members` | a dict from a name to the notes on that member |
+# | `member.heard_at`, `self.broker.now` | its last sign of life, and the time, in microseconds |
+# | `member.request.session_timeout_ms` | how long it may be silent |
+# | `member.has_joined` | true only while it waits in JoinGroup |
+# | `await self.broker.sleep(ms)` | pauses this function |
+# | `await self.leave(name)` | expels the member, and begins a rebalance |
+
+
+# %%
+async def watch(self: Group, name):
+    # your code
+    ...
+
+
+check("Group.watch", watch)
+
+# %% [markdown]
+# <details><summary>Hint 1</summary>
 #
-# The timeout is optional. **After each `await`, anything may have changed.**
+# A member may be silent for 1000 ms, and has been silent for 300 ms. How long can you sleep before
+# you must look again?
+# </details>
+#
+# <details><summary>Hint 2: the steps</summary>
+#
+# 1. While `name` is in `self.members`, look the member up.
+# 2. Compute its silence in ms. Count it as 0 if the member waits in JoinGroup.
+# 3. If some of the timeout is left, sleep that long, but at least 1 ms. Otherwise expel the member.
+# </details>
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def watch(self, name):
+#     while name in self.members:
+#         member = self.members[name]
+#         silence_ms = 0 if member.has_joined else (self.broker.now - member.heard_at) / MS
+#         left_ms = member.request.session_timeout_ms - silence_ms
+#         if left_ms > 0:
+#             await self.broker.sleep(max(left_ms, 1))
+#         else:
+#             await self.leave(name)
+# ```
+# </details>
+
+# %% [markdown]
+# ## Task 2 · `Group.begin_generation`: wait for all members
+#
+# A group counts its rebalances. That number is its *generation*. A rebalance goes through the first
+# three of these states:
+#
+# | state | what happens |
+# |---|---|
+# | `PREPARING` | Each member stops reading, and sends JoinGroup. |
+# | `COMPLETING` | A new generation has begun. The members ask for their partitions. |
+# | `STABLE` | The members read their partitions. |
+# | `EMPTY` | The group has no members. |
+#
+# The coordinator calls your function when `PREPARING` begins. As soon as you raise the generation,
+# it responds to the waiting JoinGroup requests.
+
+# %%
+coordinator, group, a, b = pair(kafka)
+joining = a.join()
+print("a has joined:", group.state, "in generation", group.generation, "- a has", joining.outcome)
+b.join()
+print("b has joined:", group.state, "in generation", group.generation, "- a has", joining.outcome)
+
+# %% [markdown]
+# **The hard case** is a member that never joins. A consumer sends its heartbeats in the background,
+# even while its program hangs. So `watch` does not expel it.
+
+# %%
+show_case("B5.stuck")
+
+# %% [markdown]
+# Each member therefore has a second limit, its *rebalance timeout*: how long it may take to join.
+# But the group must not give up too early. This function goes on after 100 ms, and keeps all
+# members:
+
+
+# %%
+async def impatient(self):
+    await self.broker.wait(lambda: False, 100)  # never true, so the wait ends after 100 ms
+    self.generation += 1
+    self.state = COMPLETING if self.members else EMPTY
+
+
+broken = my_kafka()
+coordinator, group, a, b = pair(broken)
+broken.coordinator.Group.begin_generation = impatient
+joining = a.join()
+b.beat(for_ms=200)
+member = group.members[b.id]
+print("b may take", member.request.rebalance_timeout_ms, "ms. It has joined:", member.has_joined)
+print("after 200 ms, a already has", joining.outcome)
+
+# %% [markdown]
+# Now `a` could get a partition that `b` still reads, and both would write the same bills.
+#
+# **Goal.** End the state `PREPARING`, and begin the next generation.
+#
+# **Promise.**
+#
+# - **Stage 1: wait for all members.** Members can come and go during the wait. When all have
+#   joined, add 1 to the generation. Set the state to `COMPLETING`, or to `EMPTY` if no member is
+#   left. Set each `has_joined` back to False, for the next rebalance.
+# - **Stage 2: limit the wait.** Wait at most for the longest rebalance timeout among the members.
+#   Then keep only the members that have joined. They were silent during that long wait, so set
+#   their `heard_at` to now. Otherwise `watch` could expel them.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `self.members` | as in task 1; it may be empty from the start |
+# | `member.has_joined`, `member.heard_at`, `self.broker.now` | as in task 1 |
+# | `self.generation`, `self.state` | a number; one of the four states |
+# | `await self.broker.wait(condition)` | waits until `condition()` is true |
+# | `await self.broker.wait(condition, ms)` | the same, but at most for `ms` |
+# | `member.request.rebalance_timeout_ms` | how long the member may take to join |
 
 
 # %%
@@ -100,19 +248,20 @@ async def begin_generation(self: Group):
     ...
 
 
-check("B5.1", begin_generation)
+check("Group.begin_generation", begin_generation)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `max` takes `default=0`, and `all` of nothing is true.
+# Read `self.members` inside your condition, so that it sees each change. For an empty group,
+# `all([])` is True, and `max([], default=0)` is 0.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Wait until all of `self.members` have joined, or for the longest timeout.
-# 2. Remove the others.
-# 3. For the rest, clear `has_joined`, and set `heard_at` to now.
+# 1. Wait until all members have joined, at most for the longest timeout.
+# 2. Keep only the members that have joined.
+# 3. For each of them, set `has_joined` to False, and `heard_at` to now.
 # 4. Set the generation and the state.
 # </details>
 
@@ -137,35 +286,80 @@ check("B5.1", begin_generation)
 # </details>
 
 # %% [markdown]
-# ## B5.2 · `Group.sync`: hand out the assignments
+# ## Break
 #
-# One member, the group's *leader*, decides who reads what. The coordinator only passes its bytes
-# on.
-
-# %%
-run, group, a, b = pair()
-waiting = b.sync()
-print("b has", waiting.outcome)
-a.sync(**{a.id: b"partition 0", b.id: b"partition 1"})
-print("b has", run.wait(waiting).value.assignment)
+# Your group knows who its members are. When you return, run all cells above this one.
 
 # %% [markdown]
-# **Goal:** return `sync_group.SyncGroupResponse(assignment=…)` with this member's bytes, or `b""`
-# if it has none.
+# ## Task 3 · `Group.sync`: hand out the partitions
 #
-# **Promise:**
+# One member, the group's *leader*, decides who reads which partition. Its *plan* has a *share* for
+# each member. The code calls a share an `assignment`. For the coordinator, a share is just bytes.
 #
-# - Only the leader's first request of a generation sets the assignments, and makes the group
-#   `STABLE`. The others wait for it.
-# - A member that must join again gets an error, even if the rebalance begins while it waits.
+# In the state `COMPLETING`, each member asks for its share with a SyncGroup request. The leader's
+# request also brings the plan. Below, `b` asks before the leader, and the function does not wait:
+
+
+# %%
+async def hasty(self, request):
+    sender = "the leader" if request.member_id == self.leader else "another member"
+    print(sender, "asks in generation", request.generation_id)
+    for each in request.assignments:
+        self.assignments[each.member_id] = each.assignment
+    self.state = STABLE
+    return sync_group.SyncGroupResponse(assignment=self.assignments.get(request.member_id, b""))
+
+
+broken = my_kafka()
+broken.coordinator.Group.sync = hasty
+coordinator, group, a, b = pair(broken)
+print("b gets", b.sync().value.assignment)  # `value` is the response
+plan = {a.id: b"partition 0", b.id: b"partition 1"}
+print("a gets", a.sync(**plan).value.assignment)
+
+# %% [markdown]
+# `b` gets an empty share, so nobody reads partition 1. `b` must wait for the plan.
 #
-# | You may use | It gives |
+# **The hard case** is a rebalance that begins during that wait:
+
+# %%
+show_case("B5.overtaken")
+
+# %% [markdown]
+# Now `b` needs an error, which tells it to join again. The method `hear` raises such an error for
+# an unknown member, for a wrong generation, and in the state `PREPARING`:
+
+# %%
+coordinator, group, a, b = pair(kafka)
+group.hear(b.id, 2)  # b is a member of generation 2, so this raises nothing
+a.join()  # a new rebalance begins
+try:
+    group.hear(b.id, 2)
+except KafkaError as error:
+    print("now b gets", error.code.name)
+
+# %% [markdown]
+# **Goal.** Respond with the sender's share, or with `b""` if the plan has none for it.
+#
+# **Promise.**
+#
+# - **Stage 1: pass on the leader's plan.** The leader's request stores the plan, and makes the
+#   group `STABLE`. The other members wait for that.
+# - **Stage 2: keep one plan for each generation.** The leader's first plan replaces the whole plan
+#   of the previous generation. Ignore a second plan, because members may already use the first.
+# - **Stage 3: refuse a member that must join again.** It gets the error of `hear`, and its plan is
+#   not stored. A waiting member gets that error as soon as a new rebalance begins.
+#
+# **You may use**
+#
+# | name | what it is |
 # |---|---|
 # | `request.member_id`, `request.generation_id` | the sender's name and generation |
-# | `request.assignments` | a list. Each has a `member_id` and an `assignment` |
-# | `self.leader` | the leader's name |
-# | `self.assignments` | a dict for you: bytes by name |
-# | `self.hear(name, generation)` | raises that error if it is due, as in `PREPARING` |
+# | `request.assignments` | the plan: a list whose items have `member_id` and `assignment` |
+# | `self.leader`, `self.assignments` | the leader's name; a dict from a name to a share |
+# | `self.state`, `await self.broker.wait(condition)` | as in task 2 |
+# | `self.hear(name, generation)` | raises an error if the member must join again |
+# | `sync_group.SyncGroupResponse(assignment=share)` | the response |
 
 
 # %%
@@ -174,125 +368,103 @@ async def sync(self: Group, request):
     ...
 
 
-check("B5.2", sync)
+check("Group.sync", sync)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `COMPLETING` can end in two ways.
+# `COMPLETING` can end in two ways: with `STABLE`, or with `PREPARING`. Your wait must end in both
+# cases.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Hear the member.
-# 2. If it is the leader and the state is `COMPLETING`, replace the assignments, and set the state.
-# 3. Wait while the state is `COMPLETING`.
-# 4. Hear it again, and respond.
-# </details>
-
-# %%
-show_tiny("Group.sync", folded=True)
-
-# %% [markdown]
-# A rebalance can begin while a member waits. So check its generation again after the wait.
-# Otherwise it could get an old assignment, and a partition would have two readers.
-#
-# ## B5.3 · `Group.watch`: expel a silent member
-#
-# A dead consumer sends no goodbye, so a task watches each member. Here a session lasts 1 s, and b
-# is silent.
-
-# %%
-run, group, a, b = pair()
-a.sync()
-print("a gets", a.beat(for_ms=1_200), "and", len(group.members), "member is left")
-
-# %% [markdown]
-# **Goal:** watch the member for as long as `name` is in `self.members`.
-#
-# **Promise:** it is expelled when it has been silent for a whole session, at most 100 ms late. A
-# member that waits in JoinGroup cannot send heartbeats, and stays.
-#
-# | You may use | It gives |
-# |---|---|
-# | `self.members[name]` | the member. Each join replaces this object |
-# | `member.request.session_timeout_ms` | the length of its session |
-# | `member.heard_at`, `self.broker.now` | its last sign of life, and the time, both in µs |
-# | `member.has_joined` | whether it waits in JoinGroup |
-# | `await self.broker.sleep(ms)` | a pause |
-# | `await self.leave(name)` | expels it, and begins a rebalance |
-
-
-# %%
-async def watch(self: Group, name):
-    # your code
-    ...
-
-
-check("B5.3", watch)
-
-# %% [markdown]
-# <details><summary>Hint 1</summary>
-#
-# Sleep until the session could end, and look again.
-# </details>
-#
-# <details><summary>Hint 2: the steps</summary>
-#
-# 1. In a loop, look the member up.
-# 2. Its silence in ms is `(self.broker.now - member.heard_at) / MS`, or 0 if it has joined.
-# 3. If time is left, sleep that long, but at least 1 ms. Otherwise leave.
+# 1. Call `hear`.
+# 2. If the leader asks in the state `COMPLETING`, replace `self.assignments`, and set the state.
+# 3. Wait until the state is not `COMPLETING`.
+# 4. Call `hear` again, and respond.
 # </details>
 
 # %% [markdown]
 # <details><summary>Answer</summary>
 #
 # ```python
-# async def watch(self, name):
-#     while name in self.members:
-#         member = self.members[name]
-#         silence_ms = 0 if member.has_joined else (self.broker.now - member.heard_at) / MS
-#         left_ms = member.request.session_timeout_ms - silence_ms
-#         if left_ms > 0:
-#             await self.broker.sleep(max(left_ms, 1))
-#         else:
-#             await self.leave(name)
+# async def sync(self, request):
+#     name = request.member_id
+#     self.hear(name, request.generation_id)
+#     if self.state == COMPLETING and name == self.leader:
+#         self.assignments = {each.member_id: each.assignment for each in request.assignments}
+#         self.state = STABLE
+#     await self.broker.wait(lambda: self.state != COMPLETING)
+#     self.hear(name, request.generation_id)  # a new rebalance may have begun
+#     return sync_group.SyncGroupResponse(assignment=self.assignments.get(name, b""))
 # ```
 # </details>
 
 # %% [markdown]
-# ## B5.4 · `Coordinator.commit_offset`: save the progress
+# ## Task 4 · `Coordinator.commit_offset`: save the progress
 #
-# A member *commits* how far it has read. The partition's next owner starts there.
+# A member *commits* the offset of the next record that it will read. The coordinator stores that
+# offset in a log. The partition's next reader starts there.
+#
+# **The hard case** is a commit from a member that has lost its partition, and does not know that
+# yet:
 
 # %%
-run, group, a, b = pair()
-a.sync()
-coordinator = run.hosts[1].node.parts[0]
-sender = {"member_id": a.id, "generation_id_or_member_epoch": a.generation}
-request = offset_commit.OffsetCommitRequest("g", **sender)
-asked = offset_commit.OffsetCommitRequestPartition(committed_offset=7)
-run.wait(run.begin(coordinator.commit_offset(request, "orders", 0, asked), broker=1))
-coordinator.offsets
+show_case("B5.late")
 
 # %% [markdown]
-# **Goal:** store the offset, or raise an error such as `KafkaError(ErrorCode.ILLEGAL_GENERATION)`.
+# The next cell plays that case. Its function accepts any old generation.
+
+
+# %%
+async def trusting(self, request, topic, index, asked):
+    group = self.group(request.group_id)
+    generation = request.generation_id_or_member_epoch
+    if generation > group.generation:
+        raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
+    await self.store_offset(request.group_id, topic, index, asked)
+    is_member = request.member_id in group.members
+    print("stored", asked.committed_offset, "from generation", generation, "- member:", is_member)
+
+
+coordinator, group, a, b = pair(kafka)
+a.beat(for_ms=1_200)  # b is silent, and is expelled
+a.generation = a.join().value.generation_id
+a.sync()
+for sender, offset in (a, 8), (b, 3):
+    request = offset_commit.OffsetCommitRequest("g", sender.generation, sender.id)
+    asked = offset_commit.OffsetCommitRequestPartition(committed_offset=offset)
+    work = trusting(coordinator, request, "orders", 0, asked)
+    sender.run.begin(work, broker=1)  # awaits it inside the broker
+
+# %% [markdown]
+# The next reader would start at 3, and write the bills 3 to 7 again.
 #
-# **Promise:** a member can commit as long as it may own partitions. A tool, with generation -1, can
-# commit while the group is `EMPTY`. The others get the first error that applies:
+# But do not refuse too much. In `PREPARING`, a member still has its partitions, and commits for the
+# last time before it joins. In `COMPLETING`, no member has a share yet.
 #
-# - `UNKNOWN_MEMBER_ID`: the sender is no member.
-# - `ILLEGAL_GENERATION`: its generation is not the group's.
-# - `REBALANCE_IN_PROGRESS`: its generation has no assignments yet.
-# - `NOT_COORDINATOR`: the log has failed to store the offset.
+# **Goal.** Store the offset in `asked`, or raise a `KafkaError`.
 #
-# | You may use | It gives |
+# **Promise.**
+#
+# - **Stage 1: store the offset.** Return only when it is safe in the log. If storing raises an
+#   error, do not catch it.
+# - **Stage 2: refuse a sender without partitions.** Store nothing, and raise the first error that
+#   applies. A sender that is not a member gets `UNKNOWN_MEMBER_ID`. A member with a wrong
+#   generation gets `ILLEGAL_GENERATION`. In `COMPLETING`, the error is `REBALANCE_IN_PROGRESS`.
+# - **Stage 3: let a tool commit.** An administrator's tool can set the offset, so that the group
+#   reads old orders again. A tool is not a member, and sends the generation -1. Accept its commit,
+#   but only while the group is `EMPTY`.
+#
+# **You may use**
+#
+# | name | what it is |
 # |---|---|
-# | `self.group(request.group_id)` | the group |
-# | `self.broker.led(OFFSETS, 0)` | the log of all offsets, or raises `KafkaError` |
-# | `await log.store(("offset", value))` | returns when it is safe, or raises `KafkaError` |
-#
-# `value` is `[request.group_id, topic, index, asked.committed_offset, asked.committed_metadata]`.
+# | `self.group(request.group_id)` | the group, with `members`, `generation` and `state` |
+# | `request.member_id`, `request.generation_id_or_member_epoch` | the sender, and its generation |
+# | `await self.store_offset(request.group_id, topic, index, asked)` | returns when it is safe |
+# | `KafkaError(ErrorCode.ILLEGAL_GENERATION)` | an error to raise |
 
 
 # %%
@@ -301,18 +473,20 @@ async def commit_offset(self: Coordinator, request, topic, index, asked):
     ...
 
 
-check("B5.4", commit_offset)
+check("Coordinator.commit_offset", commit_offset)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `group.hear` looks right. Who owns the partitions during `PREPARING`?
+# `group.hear` does not fit here, because it refuses a member in `PREPARING`.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Unless a tool commits to an empty group, check the member, the generation, and `COMPLETING`.
-# 2. Store the value. Turn a `KafkaError` into `NOT_COORDINATOR`.
+# 1. Look up the group.
+# 2. If the generation is -1 and the group is `EMPTY`, skip step 3.
+# 3. Test the member, the generation and the state, in that order.
+# 4. Store the offset.
 # </details>
 
 # %% [markdown]
@@ -329,21 +503,14 @@ check("B5.4", commit_offset)
 #             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
 #         if group.state == COMPLETING:
 #             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
-#     value = [request.group_id, topic, index, asked.committed_offset, asked.committed_metadata]
-#     try:
-#         await self.broker.led(OFFSETS, 0).store(("offset", value))
-#     except KafkaError as error:
-#         raise KafkaError(ErrorCode.NOT_COORDINATOR) from error
+#     await self.store_offset(request.group_id, topic, index, asked)
 # ```
 # </details>
 
 # %% [markdown]
-# `PREPARING` is a member's last chance to commit. If you refuse it, the next owner repeats its
-# work.
-#
 # ## Your group
 #
-# Press **kill a consumer**. Its partition waits until `watch` notices.
+# Press **kill a consumer**. Nobody reads its partition until `watch` expels that consumer.
 
 # %%
 kafka = my_kafka()
@@ -355,7 +522,7 @@ Groups(kafka=kafka)
 #
 # - **Many coordinators**, which also store the members
 #   ([engine/group/shard.py](../../minikafka/engine/group/shard.py)).
-# - **A protocol without the barrier**
+# - **A newer protocol**, in which a rebalance does not stop the whole group
 #   ([engine/group/consumer.py](../../minikafka/engine/group/consumer.py)).
 
 # %% [markdown]
@@ -365,16 +532,17 @@ Groups(kafka=kafka)
 #
 # <details><summary>Answer</summary>
 #
-# A join says that the member has stopped reading. Otherwise a partition could have two readers.
+# A join says that the member has stopped reading. A member that has not joined may still read its
+# old partition. If another member got that partition now, it would have two readers.
 # </details>
 #
-# **2.** A member pauses, is expelled, wakes up, and writes a bill. What does the generation
+# **2.** A member pauses, is expelled, wakes up, and writes a bill. What can the coordinator
 # prevent?
 #
 # <details><summary>Answer</summary>
 #
-# Only its commit, which would overwrite its successor's progress. The bill may still be written
-# twice.
+# It refuses the member's commit, which would overwrite the next reader's progress. But it never
+# sees the bill. The next reader gets the same order, so that bill is written twice.
 # </details>
 
 # %% [markdown]

@@ -6,12 +6,13 @@ MISTAKES = {
             "        return all(it in self.members and self.members[it].has_joined for it in old)",
             "still waits for it",
         ),
+        (", default=0", "", "raises ValueError"),
         ("max(timeouts", "min(timeouts", "the group waits for b only for 2002"),
-        ("member.heard_at = self.broker.now", "pass", "c has joined, but is expelled"),
+        ("member.heard_at = self.broker.now", "pass", "c has sent JoinGroup, but is expelled"),
         (" if each.has_joined}", "}", "b is still a member: it gets ILLEGAL_GENERATION."),
     ],
     "Group.sync": [
-        (" and name == self.leader", "", "b gets success before the leader has assigned."),
+        (" and name == self.leader", "", "b gets success before the leader has sent its plan."),
         ("await self.broker", "self.broker", "Without `await`"),
         ('.get(name, b"")', "[name]", "raises KeyError"),
         ("self.hear(name, request.generation_id)  #", "#", "instead of REBALANCE_IN_PROGRESS"),
@@ -20,10 +21,10 @@ MISTAKES = {
         (
             "member.request.session_timeout_ms",
             "min(member.request.session_timeout_ms, 1_000)",
-            "read it each time",
+            "again after each sleep",
         ),
         ("while name", "if name", "b has been silent for 1.2 s, but"),
-        ("member.has_joined", "False", "b has joined, but is expelled"),
+        ("member.has_joined", "False", "b has sent JoinGroup, but is expelled"),
         (
             "while name in self.members:\n        member = self.members[name]",
             "member = self.members[name]\n    while name in self.members:",
@@ -40,8 +41,32 @@ MISTAKES = {
         ("generation >= 0 or ", "", "a former member of an empty group gets success"),
         (" or group.state != EMPTY", "", "a tool, while the group has members, gets success"),
         ("generation != group.generation", "False", "the generation before gets success"),
-        ("raise KafkaError(ErrorCode.NOT_COORDINATOR) from error", "pass", "a tool gets success"),
-        ("asked.committed_offset", "asked.committed_offset + 1", "is not stored"),
+        (
+            "await self.store_offset(request.group_id, topic, index, asked)",
+            "try: await self.store_offset(request.group_id, topic, index, asked)\n"
+            "    except KafkaError: pass",
+            "is not safe gets success",
+        ),
+        ("await self", "asked.committed_offset += 1; await self", "is not stored"),
+    ],
+}
+
+STEPS_BACK = {
+    "Group.watch": [{"member.has_joined": "False"}],
+    "Group.begin_generation": [
+        {
+            ", max(timeouts, default=0)": "",
+            " if each.has_joined}": "}",
+            "member.heard_at = self.broker.now": "pass",
+        },
+    ],
+    "Group.sync": [
+        {"self.hear(": "(", "!= COMPLETING": "== STABLE"},
+        {"self.state == COMPLETING and ": "", "self.assignments =": "self.assignments |="},
+    ],
+    "Coordinator.commit_offset": [
+        {"generation >= 0 or group.state != EMPTY": "True"},
+        {"if True": "if False"},
     ],
 }
 

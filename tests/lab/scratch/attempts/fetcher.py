@@ -1,28 +1,109 @@
+# A learner may also write out these two steps of `handle_fetch`.
+READ = """results = {}
+        left = request.max_bytes
+        for key, entry in partitions_of(request).items():
+            room = min(left, entry.partition_max_bytes)
+            try:
+                results[key] = self.led(*key).read(entry, request.replica_id, room)
+            except KafkaError as error:
+                results[key] = {"records": b"", "error_code": error.code}
+            left -= len(results[key]["records"])"""
+WAIT = """self.wait_for_change(lambda: [
+            (each.state, each.log.end_offset, each.high_watermark)
+            for each in map(self.partitions.get, results)], """
+LAST_LINE = "await self.wait_for_partitions(request, (deadline - self.now) / MS)"
+
+
+def reading(right, wrong, words):
+    return "results = self.read_partitions(request)", READ.replace(right, wrong), words
+
+
+def waiting(right, wrong, words):
+    return "self.wait_for_partitions(request, ", WAIT.replace(right, wrong), words
+
+
+def after_the_wait(line, words):
+    before = "old = {key: self.partitions[key].state for key in results}"
+    return LAST_LINE, "\n        ".join([before, LAST_LINE, line]), words
+
+
 MISTAKES = {
     "Broker.handle_fetch": [
         ("(deadline - self.now) / MS", "request.max_wait_ms", "is answered after 702 ms instead"),
-        (", each.high_watermark)", ")", "misses a change of the high watermark"),
-        ("max_bytes - size_bytes", "max_bytes", "has 182 bytes for partition 1, not 91"),
+        waiting(", each.high_watermark)", ")", "the batch is committed, but"),
+        reading("min(left", "min(request.max_bytes", "has 182 bytes for partition 1, not 91"),
+        # Counted bytes
+        ("while True:\n        size_bytes = 0", "size_bytes = 0\n    while True:", "of about 200"),
+        ("size_bytes +=", "size_bytes =", "instead of about 0"),
+        ('+= len(result["records"])', '= max(size_bytes, len(result["records"]))', "about 200"),
+        (">= request.min_bytes", "> request.min_bytes", "instead of about 0"),
+        ('len(result["records"])', 'bool(result["records"])', "instead of about 0"),
+        reading("left -=", "left = request.max_bytes -", "182 bytes for partition 2, not 0"),
+        # A second batch
+        waiting("results)]", "[*results][-1:])]", "instead of about 200"),
+        waiting(
+            "each.log.end_offset, each.high_watermark",
+            "each.log.end_offset > 0, each.high_watermark > 0",
+            "instead of about 200",
+        ),
+        after_the_wait("if size_bytes: deadline = self.now", "instead of about 200"),
+        after_the_wait("if size_bytes > 100: deadline += 100 * MS", "one is due after 500 ms"),
+        # A change of state that keeps the leader
+        waiting("each.state", "each.state.leader", "instead of about 10"),
+        waiting("each.state", "each.is_leader", "instead of about 10"),
+        after_the_wait(
+            "if any(self.partitions[key].state != old[key] for key in old): deadline = 0",
+            "instead of about 500",
+        ),
+        # Errors
+        after_the_wait("for key in results: self.led(*key)", "instead of a FetchResponse"),
+        after_the_wait(
+            "if not all(self.partitions[key].is_leader for key in old):\n"
+            "            return with_partitions(fetch.FetchResponse, results)",
+            "91 bytes for partition 0, not 0",
+        ),
+        ("or has_error", "or has_error and size_bytes", "instead of about 10"),
+        ('"error_code" in result', 'result.get("error_code") in (1, 3, 6)', "instead of about 10"),
+        ("True\n", "True\n            else:\n                has_error = False\n", "of about 0"),
+        (
+            "has_error = True",
+            "has_error = True\n"
+            "                for each in results.values(): each.update(error_code=1)",
+            "OFFSET_OUT_OF_RANGE, not NONE",
+        ),
     ],
     "Consumer.talk_to": [
-        (" if record.offset >= position", "", "returns the offsets 0, 1, 2, 3, 4, 5 instead"),
+        (" if record.offset >= position", "", "returns the offsets 0, 1, 2 instead"),
         ("self.positions.get(index) != position", "False", "returns the offsets 3, 4, 5 instead"),
         ("!= position:", "!= position and not result.error_code:", "error for the old position 99"),
         ("checked(result)", "pass", "billing does not look for the new leader."),
         (
-            "records_in(data)",
-            "sorted(records_in(data), key=lambda record: -(record.offset // 3))",
+            "records_in(result.records)",
+            "sorted(records_in(result.records), key=lambda record: -(record.offset // 3))",
             "returns the offsets 6, 7, 8, 3",
         ),
-        ("if not self.fetched[index]:", "if True:", "only `poll` hands out records"),
+        (
+            ">= position]",
+            ">= position]; self.move(index, position + len(records))",
+            "before `poll`, the position is 6, not 3",
+        ),
     ],
     "Consumer.poll": [
-        (".offset + 1", ".offset", "the position must be 3, but it is 2"),
+        (".offset + 1", ".offset", "both positions must be 3, but they are {0: 2, 1: 2}"),
         ("room -= len(taken)", "pass", "`poll` returns 6 records in all"),
-        ("self.is_polling = True", "pass", "it does not join. Is `is_polling` set inside"),
-        ("polled[index] = taken", "polled[index] = taken[::-1]", "the offsets 2, 1 instead"),
+        ("self.is_polling = True", "pass", "billing gets no records. Is `is_polling` set inside"),
+        ("polled[index] = taken", "polled[index] = taken[::-1]", "the offsets 2, 1, 0 instead"),
         ("records[room:]", "records[room:][-3:] + records[room:][:-3]", "3, 6, 7, 8, 4"),
     ],
+}
+
+STEPS_BACK = {
+    "Consumer.poll": [{"self.is_polling = True": "pass"}, {"self.max_poll_records": "10**9"}],
+    "Consumer.talk_to": [
+        {"self.positions.get(index) != position": "False"},
+        {"checked(result)": "pass", "result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE": "False"},
+    ],
+    "Broker.handle_fetch": [{" or has_error": ""}, {"self.now >= deadline": "True"}],
 }
 
 ANSWERS = {

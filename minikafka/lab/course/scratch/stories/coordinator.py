@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from minikafka.lab.course.scratch.judging import Job, Run, story
+from minikafka.lab.course.scratch.judging import Job, Run, stages, story
 from minikafka.node import MS
+from minikafka.tiny.coordinator import EMPTY
 from minikafka.tiny.tasks import Tasks
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages import heartbeat, join_group, leave_group, offset_commit, sync_group
@@ -43,9 +44,11 @@ class Member:
     def expect_generation(self, wanted: int) -> None:
         job = self.run.wait(self.joining, 10)
         assert job.outcome != "UNKNOWN_MEMBER_ID", (
-            f"{self.name} has joined, but is expelled. Does its wait in JoinGroup count as silence?"
+            f"{self.name} has sent JoinGroup, but is expelled. Does its wait count as silence?"
         )
-        assert job.outcome == "success", f"generation {wanted} is due, but a join has {job.outcome}"
+        assert job.outcome == "success", (
+            f"generation {wanted} is due, but {self.name} has {job.outcome}"
+        )
         self.id, self.generation = job.value.member_id, job.value.generation_id
         assert self.generation == wanted, f"the generation is {self.generation}, not {wanted}"
 
@@ -91,10 +94,12 @@ def start_pair(run: Run) -> tuple[Member, Member]:
     a.expect_generation(1)
     b.join()
     run.sim.run(100)
-    assert b.joining.took_ms is None, "b's join is answered while a still owns its partitions"
+    assert b.joining.took_ms is None, "b's join is answered before a has joined again"
     a.join()
     a.expect_generation(2)
     b.expect_generation(2)
+    run.sim.run(1)
+    run.since_ms = run.sim.now / MS
     return a, b
 
 
@@ -109,21 +114,33 @@ def expect_share(run: Run, job: Job, name: str, wanted: bytes | str) -> None:
 
 @story("Group.begin_generation", "Group.sync", promise=ONE_PLAN)
 def shares(run: Run) -> None:
-    """a joins, then b, and then a again. b sends SyncGroup first. Then a, the leader, assigns. Both
-    ask once more, a with other assignments."""
+    """a joins, then b, and then a again. b sends SyncGroup before a, the leader, sends its plan."""
     a, b = start_pair(run)
     waiting = b.sync()
-    assert waiting.took_ms is None, f"b gets {waiting.outcome} before the leader has assigned"
+    assert waiting.took_ms is None, f"b gets {waiting.outcome} before the leader has sent its plan"
     expect_share(run, a.sync(**{a.id: b"0", b.id: b"1"}), "a", b"0")
     expect_share(run, waiting, "b", b"1")
+
+
+@story("Group.sync", promise=ONE_PLAN)
+def keeps_the_plan(run: Run) -> None:
+    """a, the leader, sends two different plans in one generation. Then b asks. In the next
+    generation, the plan has nothing for a."""
+    a, b = start_pair(run)
+    a.sync(**{a.id: b"0", b.id: b"1"})
     expect_share(run, a.sync(**{a.id: b"1"}), "a", b"0")
     expect_share(run, b.sync(), "b", b"1")
+    b.join()
+    a.join()
+    a.expect_generation(3)
+    expect_share(run, a.sync(**{b.id: b"all"}), "a", b"")
 
 
 @story("Group.begin_generation", promise="The group waits for all, up to the longest timeout.")
 def is_overdue(run: Run) -> None:
     """The rebalance timeout is 3 s for b, else 2 s. c and a join, but b only sends heartbeats."""
     a, b = start_pair(run)
+    run.picture = None  # it would show only heartbeats
     c = Member(run, "c")
     for member in (c, a):
         member.join()
@@ -141,14 +158,14 @@ def loses_a_member(run: Run) -> None:
     a.join()
     b.send(leave_group.LeaveGroupRequest("g", b.id))
     assert run.wait(a.joining, 10).took_ms is not None, (
-        "b has left, but the group still waits for it. Read `self.members` inside the condition"
+        "b has left, but the group still waits for it. Does your condition read `self.members`?"
     )
     a.expect_generation(3)
 
 
-@story("Group.begin_generation", promise="Each session begins anew with the generation.")
+@story("Group.begin_generation", promise="The wait in JoinGroup does not count as silence.")
 def starts_sessions(run: Run) -> None:
-    """b waits for 1.9 s until a has joined too. Its session of 1 s must begin only then."""
+    """b waits for 1.9 s until a has joined too. From then on, b may be silent for 1 s."""
     a, b = start_pair(run)
     b.join()
     a.beat(1_900)
@@ -162,19 +179,25 @@ def starts_sessions(run: Run) -> None:
 
 @story("Group.begin_generation", "Group.watch", promise="A group without members is empty.")
 def is_empty(run: Run) -> None:
-    """Both members leave. Later, a tool commits an offset, which only an empty group allows."""
+    """Both members leave. Later, c joins alone, and leaves too."""
     for member in start_pair(run):
         member.send(leave_group.LeaveGroupRequest("g", member.id))
     run.sim.run(1_500)
-    offsets = {("orders", 0): {"committed_offset": 1}}
-    job = run.send(with_partitions(offset_commit.OffsetCommitRequest, offsets, group_id="g"))
-    assert not job.part.error_code, 'the commit is refused. Is the state "Empty"?'
+    group = run.hosts[1].node.parts[0].group("g")
+    assert group.state == EMPTY, f"all members have left, but the state is {group.state}"
+    c = Member(run, "c")
+    generation = group.generation
+    c.join()
+    c.expect_generation(generation + 1)
+    c.send(leave_group.LeaveGroupRequest("g", c.id))
+    run.sim.run(1_500)
+    assert group.state == EMPTY, f"the only member has left, but the state is {group.state}"
 
 
-@story("Group.sync", promise=ONE_PLAN)
+@story("Group.sync", promise="A member that must join again gets an error, and changes nothing.")
 def is_late(run: Run) -> None:
     """While b waits for its assignment, a joins again. In generation 3, a first sends a SyncGroup
-    of generation 2, and then one that has nothing for b. Generation 4 has nothing for a."""
+    of generation 2, and then one that has nothing for b."""
     a, b = start_pair(run)
     waiting = b.sync()
     a.join()
@@ -185,10 +208,6 @@ def is_late(run: Run) -> None:
     b.expect_generation(3)
     expect_share(run, a.sync(**{a.id: b"new"}), "a", b"new")
     expect_share(run, b.sync(), "b", b"")
-    b.join()
-    a.join()
-    a.expect_generation(4)
-    expect_share(run, a.sync(**{b.id: b"all"}), "a", b"")
 
 
 @story("Group.watch", promise="A member is expelled when its session ends, and not before.")
@@ -201,7 +220,7 @@ def dies(run: Run) -> None:
         "a sends heartbeats, but is expelled. Each join replaces its object in `self.members`. Do "
         "you read the `heard_at` of the current one, and in microseconds?"
     )
-    assert got == "success", f"900 ms after b's heartbeat, a already gets {got}"
+    assert got == "success", f"b has been silent for only 900 ms, but a's heartbeat gets {got}"
     got = a.beat(300)
     assert got == "REBALANCE_IN_PROGRESS", (
         f"b has been silent for 1.2 s, but a's heartbeat gets {got}"
@@ -221,13 +240,13 @@ def asks_for_more_time(run: Run) -> None:
     a.join()
     a.expect_generation(3)
     assert a.beat(2_000) == "success", (
-        "b is expelled too early. Each join brings a new `session_timeout_ms`, so read it each time"
+        "a member is expelled too early. Do you read `session_timeout_ms` again after each sleep?"
     )
 
 
 @story("Group.watch", promise="A member that waits in JoinGroup is not expelled.")
 def waits_in_join(run: Run) -> None:
-    """b waits for 1.5 s until a has joined too. It sends no heartbeats, but is not to blame."""
+    """b waits for 1.5 s until a has joined too. Meanwhile, b sends no heartbeats."""
     a, b = start_pair(run)
     b.join()
     a.beat(1_500)
@@ -235,12 +254,12 @@ def waits_in_join(run: Run) -> None:
     b.expect_generation(3)
 
 
-@story("Coordinator.commit_offset", promise="Only the owner of a partition moves its offset.")
+@story("Coordinator.commit_offset", promise="Only a member that may own partitions can commit.")
 def commits(run: Run) -> None:
-    """a commits in each step of a rebalance. Then others try, before and after all have left."""
+    """a commits in each state of a rebalance. b commits with an old generation, and again after it
+    has left."""
     a, b = start_pair(run)
-    tool = Member(run, "tool", generation=-1)
-    a.commit(1, "REBALANCE_IN_PROGRESS", "a member that has no assignment yet")
+    a.commit(1, "REBALANCE_IN_PROGRESS", "a member that has no share yet")
     a.sync()
     a.commit(2, "NONE", "a member of a stable group")
     b.join()
@@ -249,6 +268,17 @@ def commits(run: Run) -> None:
     a.expect_generation(3)
     a.sync()
     b.commit(4, "ILLEGAL_GENERATION", "a member of the generation before")
+    b.send(leave_group.LeaveGroupRequest("g", b.id))
+    b.commit(5, "UNKNOWN_MEMBER_ID", "a former member")
+
+
+@story("Coordinator.commit_offset", promise="A tool can commit only while the group is empty.")
+def rewinds(run: Run) -> None:
+    """A tool commits while the group has members. Then all leave, and a and the tool commit."""
+    a, b = start_pair(run)
+    a.sync()
+    a.commit(4, "NONE", "a member of a stable group")
+    tool = Member(run, "tool", generation=-1)
     tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, while the group has members,")
     for member in (a, b):
         member.send(leave_group.LeaveGroupRequest("g", member.id))
@@ -258,9 +288,38 @@ def commits(run: Run) -> None:
 
 @story("Coordinator.commit_offset", promise="A commit succeeds only when it is safe in the log.")
 def cannot_store(run: Run) -> None:
-    """One of three brokers is paused, so `__consumer_offsets` cannot commit a record."""
+    """a commits twice. Before the second commit, a broker stops, so the log cannot store it."""
     run.start(3, [run.kafka.Coordinator, run.kafka.Replication])
     run.wait(run.send(FindCoordinatorRequest("g")))
-    run.hosts[3].pause()
     run.picture = None
-    Member(run, "tool", generation=-1).commit(1, "NOT_COORDINATOR", "a tool")
+    a = Member(run, "a")
+    a.join()
+    a.expect_generation(1)
+    a.sync()
+    a.commit(1, "NONE", "a member of a stable group")
+    run.hosts[3].pause()
+    a.commit(2, "NOT_COORDINATOR", "a member whose offset is not safe")
+
+
+stages(
+    "Group.watch",
+    ("expel a silent member", dies, asks_for_more_time, is_empty),
+    ("keep a member that waits", waits_in_join),
+)
+stages(
+    "Group.begin_generation",
+    ("wait for all members", shares, loses_a_member, is_empty),
+    ("limit the wait", is_overdue, starts_sessions),
+)
+stages(
+    "Group.sync",
+    ("pass on the leader's plan", shares),
+    ("keep one plan for each generation", keeps_the_plan),
+    ("refuse a member that must join again", is_late),
+)
+stages(
+    "Coordinator.commit_offset",
+    ("store the offset", cannot_store),
+    ("refuse a sender without partitions", commits),
+    ("let a tool commit", rewinds),
+)

@@ -5,19 +5,22 @@ from __future__ import annotations
 from typing import Any
 
 from minikafka import viz
-from minikafka.lab.course.scratch.judging import Job, Run, batch, story
+from minikafka.lab.course.scratch.judging import Job, Run, batch, stages, story
 from minikafka.lab.course.scratch.stories.broker import commit, start_slow
 from minikafka.node import MS
-from minikafka.simulator.hardware import Link
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.topics import partitions_of
 
 SIZE = len(batch(3))
+ON_TIME = "A fetch is answered as soon as it has `min_bytes`, or when `max_wait_ms` is over."
+AT_ONCE = "An error is answered at once, and only for its own partition."
+OLD_RESULT = "A result for an old position has no effect, even if it is an error."
 IN_ORDER = "The program gets each record from its position on, once, and in order."
 
 
 def start_with(run: Run, *counts: int, parts: Any = ()) -> None:
     """A partition for each count, with that many batches of three records."""
+    run.picture = None
     run.start(1, parts)
     run.create(len(counts))
     for index, count in enumerate(counts):
@@ -25,10 +28,14 @@ def start_with(run: Run, *counts: int, parts: Any = ()) -> None:
             run.produce(batch(3), index)
 
 
+def draw_fetches(run: Run) -> None:
+    run.picture = lambda: viz.Fetching(run.sim, title="What your function did")
+
+
 def expect(run: Run, job: Job, ms: int, *sizes: int) -> None:
     """A fetch is answered after about this time, with so many bytes for each partition."""
     took = run.wait(job).took_ms
-    assert took is not None, f"the fetch gets no response, but should after {ms} ms"
+    assert took is not None, f"the fetch gets no response, but one is due after {ms} ms"
     assert job.value is not None, f"the fetch gets {job.outcome} instead of a FetchResponse"
     assert ms <= took <= ms + 15, f"the fetch is answered after {took} ms instead of about {ms}"
     results = partitions_of(job.value)
@@ -38,38 +45,74 @@ def expect(run: Run, job: Job, ms: int, *sizes: int) -> None:
         assert got == size, f"the response has {got} bytes for partition {index}, not {size}"
 
 
-@story("Broker.handle_fetch", promise="A response keeps within the limits of its request.")
+def expect_error(job: Job, index: int, wanted: str) -> None:
+    for (_, each), result in partitions_of(job.value).items():
+        got = ErrorCode(result.error_code).name
+        due = wanted if each == index else "NONE"
+        assert got == due, f"partition {each} gets the error code {got}, not {due}"
+
+
+@story("Broker.handle_fetch", promise="A response has each result, within the request's limits.")
 def reads(run: Run) -> None:
-    """Two partitions have two batches of 91 bytes each. A consumer fetches without a limit, then
-    with partition_max_bytes=91, and then with max_bytes=273."""
-    start_with(run, 2, 2)
-    patience = {"min_bytes": 1, "max_wait_ms": 500}
-    expect(run, run.fetch(0, 3, entry={}, **patience), 0, 2 * SIZE, SIZE)
-    expect(run, run.fetch(0, 0, entry={"partition_max_bytes": SIZE}, **patience), 0, SIZE, SIZE)
-    expect(run, run.fetch(0, 0, entry={}, max_bytes=3 * SIZE, **patience), 0, 2 * SIZE, SIZE)
+    """Three partitions have two batches of 91 bytes each. The first fetch has no limit. The second
+    allows 91 bytes for each partition, and the third 273 bytes in all."""
+    start_with(run, 2, 2, 2)
+    expect(run, run.fetch(0, 3, 6), 0, 2 * SIZE, SIZE, 0)
+    expect(run, run.fetch(0, 0, 0, entry={"partition_max_bytes": SIZE}), 0, SIZE, SIZE, SIZE)
+    expect(run, run.fetch(0, 0, 0, max_bytes=3 * SIZE), 0, 2 * SIZE, SIZE, 0)
 
 
-@story(
-    "Broker.handle_fetch",
-    promise="A fetch is answered when it has `min_bytes`, or when `max_wait_ms` is over.",
-)
+@story("Broker.handle_fetch", promise=ON_TIME)
+def has_enough(run: Run) -> None:
+    """A fetch wants 91 bytes. One of its two partitions already has exactly that many."""
+    start_with(run, 1, 0)
+    expect(run, run.fetch(0, 0, min_bytes=SIZE, max_wait_ms=500), 0, SIZE, 0)
+
+
+@story("Broker.handle_fetch", promise=ON_TIME)
 def waits(run: Run) -> None:
-    """Each fetch may wait for 500 ms. Nothing arrives for the first. For the others, a batch of 91
-    bytes arrives after 200 ms: the second wants 1 byte, and the third 100."""
+    """Three fetches each want 91 bytes within 500 ms. Nothing arrives for the first. After 200 ms,
+    91 bytes arrive for the second, but only 71 bytes for the third."""
     start_with(run, 0, 0)
+    draw_fetches(run)
     timers = run.sim.fired
-    expect(run, run.fetch(0, 0, min_bytes=1, max_wait_ms=500), 500, 0, 0)
+    expect(run, run.fetch(0, 0, min_bytes=SIZE, max_wait_ms=500), 500, 0, 0)
     assert run.sim.fired - timers < 5, "the fetch wakes up again and again. Wait for a change"
-    for offset, min_bytes, ms in ((0, 1, 200), (3, 100, 500)):
-        job = run.fetch(0, offset, min_bytes=min_bytes, max_wait_ms=500)
+    for offset, records, ms in ((0, batch(3), 200), (3, batch(1), 500)):
+        job = run.fetch(0, offset, min_bytes=SIZE, max_wait_ms=500)
         run.sim.run(190)
-        run.produce(batch(3), 1)
-        expect(run, job, ms, 0, SIZE)
+        run.produce(records, 1)
+        expect(run, job, ms, 0, len(records))
 
 
-@story(
-    "Broker.handle_fetch", promise="An error is answered at once, and only for its own partition."
-)
+@story("Broker.handle_fetch", promise=ON_TIME)
+def adds_up(run: Run) -> None:
+    """Two fetches each want 273 bytes from two partitions within 500 ms. The first finds 91 bytes,
+    and the second none. For each, 91 more bytes arrive after 100 ms, and again after 200 ms."""
+    start_with(run, 1, 0)
+    draw_fetches(run)
+    for starts, found, ms in (((0, 0), SIZE, 200), ((6, 3), 0, 500)):
+        job = run.fetch(*starts, min_bytes=3 * SIZE, max_bytes=3 * SIZE, max_wait_ms=500)
+        for index in (1, 0):
+            run.sim.run(95)
+            run.produce(batch(3), index)
+        expect(run, job, ms, found + SIZE, SIZE)
+
+
+@story("Broker.handle_fetch", promise=ON_TIME)
+def keeps_waiting(run: Run) -> None:
+    """A fetch wants 1 byte, and may wait for 500 ms. Its partition changes twice, but the broker
+    stays the leader, and no record becomes readable."""
+    start_slow(run)
+    run.picture = None
+    job = run.fetch(0, min_bytes=1, max_wait_ms=500)
+    run.appoint(1)
+    run.produce(batch(3), acks=1)
+    expect(run, job, 500, 0)
+    expect_error(job, 0, "NONE")
+
+
+@story("Broker.handle_fetch", promise=AT_ONCE)
 def fails(run: Run) -> None:
     """A fetch may wait for 500 ms, but one of its offsets does not exist. In the next fetch, one of
     the partitions does not exist."""
@@ -80,29 +123,50 @@ def fails(run: Run) -> None:
     ):
         job = run.fetch(*offsets, min_bytes=1_000, max_wait_ms=500)
         expect(run, job, 0, *sizes)
-        got = ErrorCode(partitions_of(job.value)["orders", index].error_code).name
-        assert got == wanted, f"partition {index} gets the error code {got}, not {wanted}"
+        expect_error(job, index, wanted)
 
 
 @story(
     "Broker.handle_fetch", promise="A waiting fetch notices each change of its partitions at once."
 )
 def wakes(run: Run) -> None:
-    """A follower and a consumer wait. A batch is appended for the follower, and then committed for
-    the consumer. During a third fetch, the partition gets another leader."""
+    """Another broker fetches, and may read a new batch at once. Then a consumer fetches. It may
+    read that batch only a little later, when the batch is committed."""
     start_slow(run)
+    run.picture = None
     follower = run.fetch(0, min_bytes=1, max_wait_ms=500, replica_id=2)
     run.produce(batch(3), acks=1)
-    assert run.wait(follower, 10).value, "the follower's fetch misses a change of the log's end"
+    assert run.wait(follower, 10).value, "the log has grown, but the broker's fetch has no result"
     expect(run, follower, 5, SIZE)
     consumer = run.fetch(0, min_bytes=1, max_wait_ms=500)
     commit(run, 3)
-    assert run.wait(consumer, 10).value, "the fetch misses a change of the high watermark"
+    assert run.wait(consumer, 10).value, "the batch is committed, but the fetch has no result"
     expect(run, consumer, 5, SIZE)
-    last = run.fetch(3, min_bytes=1, max_wait_ms=500)
+
+
+@story("Broker.handle_fetch", promise=AT_ONCE)
+def fails_later(run: Run) -> None:
+    """A fetch of two partitions waits. After 10 ms, partition 0 gets another leader."""
+    start_with(run, 1, 1)
+    job = run.fetch(0, 0, min_bytes=1_000, max_wait_ms=500)
     run.appoint(2)
-    assert run.wait(last, 10).value, "the fetch misses a change of the state"
-    expect(run, last, 5, 0)
+    expect(run, job, 10, 0, SIZE)
+    expect_error(job, 0, "NOT_LEADER_OR_FOLLOWER")
+
+
+@story("Broker.handle_fetch", promise=AT_ONCE)
+def is_fenced(run: Run) -> None:
+    """The fetch of another broker waits. After 10 ms, the same leader is appointed again. The fetch
+    names the earlier appointment, so its result is now an error."""
+    run.picture = None
+    run.start(2, [run.kafka.Replication])
+    run.create(copies=2)
+    job = run.fetch(
+        0, entry={"current_leader_epoch": 0}, replica_id=2, min_bytes=1, max_wait_ms=500
+    )
+    run.appoint(1)
+    expect(run, job, 10, 0)
+    expect_error(job, 0, "FENCED_LEADER_EPOCH")
 
 
 def reader(run: Run, **configs: Any) -> Any:
@@ -137,12 +201,11 @@ def takes_some(run: Run) -> None:
     """Two partitions have three records each, and max.poll.records is 4."""
     start_with(run, 1, 1)
     billing = reader(run, max_poll_records=4)
-    run.picture = None
     first = offsets(billing)
     counts = {index: len(first.get(index, ())) for index in (0, 1)}
     total = sum(counts.values())
     assert total == 4, f"`poll` returns {total} records in all, but `max_poll_records` is 4"
-    run.picture = lambda: viz.LogStrip(run.trace, title="Billing's positions")
+    run.picture = lambda: viz.Offsets(run.sim, title="Billing's positions")
     for index, count in counts.items():
         position = billing.positions[index]
         assert position == count, (
@@ -161,19 +224,28 @@ def keeps_order(run: Run) -> None:
     expect_offsets(run, 0, got, [*range(9)])
 
 
-@story("Consumer.talk_to", "Consumer.poll", promise="New records reach a waiting `poll` at once.")
+@story(
+    "Consumer.talk_to", "Consumer.poll", promise="Each record reaches `poll` once, without delay."
+)
 def continues(run: Run) -> None:
     """Two partitions have three records each. Billing reads them, and then three new ones."""
     start_with(run, 1, 1)
     billing = reader(run)
     expect_poll(run, billing, {0: [0, 1, 2], 1: [0, 1, 2]})
     began, sent = run.sim.now, run.trace.of("sent")[-1]
-    assert sent.time == began, "the next fetch does not start at once. Is this inside `entered()`?"
+    assert not any(billing.fetched.values()), "the returned records are still in `fetched`"
+    assert sent.time == began, (
+        "after `poll`, the next fetch does not start at once. `poll` must take the records inside "
+        "`entered()`, and `talk_to` must wait with `wait`"
+    )
+    assert billing.positions == {0: 3, 1: 3}, (
+        f"after the offsets 0 to 2, both positions must be 3, but they are {billing.positions}"
+    )
     expect_poll(run, billing, {}, 200)
     assert (took := (run.sim.now - began) // MS) == 200, f"an empty poll(200) takes {took} ms"
     run.sim.call_later(100, lambda: run.produce(batch(3), 1))
     expect_poll(run, billing, {1: [3, 4, 5]})
-    assert run.sim.now - began < 320 * MS, "`poll` goes on waiting after records have arrived"
+    assert run.sim.now - began < 320 * MS, "`poll` returns the new records at least 20 ms late"
     moves = [each.what["offset"] for each in run.trace.of("position") if each.what["partition"]]
     assert {0, 3, 6} <= {*moves}, "change a position with `move`, for the pictures"
 
@@ -186,40 +258,55 @@ def is_idle(run: Run) -> None:
     """Billing starts at the latest offset, 3, and waits. Records come, but it does not poll."""
     start_with(run, 1)
     billing = reader(run, auto_offset_reset="latest")
+    draw_fetches(run)
     count = run.count("Fetch", 2_000, "billing")
     assert count in (3, 4, 5), f"it sends {count} fetches in 2 s, but each should wait for 500 ms"
     run.produce(batch(3))
     count = run.count("Fetch", 2_000, "billing")
     assert not count, f"it sends {count} more fetches, although records are waiting for `poll`"
-    assert billing.positions[0] == 3, "the position has moved, but only `poll` hands out records"
+    assert billing.positions[0] == 3, (
+        f"before `poll`, the position is {billing.positions[0]!r}, not 3"
+    )
     expect_poll(run, billing, {0: [3, 4, 5]})
 
 
-@story("Consumer.talk_to", promise=IN_ORDER)
-def moves(run: Run) -> None:
-    """A batch has the offsets 0 to 2. While a fetch waits, a rebalance moves the position to 1, and
-    3 to 5 arrive. Later, the position is 99, which does not exist."""
+def reader_at(run: Run, position: int) -> Any:
+    """A consumer that is moved to this position while none of its requests is on the way."""
     start_with(run, 1)
     billing = reader(run)
-    offsets(billing)
+    with billing.host.entered():
+        billing.fetched.clear()
+        billing.move(0, position)
+    return billing
+
+
+@story("Consumer.talk_to", promise=IN_ORDER)
+def starts_inside_a_batch(run: Run) -> None:
+    """A batch has the offsets 0 to 2, and billing's position is 1."""
+    expect_poll(run, reader_at(run, 1), {0: [1, 2]})
+
+
+@story("Consumer.talk_to", promise="After OFFSET_OUT_OF_RANGE, the partition starts again.")
+def starts_again(run: Run) -> None:
+    """The log has the offsets 0 to 2. Billing's position is 99, and its setting is "earliest"."""
+    expect_poll(run, reader_at(run, 99), {0: [0, 1, 2]})
+
+
+@story("Consumer.talk_to", promise=OLD_RESULT)
+def moves(run: Run) -> None:
+    """While a fetch from offset 3 waits, the position moves back to 1. Then 3 to 5 arrive."""
+    billing = reader_at(run, 3)
     billing.move(0, 1)
     run.produce(batch(3))
     expect_poll(run, billing, {0: [1, 2, 3, 4, 5]})
-    billing.move(0, 99)
-    expect_poll(run, billing, {0: [0, 1, 2, 3, 4, 5]})
 
 
-@story("Consumer.talk_to", promise="A result for an old position has no effect, even an error.")
+@story("Consumer.talk_to", promise=OLD_RESULT)
 def moves_before_an_error(run: Run) -> None:
     """Billing asks for offset 99, which does not exist. It moves to 1 before the error arrives."""
-    start_with(run, 1)
-    billing = reader(run)
-    run.sim.network.set_link("broker-1", "billing", Link(latency_us=100_000))
-    for position, ms in ((99, 50), (1, 600)):
-        with billing.host.entered():
-            billing.fetched.clear()
-            billing.move(0, position)
-        run.sim.run(ms)
+    billing = reader_at(run, 99)
+    billing.move(0, 1)
+    run.sim.run(600)
     assert billing.positions[0] == 1, (
         f"the error for the old position 99 moves the position from 1 to {billing.positions[0]}. "
         "Compare the positions before you look at the error"
@@ -237,9 +324,29 @@ def loses_its_leader(run: Run) -> None:
 
 @story("Consumer.poll", promise="`is_polling` is true exactly while the program is in `poll`.")
 def joins(run: Run) -> None:
-    """Billing is in a group, so it gets its partition only after it has joined."""
+    """Billing is in a group, so it can get its partition only while `is_polling` is true."""
     start_with(run, 1, parts=run.kafka.PARTS[:1])
     billing = reader(run, group_id="billing")
     run.sim.run(500)
-    assert offsets(billing, 500), "it does not join. Is `is_polling` set inside `entered()`?"
+    assert offsets(billing, 500), "billing gets no records. Is `is_polling` set inside `entered()`?"
     assert not billing.is_polling, "`is_polling` is still true while the program does its work"
+
+
+stages(
+    "Consumer.poll",
+    ("hand out the records", continues),
+    ("keep to the limit", takes_some, keeps_order),
+    ("say when the program waits", joins),
+)
+stages(
+    "Consumer.talk_to",
+    ("fetch from the position", keeps_order, is_idle, continues, starts_inside_a_batch),
+    ("handle errors", starts_again, loses_its_leader),
+    ("ignore old results", moves, moves_before_an_error),
+)
+stages(
+    "Broker.handle_fetch",
+    ("respond with what is there", reads),
+    ("wait for enough bytes", has_enough, waits, adds_up, wakes, keeps_waiting),
+    ("report an error at once", fails, fails_later, is_fenced),
+)
