@@ -252,6 +252,10 @@ class Raft(Replica):
             )
             if grants:
                 self.enter("Follower", self.epoch, leader=candidate, vote=candidate)
+        return self.vote_response(grants)
+
+    def vote_response(self, grants: bool) -> VoteResponse:
+        """The response also tells the candidate this voter's epoch, and whether it leads."""
         result = VoteResult(
             vote_granted=grants,
             leader_epoch=self.epoch,
