@@ -13,7 +13,7 @@
 # %% [markdown]
 # # B2 · The broker: many requests, one thread
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 55 minutes.
+# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 75 minutes, in two sittings.
 #
 # A [broker](../glossary.ipynb#broker) puts a log on the network, and ours serves many clients with
 # one thread. `check` runs your function as a method of its class. `my_kafka()` has your accepted
@@ -24,7 +24,7 @@ from bisect import bisect_right
 from contextlib import suppress
 
 import minikafka as mk
-from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
+from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
 from minikafka.lab.course.scratch.judging import Run, batch
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import read_header, stamp
@@ -100,7 +100,7 @@ except StopIteration:
     print("the task has returned")
 
 # %% [markdown]
-# ## B2.1 · `Tasks.poll`: run the tasks
+# ## Task 1 · `Tasks.poll`: run the tasks
 #
 # `poll` does that for all tasks. The simulator, or the loop on real sockets, calls it after each
 # message, and at the time that it has returned. One call is a *turn*.
@@ -132,6 +132,8 @@ for ms in (0, 10, 30):
 # | `wait.end` | a time in µs |
 # | `task.send(None)` | runs a task, and returns its next wait, or raises `StopIteration` |
 # | `NEVER` | later than any time |
+#
+# B1 gave `check` an id, but `check` also takes the name of the function, as it does below.
 
 
 # %%
@@ -140,12 +142,9 @@ def poll(self: Tasks, now: int) -> int:
     ...
 
 
-check("B2.1", poll)
+check("Tasks.poll", poll)
 
 # %% [markdown]
-# In the pictures, LEO is the *log end offset*, which the next record gets. HW is the *high
-# watermark*, below which consumers may read.
-#
 # <details><summary>Hint 1</summary>
 #
 # Collect the ready tasks in a list before you run them, because they may change the dict. Is one
@@ -166,62 +165,116 @@ show_tiny("Tasks.poll", folded=True)
 # %% [markdown]
 # One pass over the tasks looks enough. But a later task can make an earlier one ready, and then no
 # message and no timer would wake it. That is why `poll` looks again.
-#
-# ## B2.2 · `Partition.write`: append, and wait
-#
-# A topic's logs are its [partitions](../glossary.ipynb#partition). Records travel in *batches*, and
-# `batch(3)` makes one with three records.
-#
-# A record is [committed](../glossary.ipynb#committed-record) when enough copies have it. The *high
-# watermark* is the offset below which all records are committed. A producer says with `acks` when
-# it wants its answer, the *acknowledgement*: 1 means when the leader has the batch, and -1 (*all*)
-# means when it is committed.
-#
-# Here is a partition whose copies are slow. You commit by hand:
-
-# %%
-run = Run(kafka)
-run.start()
-run.create()
-orders_0 = run.partition()
-orders_0.advance = lambda: None  # it no longer commits by itself
-job = run.begin(orders_0.write(bytearray(batch(3)), acks=-1, timeout_ms=2_000), broker=1)
-for watermark in (2, 3):
-    with run.hosts[1].entered():  # the broker gets a turn after this block
-        orders_0.commit(watermark)
-    run.sim.run(10)
-    print(f"high watermark {watermark}: {job.outcome}, result {job.value}")
 
 # %% [markdown]
-# The leader can change while a write waits. Each change raises the [leader
-# epoch](../glossary.ipynb#leader-epoch). The old leader is then *deposed*, even if it leads again
-# later. Its successor may replace any record that was not committed.
+# ## Task 2 · `Partition.write`: append, and wait
 #
-# **Goal.** Put the batch into the log, wait as `acks` demands, and return the batch's first offset.
+# A topic's logs are its [partitions](../glossary.ipynb#partition). A partition can have copies on
+# several brokers. One of them, the *leader*, takes the writes. The [leader
+# epoch](../glossary.ipynb#leader-epoch) is a number that rises with each change of leader.
 #
-# **Promise.**
+# Records travel in *batches*. A producer cannot know which offsets its batch will get. So the
+# leader *stamps* the batch: it writes the first offset and the leader epoch into the batch's
+# header.
 #
-# - A new batch gets the next offsets and the current leader epoch, and is committed as soon as
-#   possible.
-# - A producer that gets no answer sends its batch again. Such a retry is not written twice, but
-#   waits like the original.
-# - With `acks=-1`, success means that all records of *this* batch are committed. Do not wait for
-#   later batches.
-# - If this broker stops leading, or the epoch changes, raise
-#   `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once.
-# - After `timeout_ms`, raise `KafkaError(ErrorCode.REQUEST_TIMED_OUT)`.
+# A producer that gets no answer sends its batch again. `find_duplicate` recognizes such a *retry*
+# by the producer's numbers in the header. It returns the offset that the batch got the first time.
+#
+# A record is [committed](../glossary.ipynb#committed-record) when enough copies have it. All
+# records below the *high watermark* are committed, and `advance` raises that mark as far as the
+# copies allow. With only one copy, it commits everything at once. With more copies, a write may
+# have to wait.
+#
+# This cell writes one batch by hand:
+
+
+# %%
+def one_broker(kafka):
+    run = Run(kafka)
+    run.start()  # starts broker 1
+    run.create()  # creates the topic "orders"
+    return run, run.partition()
+
+
+run, partition = one_broker(kafka)
+run.produce(batch(2))  # a client writes a batch of two records
+data = bytearray(batch(3, producer_id=9, producer_epoch=0, base_sequence=0))
+header = read_header(data)
+print("before the append, find_duplicate returns", partition.find_duplicate(header))
+stamp(data, 0, header, partition.log.end_offset, partition.state.leader_epoch)
+partition.log.append(data)
+print("with", header.record_count, "more records, the log ends at", partition.log.end_offset)
+print("after the append, find_duplicate returns", partition.find_duplicate(header))
+print("before advance, the high watermark is", partition.high_watermark)
+partition.advance()
+print("after advance, the high watermark is", partition.high_watermark)
+
+# %% [markdown]
+# The producer chooses with `acks`. With 1, it wants its answer when the leader has the batch. With
+# -1, which is also called *all*, it wants its answer when the batch is committed.
+#
+# **The hard case** is a change of leader during that wait. The old leader is then *deposed*. It
+# copies the new leader's log, which may have other records:
+
+# %%
+show_case("B2.deposed")
+
+# %% [markdown]
+# The next cell plays this case, with a wait that looks only at the high watermark. In the picture,
+# a box is a record, and `e1` means leader epoch 1. The flag is the high watermark.
+
+
+# %%
+async def trusting(self):
+    self.log.append(batch(1, epoch=0))  # our record
+    if not await self.broker.wait(lambda: self.high_watermark >= 1, 2_000):
+        raise KafkaError(ErrorCode.REQUEST_TIMED_OUT)
+
+
+run, partition = one_broker(kafka)
+partition.advance = lambda: None  # as if the other copies were slow
+job = run.begin(trusting(partition), broker=1)  # starts it as a task of broker 1
+run.appoint(2)  # broker 2 becomes the leader
+run.sim.run(10)
+print("broker 1 leads:", partition.is_leader, " leader epoch:", partition.state.leader_epoch)
+with run.hosts[1].entered():  # the broker gets a turn after this block
+    partition.log.truncate(0)  # removes our record
+    partition.log.append(batch(1, epoch=1))  # the new leader's record
+    partition.commit(1)
+print("our write ends with:", run.wait(job).outcome)
+show_logs("Our record is gone", {"broker 1, before": [0], "broker 1, after": partition})
+
+# %% [markdown]
+# After "success", the producer would never send the lost record again. It needs an error, so that
+# it looks for the new leader.
+#
+# **Goal.** Put `batch` into the log, wait as `acks` demands, and return the batch's first offset.
+#
+# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
+# next stage to the same function.
+#
+# - **Stage 1: append the batch.** It gets the next offsets and the current leader epoch. Commit
+#   what the copies allow, and return the first offset.
+# - **Stage 2: do not append a retry.** Return the offset that it got the first time.
+# - **Stage 3: wait as `acks` demands.** With 1, do not wait. With -1, wait until all records of
+#   *this* batch are committed, also for a retry. After `timeout_ms`, raise
+#   `KafkaError(ErrorCode.REQUEST_TIMED_OUT)`, and leave the batch in the log.
+# - **Stage 4: give up when deposed.** This broker is deposed if it no longer leads. It is also
+#   deposed if the leader epoch has changed, because another broker may have led in between. Then
+#   raise `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is.
+#   Other changes of `self.state` do not matter.
 #
 # **You may use**
 #
 # | name | what it is |
 # |---|---|
-# | `read_header(batch)` | the batch's header, which has `record_count` |
-# | `self.find_duplicate(header)` | the offset that a retry got the first time, or else None |
-# | `stamp(batch, 0, header, offset, epoch)` | writes the first offset and the epoch into `batch` |
+# | `read_header(batch)`, `header.record_count` | the batch's header; its number of records |
+# | `stamp(batch, 0, header, offset, epoch)` | stamps the batch, which begins at byte 0 |
 # | `self.log.end_offset`, `self.log.append(batch)` | the next offset; stores a stamped batch |
 # | `self.advance()` | raises `self.high_watermark` as far as the copies allow |
-# | `self.is_leader`, `self.state.leader_epoch` | their values at this moment |
+# | `self.find_duplicate(header)` | the first offset of a retry, or None for a new batch |
 # | `await self.broker.wait(done, timeout_ms)` | waits until `done()` is true; False on a timeout |
+# | `self.is_leader`, `self.state.leader_epoch` | their values at this moment |
 
 
 # %%
@@ -230,21 +283,22 @@ async def write(self: Partition, batch: bytearray, acks: int, timeout_ms: int) -
     ...
 
 
-check("B2.2", write)
+check("Partition.write", write)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# After an `await`, anything may have changed, and several things at once. Keep the epoch in a
-# variable before you wait. And 0 is an offset too.
+# A retry can have the offset 0, so compare with `is None`. Three records from offset 2 are
+# committed when the high watermark is at least 5. For stage 4, keep the epoch in a variable before
+# you wait.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Read the header, keep the epoch, and look for a duplicate.
-# 2. If the result `is None`, stamp the batch with the log's end offset, append it, and advance.
-# 3. Define `is_deposed()` and `is_acknowledged()`. Wait until either is true.
-# 4. Test `is_deposed()` first, and then the timeout. Return the offset.
+# 1. Read the header, keep the epoch, and call `find_duplicate`.
+# 2. If the batch is new, stamp it with the log's end offset, append it, and call `advance`.
+# 3. Define two small functions, `is_deposed()` and `is_acknowledged()`. Wait until either is true.
+# 4. Raise an error if the broker is deposed. Only then test for the timeout. Return the offset.
 # </details>
 
 # %% [markdown]
@@ -276,12 +330,15 @@ check("B2.2", write)
 #     return offset
 # ```
 # </details>
+
+# %% [markdown]
+# ## Break
 #
-# If a write is both deposed and below the high watermark, "deposed" must win. The high watermark
-# says that *some* records at those offsets are committed. After a change of leader, they may be
-# another producer's.
-#
-# ## B2.3 · `Log.read`: read without decoding
+# Your broker runs many tasks, and takes writes. What is left is reading. When you return, run all
+# cells above this one.
+
+# %% [markdown]
+# ## Task 3 · `Log.read`: read without decoding
 #
 # A broker sends batches as they are stored. A log keeps them in several files, its *segments*. This
 # one has the batches 0–1, 2–3 and 4–5, of 81 bytes each.
@@ -324,7 +381,7 @@ def read(self: Log, offset: int, end_offset: int, max_bytes: int) -> bytes:
     ...
 
 
-check("B2.3", read)
+check("Log.read", read)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>

@@ -13,22 +13,22 @@
 # %% [markdown]
 # # B8 · Failover: no order is lost
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 60 minutes, without the optional
-# task.
+# **You need:** `await` from [B2](2_broker.ipynb), and the ISR from [B6](6_partitions.ipynb).
+# [B7](7_raft.ipynb) helps. **Time:** 105 minutes, in two sittings, without the optional task.
 #
-# A topic has one or more logs, its *partitions*. Each has copies on several brokers, its
-# *replicas*. One of them leads, and the *followers* copy from it. One broker is the
-# [controller](../glossary.ipynb#controller). It must notice a dead leader, and choose the next.
+# A partition has copies on several brokers, its *replicas*. One replica leads, and the *followers*
+# copy from it. One broker is also the [controller](../glossary.ipynb#controller). When a leader
+# dies, the controller must notice that, choose the next leader, and tell all brokers. This is
+# called *failover*.
 
 # %%
-from contextlib import suppress
 from dataclasses import asdict, replace
 
 import minikafka as mk
 from minikafka import viz
-from minikafka.lab import ask, check, export_kafka, my_kafka, search, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import Run
-from minikafka.node import MS
+from minikafka.lab import ask, check, export_kafka, my_kafka, search, show_case, show_logs, show_map
+from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.node import MS, NEVER
 from minikafka.tiny.broker import State
 from minikafka.tiny.failover import Failover
 from minikafka.tiny.partitions import ask_controller, wait_until_settled, with_isr
@@ -43,8 +43,8 @@ show_map("B8")
 # ## Without this piece
 #
 # A shop sends 25 orders in 10 s to a partition with three replicas. After 2 s, its leader is
-# killed. An order is *acknowledged* when the leader answers that it is stored. This Kafka has only
-# its first three parts, and failover is the fourth.
+# killed. An order is *acknowledged* when the leader answers that it is stored. A broker has four
+# parts, `kafka.PARTS`. This run leaves out the last part, which is failover.
 
 
 # %%
@@ -66,69 +66,133 @@ count = sum(each.what["records"] for each in sim.trace.of("batch_acknowledged"))
 ask("B8.count", f"{count} orders are acknowledged.", viz.Failover(sim, title="Without failover"))
 
 # %% [markdown]
-# ## B8.4 · Choosing the next leader
+# ## Task 1 · `Failover.without_dead`: choose the next leader
 #
-# The [ISR](../glossary.ipynb#ISR) lists the *in-sync replicas*. By default, the leader
-# acknowledges a record only when all of them have it. A follower that lags is removed from the ISR,
-# and may then miss records. `leader_epoch` counts the leaders, so that an old one can be refused.
+# The controller keeps a `State` for each partition. It names the leader, and the *in-sync
+# replicas*, the [ISR](../glossary.ipynb#ISR). With `acks=all`, the leader acknowledges a record
+# only when the whole ISR has it.
 #
-# Here is the controller's `Failover`, and a partition's `State`. The keys of `alive` are the ids of
-# the live brokers. Each value names one start of that broker. What if broker 1 dies?
+# **The hard case** is a replica that is alive, but behind. Below, broker 2 is paused after one
+# order, and must leave the ISR. Broker 1 acknowledges three more orders, and dies. Then broker 2
+# continues.
+#
+# Each box is a record, and `e0` is its leader epoch. The records to the left of a flag are
+# committed, as far as that broker knows.
 
 
 # %%
-def new_cluster():
-    run = Run(kafka)
-    run.start(3, kafka.PARTS)
-    run.create(partitions=1, copies=3)
-    controller = next(it for it in run.nodes if it.metadata.is_leader)
-    return run, controller, controller.parts[-1]
+def three_brokers(kafka):
+    run = Run(kafka)  # a simulator with a client
+    run.start(3, kafka.PARTS, replica_lag_time_max_ms=1_000)
+    run.create(copies=3)  # creates the topic "orders", which broker 1 leads
+    return run
 
 
-run, controller, failover = new_cluster()
-current = controller.topics["orders"][0]
-survivors = {it: failover.alive[it] for it in (2, 3)}
-print(current)
-print(failover.without_dead(current, survivors))
+def lose_the_leader(kafka):
+    run = three_brokers(kafka)
+    run.produce(batch(1))  # a batch with one order
+    run.sim.run(1_000)
+    run.hosts[2].pause()
+    run.sim.run(6_000)
+    print("the write of three orders has:", run.wait(run.produce(batch(3))).outcome)
+    run.sim.run(1_000)
+    run.hosts[1].kill()
+    run.hosts[2].resume()
+    run.sim.run(15_000)
+    logs = {"broker 2": run.partition(2), "broker 3": run.partition(3)}
+    return show_logs(f"15 s later, the state says: leader {run.partition(3).state.leader}", logs)
+
+
+# %%
+broken = my_kafka()  # a new copy of the code, in which we may replace a method
+broken.failover.Failover.without_dead = lambda self, old, alive: old  # changes nothing
+lose_the_leader(broken)
 
 # %% [markdown]
-# ### B8.4 · `Failover.without_dead`
-#
-# **Goal:** return the partition's state if only these brokers are alive.
-#
-# **Promise:** no acknowledged record is lost, even if the partition must have no leader. A live
-# leader stays. `leader_epoch` adds 1 exactly when `leader` changes. The ISR keeps its order, and
-# loses the dead. But if all of it is dead, it stays as it is: it says who has the records.
-#
-# | You may use | which |
-# |---|---|
-# | `old.leader`, `old.replicas`, `old.isr` | are brokers' ids. `NOBODY` stands for no leader |
-# | `with_isr(self.broker, old, isr)` | returns a copy with this ISR, and the right `eligible` |
-# | `replace(state, leader=…, leader_epoch=…)` | returns a changed copy |
+# This controller does nothing, so the dead broker 1 stays the leader. Our second attempt simply
+# takes the first live broker. A `State` cannot be changed, so `replace` makes a copy with other
+# values. Each change of leader adds 1 to `leader_epoch`.
 
 
 # %%
-def without_dead(self: Failover, old: State, alive: dict[int, int]):
+def first_alive(self, old, alive):
+    if old.leader in alive:
+        return old
+    return replace(old, leader=min(alive), isr=sorted(alive), leader_epoch=old.leader_epoch + 1)
+
+
+broken = my_kafka()
+broken.failover.Failover.without_dead = first_alive
+lose_the_leader(broken)
+
+# %% [markdown]
+# Broker 3 has cut its log to match the new leader, and three acknowledged orders are lost. Kafka
+# calls this an *unclean election*, and forbids it by default.
+#
+# In your function, `self` is the controller's `Failover` object. `alive` is a dict whose keys are
+# the ids of the live brokers. To change an ISR, use `with_isr`. It also updates the field
+# `eligible`, which you can ignore.
+
+
+# %%
+def controller_of(run):
+    for host in run.hosts.values():
+        if host.alive and host.node.metadata.is_leader:
+            return host.node.parts[-1]  # a broker's last part is its Failover
+    return None
+
+
+failover = controller_of(three_brokers(kafka))
+old = failover.broker.topics["orders"][0]
+print("leader:", old.leader, " replicas:", old.replicas, " ISR:", old.isr)
+print("the ISR of a copy:", with_isr(failover.broker, old, [1, 3]).isr)
+print("the leader of a copy that has none:", replace(old, leader=NOBODY).leader)
+
+# %% [markdown]
+# **Goal.** `old` is a partition's state. Return its next state, if only the brokers in `alive` are
+# alive.
+#
+# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
+# next stage to the same function.
+#
+# - **Stage 1: remove dead followers.** Writes must not wait for dead brokers, so these leave the
+#   ISR. The other members keep their order. A live leader stays, in the same leader epoch.
+# - **Stage 2: replace a dead leader.** It leaves the ISR too. Any live member of the ISR may lead,
+#   in the next leader epoch.
+# - **Stage 3: wait if the whole ISR is dead.** The leader becomes `NOBODY`, in the next leader
+#   epoch. The ISR stays as it was, because it says whose disks have all acknowledged records.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `old.leader`, `old.isr`, `old.leader_epoch` | a broker id; a list of ids; a number |
+# | `with_isr(self.broker, old, isr)` | a copy of `old` with this ISR |
+# | `replace(state, leader=…, leader_epoch=…)` | a copy of `state` with these values |
+# | `NOBODY` | -1, which means that there is no leader |
+
+
+# %%
+def without_dead(self: Failover, old: State, alive: dict[int, int]) -> State:
     # your code
     ...
 
 
-check("B8.4", without_dead)
+check("Failover.without_dead", without_dead)
 
 # %% [markdown]
-# In the pictures, LEO is the *log end offset*, which the next record gets. HW is the *high
-# watermark*, below which consumers may read.
-#
 # <details><summary>Hint 1</summary>
 #
-# A replica can be alive, and still lack an acknowledged record. Which replicas cannot?
+# All three stages need the same list: the members of the ISR that are alive.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. List the members of the ISR that are alive. Unless there are none, they are the new ISR.
-# 2. If the leader is alive, return that state.
-# 3. Otherwise the first of that list leads, or `NOBODY`, in the next `leader_epoch`.
+# 1. List the members of the ISR that are alive.
+# 2. Make a state with that ISR. If the list is empty, keep `old` instead.
+# 3. If the leader is alive, return that state.
+# 4. Otherwise, return a copy in the next leader epoch. Its leader is the first broker of the list,
+# or `NOBODY`.
 # </details>
 
 # %% [markdown]
@@ -146,131 +210,262 @@ check("B8.4", without_dead)
 # </details>
 
 # %% [markdown]
-# The first live replica would keep the partition available. But it may lack an acknowledged record,
-# and the others then cut their logs to match it. Kafka calls this an *unclean* election, and
-# forbids it by default.
+# ## Task 2 · `Failover.decide`: store the decision
 #
-# ## B8.1 · Storing the decision
+# All brokers must learn the new state. So the controller writes it into the *metadata log*. An
+# entry there is *committed* when a majority of the brokers has it. Then it takes effect: each
+# broker applies it, and takes its *role* as leader or follower.
 #
-# A decision takes effect when a majority of the brokers has it in the *metadata log*. Each broker
-# then applies its entries in order. A broker that is not in `alive` is *fenced*. This call fences
-# broker 1:
+# A decision has two kinds of entries. `"partition"` has one state, and `"brokers"` has the dict
+# `alive`. Each value in that dict is an *incarnation*: a random number that a broker chooses each
+# time it starts. A broker that is not in the dict counts as dead, or *fenced*.
+#
+# This cell fences broker 3 by hand. `elect` computes a partition's next state. It handles brokers
+# that have restarted, and otherwise calls `without_dead`.
 
 # %%
-run, controller, failover = new_cluster()
-survivors = {it: failover.alive[it] for it in (2, 3)}
-decisions = controller.metadata.log
-first = decisions.end_offset
-run.wait(run.begin(failover.decide(survivors), controller.node_id))
-[*decisions.entries(first, decisions.end_offset)]
+run = three_brokers(kafka)
+failover = controller_of(run)
+alive = {1: failover.alive[1], 2: failover.alive[2]}
+old = failover.states()[0]
+new = replace(failover.elect(old, alive), partition_epoch=old.partition_epoch + 1)
+entries = [("brokers", list(alive.items())), ("partition", asdict(new))]
+storing = failover.broker.metadata.store(*entries)  # with *, each entry is one argument
+job = run.begin(storing, failover.broker.node_id)  # awaits it inside the controller
+print("before the commit, alive:", sorted(failover.alive), " ISR:", failover.states()[0].isr)
+run.wait(job)
+print("after the commit, alive:", sorted(failover.alive), " ISR:", failover.states()[0].isr)
 
 # %% [markdown]
-# ### B8.1 · `Failover.decide`
+# `partition_epoch` counts the stored states of a partition. With it, the controller can refuse a
+# request that builds on an old state.
 #
-# **Goal:** store who is alive, and then the states that follow from it.
-#
-# **Promise:** all of a decision takes effect, or none. Each stored state adds 1 to
-# `partition_epoch`. Nothing is stored that has not changed, with one exception. `returned` is a
-# broker that has just come back, or -1. Store the states of all its partitions again, even
-# unchanged ones, *after* the entry that says it is alive. From them, it learns its roles.
-#
-# | You may use | which |
-# |---|---|
-# | `self.alive` | is the last decision |
-# | `self.broker.topics[name][index]` | is a partition's `State`, in a dict of dicts |
-# | `self.elect(old, alive)` | returns the next state, with the help of `without_dead` |
-# | `("brokers", list(alive.items()))` | is the entry that says who is alive |
-# | `("partition", asdict(state))` | is the entry for a state |
-# | `await self.broker.metadata.store(*entries)` | stores one or more entries: all, or none |
+# **The hard case** is a broker that restarts. It reads the metadata log from the beginning, where
+# the roles may be out of date. So in the tiny Kafka, it takes roles only from the states that come
+# *after* the entry with its new incarnation.
+
+# %%
+show_case("B8.returns")
+
+# %% [markdown]
+# The argument `returned` is the id of a broker that has just come back, or else -1. This `decide`
+# ignores it:
 
 
 # %%
-async def decide(self: Failover, alive: dict[int, int], returned: int = -1):
+async def forgetful(self, alive, returned=-1):
+    await Failover.decide(self, alive, returned=-1)
+
+
+broken = my_kafka()
+broken.failover.Failover.decide = forgetful
+for name, version in ("forgetful", broken), ("right", kafka):
+    run = three_brokers(version)
+    run.hosts[3].kill()
+    run.sim.run(15_000)
+    run.produce(batch(2))
+    run.hosts[3].restart()
+    run.sim.run(5_000)
+    print(f"{name}: broker 3 has copied {len(run.records(3))} of 2 records")
+
+# %% [markdown]
+# **Goal.** From now on, the brokers in `alive` are alive. Store that, and the states that follow
+# from it.
+#
+# **Promise.**
+#
+# - **Stage 1: store what has changed.** Store `alive` if it differs from `self.alive`. Store each
+#   state that `elect` changes in any way, with the next `partition_epoch`. If nothing has changed,
+#   do not call `store`.
+# - **Stage 2: store all or nothing.** The controller can die between two calls of `store`, so make
+#   only one call. If it raises an error, let that error reach your caller. Do not set `self.alive`:
+#   the commit does that.
+# - **Stage 3: repeat states.** If `returned` is among a partition's replicas, store its state even
+#   without a change. That state also gets the next `partition_epoch`. The entry `"brokers"` must
+#   come first.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `self.alive` | the dict of the last committed decision |
+# | `self.states()` | a list with the state of each partition, of all topics |
+# | `self.elect(old, alive)` | the next state, still with the old `partition_epoch` |
+# | `("brokers", list(alive.items()))`, `("partition", asdict(new))` | the two kinds of entries |
+# | `await self.broker.metadata.store(*entries)` | stores them together, and waits for the commit |
+
+
+# %%
+async def decide(self: Failover, alive: dict[int, int], returned: int = -1) -> None:
     # your code
     ...
 
 
-check("B8.1", decide)
+check("Failover.decide", decide)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Compare `self.elect(old, alive)` with `old` before you raise the `partition_epoch` with `replace`.
+# `!=` compares all fields of two states. Compare them before you add 1 to `partition_epoch`.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Begin a list. If `alive` differs from `self.alive`, add the entry `"brokers"`.
-# 2. Elect a new state for each partition. If it differs from the old one, or if `returned` is among
-#    its replicas, add it with the next `partition_epoch`.
-# 3. If there are entries, store them with one call.
+# 1. Begin with an empty list. If `alive` differs from `self.alive`, add the entry `"brokers"`.
+# 2. For each state `old`, get the new state from `elect`.
+# 3. If the two differ, or if `returned` is in `old.replicas`, add an entry with the next
+# `partition_epoch`.
+# 4. If the list has entries, store them with one call.
 # </details>
 
-# %%
-show_tiny("Failover.decide", folded=True)
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def decide(self, alive, returned=-1):
+#     entries = []
+#     if alive != self.alive:
+#         entries.append(("brokers", list(alive.items())))
+#     for old in self.states():
+#         new = self.elect(old, alive)
+#         must_repeat = returned in old.replicas
+#         if new != old or must_repeat:
+#             new = replace(new, partition_epoch=old.partition_epoch + 1)
+#             entries.append(("partition", asdict(new)))
+#     if entries:
+#         await self.broker.metadata.store(*entries)
+# ```
+# </details>
 
 # %% [markdown]
-# ## B8.2 · Noticing silence
+# ## Break
 #
-# Each broker sends *heartbeats*, and the controller notes their times. After a silence of 9 s, the
-# *session timeout*, `watch` fences the broker.
-
-# %%
-run, controller, failover = new_cluster()
-run.sim.run(3_000)
-silent = run.hosts[controller.node_id % 3 + 1]
-silent.kill()
-for _ in range(3):
-    run.sim.run(4_000)
-    silence_ms = (controller.now - failover.heard_at[silent.node_id]) // MS
-    print(f"{silent.name} is silent for {silence_ms} ms. Alive: {sorted(failover.alive)}")
+# Your controller can replace a dead leader. Next, it must notice that a broker is dead. When you
+# return, run all cells above this one.
 
 # %% [markdown]
-# ### B8.2 · `Failover.watch`
+# ## Task 3 · `Failover.watch`: notice silence
 #
-# **Goal:** for ever, fence silent brokers. Every broker runs this, because any of them can become
-# the controller.
+# About every 2 s, each broker tells the controller that it is alive. That request is a *heartbeat*,
+# and the controller notes its time in `heard_at`. If a broker is silent for 9 s, the *session
+# timeout*, `watch` fences it. Every broker runs `watch`, because in the tiny Kafka any broker can
+# become the controller.
 #
-# **Promise:** the controller fences a broker within 250 ms after its session timeout, and never
-# before. A new controller has heard no heartbeats, so it gives everybody the whole time. Each
-# decision builds on all earlier ones, also on one that another task is still storing. No error
-# escapes.
+# **The hard case** is a new controller. All heartbeats so far went to the old controller:
+
+# %%
+show_case("B8.old_notes")
+
+# %% [markdown]
+# Below, `watch` does nothing, and the controller dies. We look at the notes of the next controller.
+# Times count microseconds, and `MS` is 1000.
+
+
+# %%
+async def idle(self):
+    while True:
+        await self.broker.sleep(250)
+
+
+broken = my_kafka()
+broken.failover.Failover.watch = idle
+run = three_brokers(broken)
+run.sim.run(20_000)
+run.hosts[controller_of(run).broker.node_id].kill()
+run.sim.run_until(lambda: controller_of(run), 20_000)  # until there is a new controller
+failover = controller_of(run)
+print("the session timeout is", failover.broker.config.broker_session_timeout_ms, "ms")
+for node_id in failover.broker.addresses:
+    silence_ms = (failover.broker.now - failover.heard_at[node_id]) // MS
+    print("broker", node_id, "seems silent for", silence_ms, "ms")
+run.sim.run(20_000)
+print("20 s later, these count as alive:", sorted(failover.alive))
+
+# %% [markdown]
+# Without `watch`, the dead broker is never fenced. But a `watch` that trusted these notes would
+# fence all three brokers.
 #
-# | You may use | which |
+# There is a second danger. Other code in the controller makes decisions too, such as the function
+# that answers heartbeats, their *handler*. Until a decision is committed, `self.alive` does not
+# show it:
+
+# %%
+show_case("B8.overtaken")
+
+# %% [markdown]
+# `wait_until_settled` waits until all earlier decisions have taken effect. Here, we call it while a
+# decision fences broker 3:
+
+
+# %%
+async def look_twice(self):
+    print("before the wait, alive:", sorted(self.alive))
+    try:
+        await wait_until_settled(self.broker)
+        print("after the wait, alive:", sorted(self.alive))
+    except KafkaError:  # this broker is not the controller, or a commit takes too long
+        print("no decision is possible now")
+
+
+run = three_brokers(kafka)
+failover = controller_of(run)
+alive = {1: failover.alive[1], 2: failover.alive[2]}
+run.begin(failover.decide(alive), failover.broker.node_id)
+job = run.wait(run.begin(look_twice(failover), failover.broker.node_id))
+
+# %% [markdown]
+# **Goal.** Fence silent brokers, in a loop that never ends. Sleep for 250 ms in each round. A
+# shorter sleep is right too, but makes the check slower.
+#
+# **Promise.**
+#
+# - **Stage 1: fence silent brokers.** Only the controller does that. It calls `decide` with a copy
+#   of `self.alive`. The copy lacks each broker that has been silent for longer than the session
+#   timeout.
+# - **Stage 2: go on after an error.** `decide` raises `KafkaError` if it cannot commit. The loop
+#   must go on, or no broker would ever be fenced again.
+# - **Stage 3: be patient as a new controller.** Silence does not count while this broker is not the
+#   controller. You may change `heard_at` for that. A broker can become the controller more than
+#   once.
+# - **Stage 4: wait for earlier decisions.** Read `self.alive` and `self.heard_at` only after
+#   `wait_until_settled`, because both can change during that wait. If the wait raises `KafkaError`,
+#   decide nothing in this round.
+#
+# **You may use**
+#
+# | name | what it is |
 # |---|---|
-# | `self.heard_at[id]`, `self.broker.now` | are in microseconds. `MS` is 1000 |
-# | `self.broker.addresses` | is a dict by the ids of all brokers |
-# | `self.broker.config.broker_session_timeout_ms` | is in milliseconds |
-# | `self.broker.metadata.is_leader` | says whether this broker is the controller |
-# | `await self.broker.sleep(ms)` | lets other work run. Sleep for at least 50 ms |
-# | `await wait_until_settled(self.broker)` | waits until earlier decisions have taken effect |
-# | `await self.decide(alive)` | is as above |
-#
-# The last two raise `KafkaError` if this broker is not the controller, or cannot store. You may
-# change `heard_at`. **After each `await`, anything may have changed.**
+# | `await self.broker.sleep(ms)` | pauses this function |
+# | `self.broker.metadata.is_leader` | whether this broker is the controller |
+# | `self.heard_at[node_id]`, `self.broker.now` | times in microseconds |
+# | `self.broker.config.broker_session_timeout_ms`, `MS` | the timeout in milliseconds; 1000 |
+# | `self.alive`, `await self.decide(alive)` | as in task 2 |
+# | `self.broker.addresses` | a dict whose keys are the ids of all brokers |
+# | `await wait_until_settled(self.broker)` | waits for earlier decisions |
 
 
 # %%
-async def watch(self: Failover):
+async def watch(self: Failover) -> None:
     # your code
     ...
 
 
-check("B8.2", watch)
+check("Failover.watch", watch)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# What is in `heard_at` when a broker becomes the controller? Keep it fresh until then.
+# For stage 3: the loop also runs while this broker is not the controller. What can it write into
+# `heard_at` in those rounds?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
 # 1. In an endless loop, sleep for 250 ms.
-# 2. Unless this broker is the controller, set `heard_at` to now for each broker, and continue.
+# 2. If this broker is not the controller, set `heard_at` to now for each broker, and `continue`.
 # 3. Wait until the earlier decisions are settled.
-# 4. Only then choose the items of `self.alive` that were heard within the timeout, and decide.
-# 5. Put steps 3 and 4 inside `with suppress(KafkaError):`.
+# 4. Make a dict with the items of `self.alive` that were heard within the timeout. Call `decide`.
+# 5. Put steps 3 and 4 into `try`, and ignore a `KafkaError`.
 # </details>
 
 # %% [markdown]
@@ -285,68 +480,132 @@ check("B8.2", watch)
 #         if not broker.metadata.is_leader:
 #             self.heard_at = dict.fromkeys(broker.addresses, broker.now)
 #             continue
-#         with suppress(KafkaError):
+#         try:
 #             await wait_until_settled(broker)
 #             alive = {}
-#             for node_id, start in self.alive.items():
+#             for node_id, incarnation in self.alive.items():
 #                 if broker.now - self.heard_at[node_id] <= limit_us:
-#                     alive[node_id] = start
+#                     alive[node_id] = incarnation
 #             await self.decide(alive)
+#         except KafkaError:
+#             pass  # the next round tries again
 # ```
 # </details>
 
 # %% [markdown]
-# ## B8.3 · Optional: the right to serve
+# ## Task 4 · Optional: `Failover.send_heartbeats`: stop in time
 #
-# A broker that is cut off does not hear that it is fenced. So it serves only until `serves_until`,
-# and each answered heartbeat extends that.
+# A silent broker may be alive, and only cut off from the other brokers. Then it does not hear that
+# it is fenced, and still believes that it leads.
+#
+# So a broker of the tiny Kafka serves clients only until the time `serves_until`. This permission
+# is its *lease*, and each answered heartbeat extends it. Below, broker 1 is cut off, and its lease
+# ends. Then we give it an endless lease. With `acks=1`, it answers a write without waiting for its
+# followers.
 
 # %%
-run, controller, failover = new_cluster()
-for _ in range(3):
-    run.sim.run(1_500)
-    print(f"at {controller.now // MS} ms, it may serve until {controller.serves_until // MS} ms")
+run = three_brokers(kafka)
+run.sim.cut("broker-1", "broker-2")
+run.sim.cut("broker-1", "broker-3")
+run.sim.run(15_000)
+print("the leader is now broker", run.partition(2).state.leader)
+print("after its lease, broker 1 answers:", run.produce(batch(1), acks=1).outcome)
+run.hosts[1].node.serves_until = NEVER  # later than any time
+print("with an endless lease, it answers:", run.produce(batch(1), acks=1).outcome)
 
 # %% [markdown]
-# ### B8.3 · `Failover.send_heartbeats` (Optional)
+# The new leader will never get that acknowledged record. So the lease must end before the
+# controller's 9 s are over. It lasts 7 s, which leaves 2 s to spare.
 #
-# **Goal:** for ever, send a heartbeat after each *interval*: a quarter of the session timeout, but
-# at most 2000 ms. If one fails, try again after 100 ms.
-#
-# **Promise:** a broker serves as long as it can, but stops one interval before the controller could
-# fence it. It does not know how long a request or a response has travelled.
-#
-# | You may use | which |
-# |---|---|
-# | `BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)` | is the request |
-# | `await ask_controller(self.broker, request, interval_ms)` | sends it, or raises `KafkaError` |
-# | `self.broker.serves_until` | is the time to set, in microseconds |
+# **The hard case** is a slow response. When do the 7 s begin?
+
+# %%
+show_case("B8.late")
+
+# %% [markdown]
+# Here is one heartbeat, by hand. The broker knows the first and the last of these three times. Only
+# the controller knows the time in the middle.
 
 
 # %%
-async def send_heartbeats(self: Failover):
+async def one_heartbeat(self, controller):
+    request = BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)
+    print("sent at", self.broker.now // MS, "ms")
+    await ask_controller(self.broker, request, 2_000)  # with a timeout of 2000 ms
+    print("heard at", controller.heard_at[self.broker.node_id] // MS, "ms")
+    print("answered at", self.broker.now // MS, "ms")
+
+
+run = three_brokers(kafka)
+failover = run.hosts[1].node.parts[-1]
+job = run.wait(run.begin(one_heartbeat(failover, controller_of(run)), broker=1))
+
+# %% [markdown]
+# **Goal.** Send heartbeats and extend the lease, in a loop that never ends.
+#
+# **Promise.**
+#
+# - Send the first heartbeat at once. After each answer, sleep for one *interval*. That is a quarter
+#   of the session timeout, but at most 2000 ms.
+# - Each answer gives a new lease. Its length is the session timeout minus one interval. It begins
+#   at the earliest time when the controller could have heard this heartbeat.
+# - After a `KafkaError`, the lease stays as it is. Sleep for 100 ms, so that you do not flood the
+#   controller, and try again.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)` | the request |
+# | `await ask_controller(self.broker, request, interval_ms)` | sends it; may raise `KafkaError` |
+# | `self.broker.serves_until`, `self.broker.now` | times in microseconds |
+# | `self.broker.config.broker_session_timeout_ms`, `await self.broker.sleep(ms)` | as in task 3 |
+
+
+# %%
+async def send_heartbeats(self: Failover) -> None:
     # your code
     ...
 
 
-check("B8.3", send_heartbeats)
+check("Failover.send_heartbeats", send_heartbeats)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# The controller's count begins when the heartbeat arrives. What is the earliest time for that?
+# The controller cannot hear a heartbeat before it is sent. Note that `self.broker.now` changes
+# during an `await`.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. In an endless loop, keep `self.broker.now` in `sent_at`, and ask the controller.
-# 2. If it answers, set `serves_until` to `sent_at + (timeout_ms - interval_ms) * MS`, and sleep for
-#    the interval.
-# 3. If it raises `KafkaError`, sleep for 100 ms.
+# 1. Compute `interval_ms` from the session timeout, `timeout_ms`.
+# 2. In an endless loop, keep `self.broker.now` in `sent_at`, and ask the controller.
+# 3. After an answer, set `serves_until` to `sent_at + (timeout_ms - interval_ms) * MS`, and sleep
+# for the interval.
+# 4. After a `KafkaError`, sleep for 100 ms.
 # </details>
 
-# %%
-show_tiny("Failover.send_heartbeats", folded=True)
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def send_heartbeats(self):
+#     broker = self.broker
+#     request = BrokerHeartbeatRequest(broker.node_id, self.incarnation)
+#     timeout_ms = broker.config.broker_session_timeout_ms
+#     interval_ms = min(2_000, timeout_ms // 4)
+#     lease_us = (timeout_ms - interval_ms) * MS
+#     while True:
+#         sent_at = broker.now
+#         try:
+#             await ask_controller(broker, request, interval_ms)
+#             broker.serves_until = sent_at + lease_us
+#             await broker.sleep(interval_ms)
+#         except KafkaError:
+#             await broker.sleep(100)
+# ```
+# </details>
 
 # %% [markdown]
 # ## One record, call by call
@@ -399,8 +658,9 @@ viz.Failover(kafka=kafka)
 viz.Failover(orders(kafka.PARTS), title="With failover")
 
 # %% [markdown]
-# Each seed of this search kills, pauses and cuts off brokers at other times. Two consumers must
-# read every order, in order. Try `seeds=200` too. If it finds harm, `found.theatre()` shows it.
+# This search plays ten runs. Each run has its own random *seed*, so it kills, pauses and cuts off
+# brokers at other times. Two consumers must read every order, in order. Try `seeds=200` too. If it
+# finds harm, `found.theatre()` shows it.
 
 # %%
 from minikafka.lab.course.scratch.stories.failover import shop
@@ -445,9 +705,10 @@ export_kafka("my_kafka")
 #
 # <details><summary>Answer</summary>
 #
-# The new leader is in the old one's ISR, and no longer fetches from it. So the old high watermark
-# cannot rise. The old leader cannot remove it from the ISR either. Only the controller can, and it
-# refuses a proposal that builds on an old `partition_epoch`.
+# The old leader must wait until its whole ISR has the record. The new leader is in that ISR, and no
+# longer fetches from the old leader. So the write is never committed. The old leader cannot make
+# its ISR smaller either. It must ask the controller, which refuses a request that builds on an old
+# `partition_epoch`.
 # </details>
 #
 # **2.** The ISR has shrunk to the leader alone. It acknowledges a record, and dies. Two other

@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import product
 
-from minikafka.lab.course.scratch.judging import Job, Run, batch, story
-from minikafka.lab.course.scratch.stories.segments import SIZE, listed, show_files, start_log
+from minikafka.lab.course.scratch.diagrams import show_logs
+from minikafka.lab.course.scratch.judging import Job, Run, batch, stages, story
+from minikafka.lab.course.scratch.stories.segments import SIZE, show_files, start_log
 from minikafka.node import NEVER
 from minikafka.record.batch import read_header
 
@@ -23,7 +24,7 @@ def polls(run: Run) -> None:
     node.spawn(node.sleep(10))
     wake = node.poll(5_000)
     assert node.now == 5_000, f"`self.now` is {node.now}"
-    assert wake == 15_000, f"the first call returns {wake}. Do you store the task's new pair?"
+    assert wake == 15_000, f"the first call returns {wake}, but the task's wait ends at 15000"
     node.poll(15_000)
     assert not node.waiting, "a task whose `end` is now must run, and then leave `waiting`"
 
@@ -82,34 +83,42 @@ def serves(run: Run) -> None:
     assert outcome == "success", f"the client gets {outcome}. Does a new task run in this turn?"
 
 
-@story("Partition.write", promise="Each record gets the next offset, and the leader's epoch.")
+def show_partition(run: Run) -> None:
+    run.picture = lambda: show_logs(
+        "The log at the end of the story", {"broker 1": run.partition()}
+    )
+
+
+@story("Partition.write", promise="A batch gets the next offsets and the epoch, and is committed.")
 def writes(run: Run) -> None:
-    """In leader epoch 1, a producer sends batches of 2, 3 and 1 records."""
-    run.start()
-    run.create()
-    run.appoint(1)
-    for count, wanted in ((2, 0), (3, 2), (1, 5)):
-        job = run.produce(batch(count))
-        assert job.outcome == "success", f"the producer gets {job.outcome}. Is the batch committed?"
-        got = job.part.base_offset
-        assert got == wanted, f"the producer is told the offset {got} instead of {wanted}"
-    offsets, epoch = [each.offset for each in run.records()], run.partition().log.last_epoch
+    """In leader epoch 2, a producer sends batches of 2, 3 and 1 records. The second has acks=1."""
     run.picture = None
-    assert offsets == [*range(6)], f"the log has the offsets {listed(offsets)}, not 0 to 5"
-    assert epoch == 1, f"the last batch has the leader epoch {epoch} instead of 1"
-
-
-@story(
-    "Partition.write",
-    promise="A retry is written once, and gets its first offset again.",
-)
-def retries(run: Run) -> None:
-    """A producer numbers its records, and sends each of two batches twice."""
     run.start()
     run.create()
-    for at in (0, 0, 2, 2):
-        job = run.produce(batch(2, producer_id=9, producer_epoch=0, base_sequence=at))
-        assert len(run.records()) == at + 2, f"the batch at offset {at} is in the log twice"
+    run.appoint(1, leader_epoch=2)
+    for count, wanted, acks in (2, 0, -1), (3, 2, 1), (1, 5, -1):
+        job = run.produce(batch(count), acks=acks)
+        case = f"after a write with acks={acks},"
+        offsets = [each.offset for each in run.records()]
+        assert offsets == [*range(wanted + count)], (
+            f"{case} the log has the offsets {offsets}, not 0 to {wanted + count - 1}"
+        )
+        epoch = run.partition().log.last_epoch
+        assert epoch == 2, f"{case} the batch has the leader epoch {epoch} instead of 2"
+        assert run.partition().high_watermark == len(offsets), f"{case} the batch is not committed"
+        got = job.part.base_offset if job.outcome == "success" else job.outcome
+        assert got == wanted, f"{case} the producer gets {got} instead of the offset {wanted}"
+
+
+@story("Partition.write", promise="A retry is written once, and gets its first offset again.")
+def retries(run: Run) -> None:
+    """A producer sends each of two batches twice. Then it sends the first again, with acks=1."""
+    run.start()
+    run.create()
+    show_partition(run)
+    for at, end, acks in (0, 2, -1), (0, 2, -1), (2, 4, -1), (2, 4, -1), (0, 4, 1):
+        job = run.produce(batch(2, producer_id=9, producer_epoch=0, base_sequence=at), acks=acks)
+        assert len(run.records()) <= end, f"the batch at offset {at} is in the log twice"
         got = job.part.base_offset if job.outcome == "success" else job.outcome
         assert got == at, f"for the batch at offset {at}, the producer gets {got}"
 
@@ -127,36 +136,59 @@ def commit(run: Run, offset: int) -> None:
     run.sim.run(10)
 
 
-@story("Partition.write", promise="With acks=all, success means that the whole batch is committed.")
-def waits(run: Run) -> None:
-    """The partition has slow copies. Batches of two records are written with acks=1 and all."""
+@story("Partition.write", promise="With acks=1, a write waits for no commit.")
+def does_not_wait(run: Run) -> None:
+    """The copies are slow. Two batches are written with acks=1, and the first is sent again."""
     start_slow(run)
-    outcome = run.produce(batch(2), acks=1).outcome
-    assert outcome == "success", f"acks=1 needs no commit, but gets {outcome}"
+    run.picture = None
+    for at in 0, 2, 0:
+        job = run.produce(batch(2, producer_id=9, producer_epoch=0, base_sequence=at), acks=1)
+        got = job.part.base_offset if job.outcome == "success" else job.outcome
+        assert got == at, f"a write with acks=1 gets {got} instead of the offset {at}"
+
+
+@story("Partition.write", promise="With acks=-1, success means that the whole batch is committed.")
+def waits(run: Run) -> None:
+    """The copies are slow. A batch gets the offsets 2 and 3, and is sent again while it waits."""
+    start_slow(run)
+    show_partition(run)
+    run.produce(batch(2), acks=1)
     jobs = [run.produce(batch(2, producer_id=9, producer_epoch=0, base_sequence=0)) for _ in "12"]
     commit(run, 3)
     for name, job in zip(("a write", "a retry"), jobs, strict=True):
         assert job.took_ms is None, (
-            f"{name} with acks=all is answered while offset 3 is not committed"
+            f"{name} with acks=-1 is answered while offset 3 is not committed"
         )
     commit(run, 4)
     outcome = run.wait(jobs[0], 0).outcome
     assert outcome == "success", f"the batch is committed, but its producer has {outcome}"
-    job = run.wait(run.produce(batch(2)))
+
+
+@story("Partition.write", promise="A write gives up after `timeout_ms`, and its batch stays.")
+def times_out(run: Run) -> None:
+    """A write has acks=-1 and a timeout of 700 ms. Only the first of its records is committed."""
+    start_slow(run)
+    run.picture = None
+    job = run.begin(run.partition().write(bytearray(batch(2)), -1, 700), 1)
+    run.sim.run(300)
+    commit(run, 1)
+    run.wait(job)
     assert job.outcome == "REQUEST_TIMED_OUT", f"a batch is never committed, and gets {job.outcome}"
-    assert job.took_ms in range(2_000, 2_020), f"a timeout of 2000 ms takes {job.took_ms} ms"
+    assert job.took_ms in range(700, 720), f"a timeout of 700 ms takes {job.took_ms} ms"
+    assert run.records(), "the batch is removed after the timeout, but other copies may have it"
 
 
 @story("Partition.write", promise="A write waits only for its own batch.")
 def overlaps(run: Run) -> None:
-    """Two writes with acks=all wait for slow copies. Only the first is committed."""
+    """Two writes with acks=-1 wait for slow copies. Only the first is committed."""
     start_slow(run)
+    show_partition(run)
     first = run.produce(batch(2))
     run.produce(batch(2))
     commit(run, 2)
-    assert first.outcome == "success", (
-        "the offsets 0 and 1 are committed, but their write still waits. Does it wait for the "
-        "log's end, which later writes move?"
+    assert run.wait(first, 0).outcome == "success", (
+        f"the offsets 0 and 1 are committed, but their write has {first.outcome}. Does it wait "
+        "for the log's end, which later writes move?"
     )
 
 
@@ -164,6 +196,7 @@ def overlaps(run: Run) -> None:
 def retries_late(run: Run) -> None:
     """A batch is committed, and the next is not. Then the first is sent again."""
     start_slow(run)
+    show_partition(run)
     first = batch(2, producer_id=9, producer_epoch=0, base_sequence=0)
     run.produce(first)
     commit(run, 2)
@@ -175,7 +208,7 @@ def retries_late(run: Run) -> None:
     )
 
 
-@story("Partition.write", promise="A deposed leader sends its waiting producers away at once.")
+@story("Partition.write", promise="A deposed leader raises NOT_LEADER_OR_FOLLOWER at once.")
 def is_deposed(run: Run) -> None:
     """Twice, a write waits for slow copies, and the partition's state changes."""
     run.picture = None
@@ -184,7 +217,23 @@ def is_deposed(run: Run) -> None:
         job = run.produce(batch())
         run.appoint(leader, leader_epoch=1)
         outcome = run.wait(job, 10).outcome
-        assert outcome == "NOT_LEADER_OR_FOLLOWER", f"broker 1 {change}, but answers {outcome}"
+        assert outcome == "NOT_LEADER_OR_FOLLOWER", (
+            f"broker 1 {change}, and the write has {outcome}"
+        )
+
+
+@story("Partition.write", promise="A write goes on while its leader and the leader epoch stay.")
+def keeps_leading(run: Run) -> None:
+    """A write waits. `self.state` changes, but keeps its leader and its leader epoch. Then the
+    batch is committed."""
+    start_slow(run)
+    run.picture = None
+    job = run.produce(batch())
+    run.appoint(1, leader_epoch=0, isr=[1, 2])
+    run.sim.run(10)
+    commit(run, 1)
+    outcome = run.wait(job, 0).outcome
+    assert outcome == "success", f"broker 1 is not deposed, but the write has {outcome}"
 
 
 @story("Partition.write", promise="An acknowledged record is in the log.")
@@ -192,6 +241,7 @@ def is_replaced(run: Run) -> None:
     """A write waits at offset 0. Before it runs again, a new leader commits another record
     there."""
     start_slow(run)
+    show_partition(run)
     job, partition = run.produce(batch()), run.partition()
     with run.hosts[1].entered():
         partition.become(replace(partition.state, leader=2, leader_epoch=1))
@@ -233,3 +283,12 @@ def large_batch(run: Run) -> None:
     log.append(large := batch(2, 2, size=99))
     got = len(log.read(2, 4, 1))
     assert got == len(large), f"read(2, 4, 1) returns {got} bytes, but that batch has {len(large)}"
+
+
+stages(
+    "Partition.write",
+    ("append the batch", writes),
+    ("do not append a retry", retries),
+    ("wait as `acks` demands", does_not_wait, waits, overlaps, retries_late, times_out),
+    ("give up when deposed", is_deposed, keeps_leading, is_replaced),
+)
