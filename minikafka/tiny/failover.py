@@ -122,7 +122,9 @@ class Failover(Part):
         if isinstance(metadata, Raft) and not await metadata.is_still_leader():
             raise KafkaError(ErrorCode.NOT_CONTROLLER)
         await wait_until_settled(self.broker)
-        if self.alive.get(sender) != incarnation:
+        if sender not in self.broker.addresses:  # no later controller would watch it
+            self.broker.warn_once("a heartbeat has come from a broker outside this cluster")
+        elif self.alive.get(sender) != incarnation:
             await self.decide(self.alive | {sender: incarnation}, returned=sender)
         return BrokerHeartbeatResponse()
 

@@ -195,7 +195,7 @@ def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) ->
     longest = max(each.minutes for each in timings.sittings_of(chapter))
     assert longest <= 60, "a sitting fits into an hour"
     earlier = [each.file for each in IN_READING_ORDER[: IN_READING_ORDER.index(chapter)]]
-    assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= set(earlier)
+    assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= {Path(it).name for it in earlier}
 
 
 def test_the_lesson_plans_add_up_their_chapters() -> None:

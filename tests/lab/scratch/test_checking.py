@@ -223,6 +223,14 @@ def test_a_right_unit_is_not_blamed():
     assert "it must join" in why and "unit" not in why
 
 
+def test_a_wrong_unit_is_named_before_the_later_stages_are_written():
+    code = answer_of("Replica.belongs_in_isr").replace("is_alive and", "False and")
+    assert (
+        "Check the unit"
+        in run_cell(cell("Replica.belongs_in_isr", code=code.replace(" / MS", ""))).why
+    )
+
+
 def test_a_verdict_is_true_only_if_it_accepts():
     assert run_cell(cell("Log.read"))
     assert not run_cell(cell("Log.read", "return b''"))

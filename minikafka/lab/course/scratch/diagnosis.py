@@ -15,6 +15,7 @@ from minikafka.wire.errors import KafkaError
 
 AWAITED = {"ask", "ask_controller", "ask_for_votes", "decide", "leave", "sleep", "store", "wait"}
 AWAITED |= {"fetch_from_leader", "wait_for_change", "wait_until_settled"}
+AWAITED |= {"ask_for", "store_offset", "wait_for_partitions"}
 ATTRIBUTES = {*re.findall(r"\.(\w+)", "".join(OURS.values()))}
 
 MAX_UNIT_TRIES = 24
@@ -35,7 +36,8 @@ def in_words(error: BaseException, name: str) -> str:
         return f"`{tiny[-1][0]}` ends without a `return`, so its caller gets None"
     if isinstance(error, AttributeError) and error.name == "FIELDS" and not own:
         kind = getattr(error.obj, "__name__", type(error.obj).__name__)
-        return f"your function returns a {kind}, which is no message. Use `with_partitions`"
+        maker = "self.vote_response" if name == "Raft.handle_vote" else "with_partitions"
+        return f"your function returns a {kind}, which is no message. Use `{maker}`"
     if isinstance(error, AssertionError) and not tiny:
         return str(error)
     text = f"{type(error).__name__}: {error}".rstrip(".: ")

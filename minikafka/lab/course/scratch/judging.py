@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import warnings
 from collections import defaultdict
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -228,11 +228,12 @@ class Run:
         if len(self.hosts) > 1:
             view = "replicas" if self.since_ms else "raft"
             return viz.Theatre(self.trace, at_ms=now_ms, view=view, title=title)
+        title += " (LEO: log end, HW: high watermark)"
         return viz.SpaceTime(self.trace, since_ms=self.since_ms, title=title)
 
 
-def judge(kafka: Kafka, name: str) -> Verdict:
-    """Play the stories for a function such as "Log.append".
+def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
+    """Play the stories for a function such as "Log.append", or `only` some of them.
 
     What the function prints is shown for one story: the one that fails, or else the first.
     """
@@ -240,7 +241,7 @@ def judge(kafka: Kafka, name: str) -> Verdict:
         raise RuntimeError("the stories use `assert`, so they cannot run with `python -O`")
     file, _ = find(name)
     outputs, picture = [], None
-    for each in STORIES[name]:
+    for each in only or STORIES[name]:
         run = Run(kafka)
         outputs.append(StringIO())
         try:

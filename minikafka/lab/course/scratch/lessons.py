@@ -20,7 +20,7 @@ from minikafka.lab.course.exercises.verdict import Verdict, not_yet
 from minikafka.lab.course.scratch import DECISIONS, LESSONS, REQUIRED, TASKS
 from minikafka.lab.course.scratch.diagnosis import wrong_unit
 from minikafka.lab.course.scratch.earlier import uses_what_is_gone
-from minikafka.lab.course.scratch.judging import STORIES, judge
+from minikafka.lab.course.scratch.judging import STORIES, LessonStory, judge
 from minikafka.lab.course.scratch.kafka import Kafka, find, fits, our_code, texts_with
 from minikafka.lab.course.scratch.storable import STATE, code_for
 from minikafka.lab.course.source import PASTABLE, Source
@@ -98,7 +98,8 @@ def check_function(name: str, function: Any) -> Verdict:
         return not_yet("this decision is yours to write. Do not ask minikafka's `rules` for it.")
     verdict = judge(Kafka(texts_with({name: with_own_lists})), name)
     if not verdict.is_accepted:
-        if why := wrong_unit(code, lambda changed: _quietly({name: changed}, name)):
+        stories = _failed_stage(name, verdict)
+        if why := wrong_unit(code, lambda changed: _quietly({name: changed}, name, *stories)):
             return replace(verdict, why=verdict.why.replace("\n", f"\n{why}\n", 1))
         return verdict
     if remade:
@@ -123,10 +124,18 @@ def _calls_a_rule(code: str) -> bool:
     return bool(re.search(r"\.rules\b|\.choose_leader\b", ast.unparse(ast.parse(code))))
 
 
-def _quietly(functions: dict[str, str], name: str) -> Verdict:
+def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:
+    """The story that has failed, and then all stories up to the end of its stage."""
+    stories = STORIES[name]
+    failed = next(each for each in stories if each.told in verdict.why)
+    last = max(place for place, each in enumerate(stories) if each.stage == failed.stage)
+    return [failed, *stories[: last + 1]]
+
+
+def _quietly(functions: dict[str, str], name: str, *only: LessonStory) -> Verdict:
     others = [each for each in functions if each != name]  # their events are corrected
     with redirect_stdout(StringIO()):
-        return judge(Kafka(texts_with(functions), own=others), name)
+        return judge(Kafka(texts_with(functions), own=others), name, only)
 
 
 def _stamp(name: str, code: str) -> int:

@@ -161,6 +161,19 @@ def keeps_order(run: Run) -> None:
         assert 0 <= records[0].timestamp - int(run.since_ms) <= 1, "a timestamp must be in ms"
 
 
+@story("Producer.send", "Producer.seal", promise="The events say what has happened to a batch.")
+def reports(run: Run) -> None:
+    """linger.ms is 50. Partition 1 gets two records, which do not fill their batch."""
+    shop = start_shop(run, 2, linger_ms=50)
+    run.picture = None
+    for _ in range(2):
+        shop.send(b"tea", KEYS[1])
+    run.expect_event("batch_opened", "after a record for partition 1", partition=1)
+    run.sim.run(100)
+    assert run.trace.of("batch_closed"), "no `batch_closed` event is emitted. Use `close_batch`"
+    run.expect_event("batch_closed", "after linger.ms", partition=1, records=2, reason="linger")
+
+
 @story("Producer.send", promise="Each record goes to the partition that `partition_for` chooses.")
 def has_no_keys(run: Run) -> None:
     """There are two partitions. Twelve batches have no key, and eight have an empty key."""
@@ -264,19 +277,6 @@ def without_an_id(run: Run) -> None:
     run.picture = None
     header = read_header(run.partition().log.read(0, 1, 1))
     assert header.base_sequence == -1, "a batch without a producer id has a sequence number"
-
-
-@story("Producer.send", "Producer.seal", promise="The events say what has happened to a batch.")
-def reports(run: Run) -> None:
-    """linger.ms is 50. Partition 1 gets two records, which do not fill their batch."""
-    shop = start_shop(run, 2, linger_ms=50)
-    run.picture = None
-    for _ in range(2):
-        shop.send(b"tea", KEYS[1])
-    run.expect_event("batch_opened", "after a record for partition 1", partition=1)
-    run.sim.run(100)
-    assert run.trace.of("batch_closed"), "no `batch_closed` event is emitted. Use `close_batch`"
-    run.expect_event("batch_closed", "after linger.ms", partition=1, records=2, reason="linger")
 
 
 def offer(

@@ -28,13 +28,14 @@ STEADY = "A broker sends a heartbeat after each interval, and soon tries again i
 
 
 def renew_budget(run: Run) -> None:
-    """Give each 50 ms of a story a whole budget of events.
+    """Give each second of a story a whole budget of events.
 
     These stories are long, and a right loop may wake every millisecond. A loop that lets no time
     pass still uses up its budget.
     """
-    events_left.set(iter(range(MAX_EVENTS, 0, -1)))
-    run.sim.call_later(50, lambda: renew_budget(run))
+    if events_left.get() is not None:  # a notebook's own run has no budget
+        events_left.set(iter(range(MAX_EVENTS, 0, -1)))
+        run.sim.call_later(1_000, lambda: renew_budget(run))
 
 
 def start_brokers(run: Run, count: int, timeout_ms: int = 2_000, **configs: int) -> Any:
