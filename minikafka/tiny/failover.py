@@ -126,6 +126,8 @@ class Failover(Part):
             self.broker.warn_once("a heartbeat has come from a broker outside this cluster")
         elif self.alive.get(sender) != incarnation:
             await self.decide(self.alive | {sender: incarnation}, returned=sender)
+        else:  # nobody has come or gone, but a new topic may have a fenced broker as its leader
+            await self.decide(self.alive)
         return BrokerHeartbeatResponse()
 
     async def watch(self) -> None:

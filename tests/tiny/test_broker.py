@@ -333,3 +333,16 @@ def test_a_learner_can_replace_any_function(monkeypatch):
     write(sim, b"a")
     again = batch(producer_id=5, producer_epoch=1, base_sequence=0)
     assert [produce(sim, again), produce(sim, again)] == [1, 2]
+
+
+def test_a_new_topic_gets_a_live_leader_also_if_watch_decides_nothing():
+    """A learner's `watch` may call `decide` only when a broker has fallen silent."""
+    sim, hosts = started(3)
+    sim.run(1_000)
+    hosts[0].kill()
+    sim.run(20_000)
+    for host in hosts[1:]:
+        (watch,) = (task for task in host.node.waiting if task.__qualname__ == "Failover.watch")
+        del host.node.waiting[watch]
+    write(sim, b"a")
+    assert read(sim) == [b"a"]

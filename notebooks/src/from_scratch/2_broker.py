@@ -171,7 +171,8 @@ show_tiny("Tasks.poll", folded=True)
 #
 # A topic's logs are its [partitions](../glossary.ipynb#partition). A partition can have copies on
 # several brokers. One of them, the *leader*, takes the writes. The [leader
-# epoch](../glossary.ipynb#leader-epoch) is a number that rises with each change of leader.
+# epoch](../glossary.ipynb#leader-epoch) is a number that rises with each change of leader. A
+# partition's `state` has its leader and that epoch.
 #
 # Records travel in *batches*. A producer cannot know which offsets its batch will get. So the
 # leader *stamps* the batch: it writes the first offset and the leader epoch into the batch's
@@ -220,8 +221,9 @@ print("after advance, the high watermark is", partition.high_watermark)
 show_case("B2.deposed")
 
 # %% [markdown]
-# The next cell plays this case, with a wait that looks only at the high watermark. In the picture,
-# a box is a record, and `e1` means leader epoch 1. The flag is the high watermark.
+# The next cell plays this case, with a wait that looks only at the high watermark. Only broker 1
+# really runs, so we replace its record by hand. In the picture, a box is a record, and `e1` means
+# leader epoch 1. The flag is the high watermark.
 
 
 # %%
@@ -253,16 +255,17 @@ show_logs("Our record is gone", {"broker 1, before": [0], "broker 1, after": par
 # **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
 # next stage to the same function.
 #
-# - **Stage 1: append the batch.** It gets the next offsets and the current leader epoch. Commit
-#   what the copies allow, and return the first offset.
+# - **Stage 1: append the batch.** It gets the next offsets and the current leader epoch. Call
+#   `advance`, and return the first offset.
 # - **Stage 2: do not append a retry.** Return the offset that it got the first time.
 # - **Stage 3: wait as `acks` demands.** With 1, do not wait. With -1, wait until all records of
 #   *this* batch are committed, also for a retry. After `timeout_ms`, raise
 #   `KafkaError(ErrorCode.REQUEST_TIMED_OUT)`, and leave the batch in the log.
-# - **Stage 4: give up when deposed.** This broker is deposed if it no longer leads. It is also
-#   deposed if the leader epoch has changed, because another broker may have led in between. Then
-#   raise `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is.
-#   Other changes of `self.state` do not matter.
+# - **Stage 4: give up when deposed.** This broker is deposed if it no longer leads. It can also
+#   lose the lead and get it back while the write waits. So it is deposed too if the leader epoch
+#   has changed since `write` began. In both cases, raise
+#   `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is.
+#   `self.state` has other fields too, but compare only its `leader_epoch`.
 #
 # **You may use**
 #

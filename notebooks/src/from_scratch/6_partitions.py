@@ -59,8 +59,8 @@ ask("B6.rot", f"The log has {len(run.records())} records.")
 # From now on, three brokers have the partition. Copying takes time, so their logs can differ in
 # length. Below, broker 3 is paused after two orders, and three more orders come.
 #
-# Each box in the picture is a record. `e0` is its *leader epoch*: the first leader writes in epoch
-# 0, the next leader in epoch 1, and so on.
+# Each box in the picture is a record. `e0` is its *leader epoch*: a number that rises each time a
+# leader is appointed. The first leader writes in epoch 0.
 
 
 # %%
@@ -117,8 +117,8 @@ draw("The leader does not wait for broker 3", stuck_follower(broken))
 # are lost.
 #
 # **The hard case** is a follower that returns to the ISR. The leader asks the controller to add it,
-# and hears the answer only later. In between, that follower is *joining*. This leader forgets to
-# wait for it:
+# and hears the answer only later. In between, that follower is *joining*. In the picture, the
+# leader commits without waiting for the joining broker 3:
 
 # %%
 show_case("B6.joining")
@@ -145,7 +145,8 @@ for broker_id, follower in leader.followers.items():
 # - **Stage 2: wait for joining followers too.** They must also have each record that you commit.
 # - **Stage 3: commit nothing with too few copies.** If the leader were alone in the ISR, one disk
 #   could lose a committed record. So commit only if the ISR has at least `self.min_isr` members.
-#   Joining followers are not members yet. An ISR that has all replicas is always large enough.
+#   Joining followers are not members yet. There is one exception: if all replicas are in the ISR,
+#   commit even if `min_isr` is larger.
 #
 # **You may use**
 #
@@ -153,7 +154,7 @@ for broker_id, follower in leader.followers.items():
 # |---|---|
 # | `self.log.end_offset` | the end of the leader's log |
 # | `self.state.isr`, `self.state.replicas` | lists of broker ids; both include the leader |
-# | `self.followers` | a dict from a broker id to the notes on that follower |
+# | `self.followers` | the notes on each follower, by broker id; the leader is not in this dict |
 # | `follower.end_offset` | the end of its log, or -1 while the leader does not know it |
 # | `self.joining`, `self.min_isr` | a set of broker ids; the setting `min.insync.replicas` |
 # | `self.commit(offset)` | raises the high watermark, and ignores a lower offset such as -1 |
@@ -258,9 +259,10 @@ print("at that time, the leader's log ended at", follower.end_at_last_fetch)
 #   lower than before: a crash can shorten a log. Then the leader commits what it can.
 # - **Stage 2: note the time.** Each fetch sets `fetched_at`. If the follower has the whole log, it
 #   is caught up now.
-# - **Stage 3: be fair on a busy log.** Each fetch also sets `end_at_last_fetch`. A follower that is
-#   behind may have reached the previous value of that field. Then it was caught up at the time of
-#   its previous fetch. If not, `caught_up_at` stays as it is.
+# - **Stage 3: be fair on a busy log.** Each fetch also stores the end of the leader's log in
+#   `end_at_last_fetch`. If a follower is behind, compare `offset` with the value that its previous
+#   fetch has stored. If `offset` has reached that value, the follower was caught up at the time of
+#   its previous fetch. Otherwise `caught_up_at` stays as it is.
 #
 # **You may use**
 #
@@ -335,14 +337,15 @@ stuck_follower(broken, replica_lag_time_max_ms=500).partition(1).state.isr
 #
 # **The hard case** is a new leader, which may not know what is committed. A follower hears of a
 # commit only in the next response to a fetch, so its high watermark rises late. Below, broker 3 is
-# out of the ISR. Broker 1 commits three records, and broker 2 takes over before it hears of that.
+# out of the ISR. Broker 1 writes and commits three records in epoch 1, and broker 2 takes over
+# before it hears of that.
 
 # %%
 run = three_brokers(kafka)
 run.produce(batch(2))
 run.sim.run(100)
 run.hosts[3].pause()
-run.appoint(1, isr=[1, 2])  # the controller begins epoch 1, with this ISR
+run.appoint(1, isr=[1, 2])  # the controller appoints broker 1 again, with this ISR
 run.sim.run(100)
 print("the write has:", run.produce(batch(3)).outcome)
 run.appoint(2)  # the controller makes broker 2 the leader
@@ -352,8 +355,8 @@ draw("Broker 2 has just become the leader", run)
 
 # %% [markdown]
 # Broker 3 has reached the new leader's high watermark, 2. Yet it lacks three committed records, so
-# it must not join. The new leader assumes that its whole log at that moment may be committed. It
-# keeps the end of that log, 5, in `epoch_start`.
+# it must not join. Broker 2 took over with 5 records, and cannot know how many of them the old
+# leader has committed. To be safe, it demands all 5. It keeps that number in `epoch_start`.
 #
 # **Goal.** `replica` is a broker id. Return whether that broker should be in the ISR.
 #
@@ -363,8 +366,7 @@ draw("Broker 2 has just become the leader", run)
 #   caught up within the limit. It also stays if it has the whole log, because then it blocks
 #   nothing. For now, return False in all other cases.
 # - **Stage 2: decide who joins.** A follower outside the ISR joins if it has fetched within the
-#   last second, and has reached the high watermark. That is enough: its `caught_up_at` does not
-#   matter.
+#   last second, and has reached the high watermark. It joins however old its `caught_up_at` is.
 # - **Stage 3: be careful as a new leader.** To join, a follower must also have reached
 #   `epoch_start`.
 #
@@ -429,7 +431,7 @@ check("Replica.belongs_in_isr", belongs_in_isr)
 
 # %%
 data = PartitionData(records=batch(2) + batch(1, offset=2), high_watermark=7)
-replica = lone_replica(Run(kafka), leader=2)  # an empty follower
+replica = lone_replica(Run(kafka), leader=2)  # broker 1's empty replica; broker 2 leads
 for position, header in batches(data.records):
     replica.log.append(data.records[position : position + header.size_bytes])
     print("after the batch at byte", position, "the log ends at", replica.log.end_offset)
@@ -439,11 +441,12 @@ print("the leader has committed", data.high_watermark, "records")
 # A response has a limited size, so this follower has only 3 of the 7 committed records. Its own
 # high watermark may rise only to 3.
 #
-# **The hard case** is two logs that part. A leader appends records, and loses its role before
-# anybody has copied them. The next leader puts other records at the same offsets:
+# **The hard case** is two logs that differ from some offset on: they *diverge*. A leader appends
+# records, and loses its role before anybody has copied them. The next leader puts other records at
+# the same offsets:
 
 # %%
-show_logs("The logs part at offset 2", {"new leader": [0, 0, 1, 1, 1], "old leader": [0, 0, 0, 0]})
+show_logs("They diverge at offset 2", {"new leader": [0, 0, 1, 1, 1], "old leader": [0, 0, 0, 0]})
 
 # %% [markdown]
 # The old leader is now a follower. Suppose that it just appends the next record, at offset 4:
@@ -476,9 +479,9 @@ replica.truncate(data.diverging_epoch.end_offset)
 show_logs("The next fetch begins at 2", {"leader": [0, 0, 1, 1, 1], "follower": replica})
 
 # %% [markdown]
-# The leader's number is not always the right place. The next follower's log ends in epoch 1, which
-# the leader's log does not have. So the leader names the epoch before it: "In my log, epoch 0 ends
-# at 3."
+# Sometimes the follower must cut before the offset in the answer. In the example below, the
+# follower's log ends in epoch 1. The leader has no record of epoch 1, so it answers about epoch 0:
+# "In my log, epoch 0 ends at 3."
 
 # %%
 data = PartitionData(diverging_epoch=EpochEndOffset(epoch=0, end_offset=3))
@@ -488,6 +491,9 @@ print("in the follower's log, that epoch ends at", own.end_offset)
 show_logs("A cut at 3 would keep too much", {"leader": [0, 0, 0, 2], "follower": replica})
 
 # %% [markdown]
+# These logs share only one record of epoch 0. So the follower cuts at 1, where epoch 0 ends in its
+# own log.
+#
 # **Goal.** Apply the leader's response, `data`, to this follower.
 #
 # **Promise.**
@@ -495,9 +501,9 @@ show_logs("A cut at 3 would keep too much", {"leader": [0, 0, 0, 2], "follower":
 # - **Stage 1: append the batches.** The log gets all of them, in order.
 # - **Stage 2: follow the high watermark.** The follower commits what the leader has committed, but
 #   never beyond the end of its own log.
-# - **Stage 3: truncate where the logs part.** They part if `data.diverging_epoch.end_offset` is 0
-#   or more. That is the end of an epoch in the leader's log. Find the end of the same epoch in your
-#   log, truncate at the earlier of the two, and do nothing else.
+# - **Stage 3: truncate where the logs diverge.** They diverge if `data.diverging_epoch.end_offset`
+#   is 0 or more. That is the end of an epoch in the leader's log. Find the end of the same epoch in
+#   your log, truncate at the earlier of the two, and do nothing else.
 #
 # **You may use**
 #
@@ -522,7 +528,7 @@ check("Replica.copy", copy)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Stages 2 and 3 each need the smaller of two numbers. Two logs can also part at offset 0.
+# Stages 2 and 3 each need the smaller of two numbers. Two logs can also diverge at offset 0.
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -590,7 +596,7 @@ broken.partitions.Replica.follow = trusting
 run = three_brokers(broken)
 run.appoint(2)
 run.sim.run(200)
-run.sim.network.set_link("broker-2", "broker-3", Link(latency_us=300 * MS))
+run.sim.network.set_link("broker-2", "broker-3", Link(latency_us=300 * MS))  # a slow link
 run.produce(batch(1), broker=2)
 run.appoint(3)
 for _ in range(4):
@@ -598,12 +604,13 @@ for _ in range(4):
     print("broker 3 leads:", run.partition(3).is_leader, " its records:", len(run.records(3)))
 
 # %% [markdown]
-# A leader has copied a record from another broker. Had it taken a write before, two records would
-# claim offset 0.
+# A leader has copied a record from another broker. If broker 3 had stored a write first, two
+# records would have offset 0.
 #
 # There is one more rule. A broker that has lost contact with the controller may have an old
 # `state`, so it must not *serve*: it takes no writes, and does not fetch. B8 decides when that is
-# so. Here, we forbid it by hand for 300 ms:
+# so. A broker may serve until the time `serves_until`. Here, we set that time by hand, so that
+# broker 3 must wait for 300 ms:
 
 # %%
 run = three_brokers(kafka)
@@ -623,8 +630,8 @@ print("the wait has ended after", run.wait(job).took_ms, "ms")
 #
 # - **Stage 1: keep fetching.** Fetch and copy in a loop. After a `KafkaError`, sleep for 100 ms,
 #   and try again.
-# - **Stage 2: stop when the state changes.** From then on, this call fetches nothing, and copies
-#   nothing.
+# - **Stage 2: stop when the state changes.** This call then ends. It does not copy a response that
+#   arrives after the change.
 # - **Stage 3: wait until the broker may serve.** Do that before each fetch.
 #
 # **You may use**

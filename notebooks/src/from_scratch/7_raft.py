@@ -77,8 +77,10 @@ ask("B7.fixed", ", ".join(outcomes))
 #
 # A candidate asks all other voters at once. Their answers come one by one, or never.
 #
-# The helper `stand` starts broker 1, and plays the other voters. Below, broker 2 refuses, because
-# it votes in no epoch. Broker 3 says yes after 20 ms. Broker 4 is dead.
+# The helper `stand` starts broker 1, and plays the other voters. Below, broker 2 always says no,
+# broker 3 says yes after 20 ms, and broker 4 is dead. The candidate waits for at most
+# `ELECTION_TIMEOUT_MS`, which is one second. `is_pre_vote=False` asks for *real votes*, and not for
+# a trial round.
 
 
 # %%
@@ -92,7 +94,7 @@ async def watch_votes(self):
 
 run = Run(kafka)
 stand(run, Voter(epochs=[]), Voter(after_ms=20), None)
-raft = run.hosts[1].node.metadata  # in all tasks, `self` is an object like this
+raft = run.hosts[1].node.metadata  # its metadata log; `self` is an object like this
 run.begin(watch_votes(raft), broker=1)
 run.sim.run(30)
 
@@ -107,8 +109,9 @@ run.sim.run(30)
 show_case("B7.late")
 
 # %% [markdown]
-# The next cell plays that case, with a function that waits only for broker 2. `vote` sends broker
-# 3's request to broker 1. Watch `self.state`: it becomes a new object at each change of role.
+# The next cell plays that case, with a function that waits only for broker 2. Broker 1 calls that
+# function by itself when it stands for election. `vote` sends broker 3's request to broker 1. Watch
+# `self.state`: it becomes a new object at each change of role.
 
 
 # %%
@@ -140,7 +143,8 @@ print("broker 1 leads:", raft.is_leader, " in epoch:", raft.epoch)
 # - **Stage 1: wait for a majority.** Return True as soon as a majority has said yes. Return False
 #   if that does not happen within `ELECTION_TIMEOUT_MS`. There may be any number of voters.
 # - **Stage 2: give up if the role has changed.** If `self.state` has changed during the wait,
-#   return False. That can also happen within one epoch.
+#   return False. Compare the state with `is`, and not the epoch: another candidate can win your own
+#   epoch.
 #
 # **You may use**
 #
@@ -149,7 +153,8 @@ print("broker 1 leads:", raft.is_leader, " in epoch:", raft.epoch)
 # | `self.send_vote_requests(is_pre_vote)` | returns the dict of answers, with your own yes |
 # | `self.broker.addresses` | has an entry for each voter, including you |
 # | `await self.broker.wait(condition, ms)` | pauses until `condition()` is true, or `ms` are over |
-# | `ELECTION_TIMEOUT_MS`, `self.state` | 1000; a new object after each change of role |
+# | `ELECTION_TIMEOUT_MS` | 1000 |
+# | `self.state` | a new object after each change of role |
 
 
 # %%
@@ -209,7 +214,7 @@ show_case("B7.cut_off")
 # same. Voters that still hear their leader say no.
 #
 # The next cell cuts off a follower for 8 seconds, with and without pre-votes. The leader has won
-# epoch 1. If it is in a later epoch at the end, the follower has forced an election.
+# epoch 1. If the leader's epoch has risen at the end, the follower has forced an election.
 
 
 # %%
@@ -235,14 +240,15 @@ for name, code in ("with pre-votes", kafka), ("without pre-votes", broken):
 
 # %% [markdown]
 # A voter changes its role with `self.enter`. Its argument `vote=` stores a vote on disk, and
-# `leader=` says who leads. The next voter cheats, and asks nobody. Then it writes a record, which
+# `leader=` says who leads. The voter below cheats, and asks nobody. Then it writes a record, which
 # nobody copies:
 
 
 # %%
 async def cheat(self):
     own_id = self.broker.node_id
-    self.enter("Leader", 3, leader=own_id, vote=own_id)
+    self.enter("Candidate", 3, vote=own_id)
+    self.enter("Leader", 3, leader=own_id)
     print("epoch:", self.epoch, " leader:", self.state.leader, " voted for:", self.voted_for)
     with suppress(KafkaError):  # this error ends the block, and is then ignored
         await self.store(("leader", own_id))
@@ -259,11 +265,11 @@ run.sim.run(2_500)
 #
 # **Promise.**
 #
-# - **Stage 1: win an epoch.** Enter `"Candidate"` in the next epoch, with a vote for yourself. Then
-#   ask for real votes. If you win, enter `"Leader"` in that epoch, with yourself as the leader. If
-#   you lose, just return: you may already follow another leader.
+# - **Stage 1: win an epoch.** Enter `"Candidate"` in the next epoch, with a vote for yourself, but
+#   without a leader. Then ask for real votes. If you win, enter `"Leader"` in that epoch, with
+#   yourself as the leader. If you lose, just return: you may already follow another leader.
 # - **Stage 2: ask for pre-votes first.** Before all that, enter `"Prospective"` in your current
-#   epoch, and ask for pre-votes. If you lose, just return.
+#   epoch, without a vote or a leader, and ask for pre-votes. If you lose, just return.
 # - **Stage 3: write a first record.** A winner stores `("leader", own_id)` at once, and ignores a
 #   `KafkaError`. Task 4 shows why this record is needed.
 #
@@ -386,14 +392,15 @@ logs = {"voter": [1, 2, 2], "A": [1, 2], "B": [1, 2, 2], "C": [1, 1, 1, 1], "D":
 show_logs("A voter, and four possible candidates", logs)
 
 # %% [markdown]
-# Look first at the epoch of each log's last record. The log with the earlier epoch is behind. Only
-# if these epochs are equal, the shorter log is behind.
+# Look first at the epoch of each log's last record. The log with the earlier epoch is behind. If
+# these epochs are equal, the shorter log is behind.
 #
 # - **A is behind.** It also ends in epoch 2, but it is shorter.
 # - **B is not behind.** It is equal to the voter's log.
 # - **C is behind**, although it is longer. It has missed the `e2` records, which may be committed.
 # - **D is not behind**, although it is shorter. The leader of epoch 3 won without the `e2` records,
-#   so they were never committed.
+#   so no majority had them: that majority would have refused its votes. They were therefore never
+#   committed.
 #
 # A request describes the candidate's log with two numbers. `last_offset_epoch` is the epoch of the
 # last record. `last_offset` is, despite its name, the end offset of the log. The next voter
@@ -421,7 +428,8 @@ for name in "A", "B", "C", "D":
 # ### A leader that is known, or heard
 #
 # A voter can miss an election, and learn later who has won. It then *knows* the leader of that
-# epoch, and refuses real votes in it: that election is over.
+# epoch, so that election is over. While it follows that leader, it refuses real votes in that
+# epoch.
 #
 # A pre-vote asks something else: "Do we need a new election?" So the voter refuses a pre-vote while
 # it *hears* its leader. A timer of 2 seconds decides that. Each response to a fetch restarts the
@@ -453,9 +461,9 @@ for when in "at once", "after 2 s":
 # - **Stage 3: refuse a log that is behind.** Compare the last epochs first, and then the ends.
 # - **Stage 4: respect a known leader.** If you have not voted in this epoch, but know its leader,
 #   refuse.
-# - **Stage 5: answer pre-votes.** Refuse a pre-vote for the reasons of stages 1 and 3, or if you
-#   hear a leader. Stages 2 and 4 do not apply. Call `enter` neither for a pre-vote nor for any
-#   refusal: it restarts your timer, so you might never stand for election.
+# - **Stage 5: answer pre-votes.** There are only four reasons to refuse a pre-vote: its epoch is
+#   old, the candidate is no voter, its log is behind, or you hear a leader. Your code calls `enter`
+#   only when it grants a real vote. Each call restarts your timer, which delays your own election.
 #
 # **You may use** `asked = partitions_of(request)[KEY]`, and these names:
 #
@@ -591,8 +599,9 @@ show_logs("e. A majority has e4", five([1, 2, 4], [1, 2, 4], [1, 2, 4], [1], [1,
 # Now three logs end in epoch 4. These three voters refuse broker 5, so it cannot win. The record
 # `e4` is safe, and so are all records before it.
 #
-# So **a leader commits only when a majority has a record of that leader's own epoch**. This is why
-# `campaign` writes a record at once. Otherwise, old records would have to wait for the next write.
+# So **a new leader commits nothing until a majority has the first record of its own epoch**. This
+# is why `campaign` writes a record at once. Otherwise, old records would have to wait for the next
+# write.
 #
 # The next cell builds the leader of step c. `follower.end_offset` says how much of the leader's log
 # a follower has. The function only counts the copies of `e2`:

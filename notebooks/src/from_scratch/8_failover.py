@@ -130,8 +130,8 @@ lose_the_leader(broken)
 # calls this an *unclean election*, and forbids it by default.
 #
 # In your function, `self` is the controller's `Failover` object. `alive` is a dict whose keys are
-# the ids of the live brokers. To change an ISR, use `with_isr`. It also updates the field
-# `eligible`, which you can ignore.
+# the ids of the live brokers. Always change an ISR with `with_isr`, and not with `replace`. It also
+# updates a second field, which other code needs.
 
 
 # %%
@@ -149,8 +149,8 @@ print("the ISR of a copy:", with_isr(failover.broker, old, [1, 3]).isr)
 print("the leader of a copy that has none:", replace(old, leader=NOBODY).leader)
 
 # %% [markdown]
-# **Goal.** `old` is a partition's state. Return its next state, if only the brokers in `alive` are
-# alive.
+# **Goal.** `old` is the state of a partition that has a leader. Return its next state, if only the
+# brokers in `alive` are alive.
 #
 # **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
 # next stage to the same function.
@@ -160,7 +160,8 @@ print("the leader of a copy that has none:", replace(old, leader=NOBODY).leader)
 # - **Stage 2: replace a dead leader.** It leaves the ISR too. Any live member of the ISR may lead,
 #   in the next leader epoch.
 # - **Stage 3: wait if the whole ISR is dead.** The leader becomes `NOBODY`, in the next leader
-#   epoch. The ISR stays as it was, because it says whose disks have all acknowledged records.
+#   epoch. The ISR stays as it was, because it says whose disks have all acknowledged records. Our
+#   code chooses a leader when those brokers return.
 #
 # **You may use**
 #
@@ -213,15 +214,15 @@ check("Failover.without_dead", without_dead)
 # ## Task 2 · `Failover.decide`: store the decision
 #
 # All brokers must learn the new state. So the controller writes it into the *metadata log*. An
-# entry there is *committed* when a majority of the brokers has it. Then it takes effect: each
-# broker applies it, and takes its *role* as leader or follower.
+# entry there is *committed* when a majority of the voters has it. In the tiny Kafka, each broker is
+# a voter. Then it takes effect: each broker applies it, and takes its *role* as leader or follower.
 #
 # A decision has two kinds of entries. `"partition"` has one state, and `"brokers"` has the dict
 # `alive`. Each value in that dict is an *incarnation*: a random number that a broker chooses each
 # time it starts. A broker that is not in the dict counts as dead, or *fenced*.
 #
-# This cell fences broker 3 by hand. `elect` computes a partition's next state. It handles brokers
-# that have restarted, and otherwise calls `without_dead`.
+# This cell fences broker 3 by hand. `elect` computes a partition's next state. For a dead broker,
+# it calls your `without_dead`.
 
 # %%
 run = three_brokers(kafka)
@@ -241,8 +242,8 @@ print("after the commit, alive:", sorted(failover.alive), " ISR:", failover.stat
 # request that builds on an old state.
 #
 # **The hard case** is a broker that restarts. It reads the metadata log from the beginning, where
-# the roles may be out of date. So in the tiny Kafka, it takes roles only from the states that come
-# *after* the entry with its new incarnation.
+# the roles may be out of date. So a broker of the tiny Kafka first waits for a `"brokers"` entry
+# that has its new incarnation. It takes no role from the entries before that one.
 
 # %%
 show_case("B8.returns")
@@ -269,14 +270,14 @@ for name, version in ("forgetful", broken), ("right", kafka):
     print(f"{name}: broker 3 has copied {len(run.records(3))} of 2 records")
 
 # %% [markdown]
-# **Goal.** From now on, the brokers in `alive` are alive. Store that, and the states that follow
-# from it.
+# **Goal.** `alive` is the new dict of live brokers, and `self.alive` is the old one. Store the new
+# dict, and the new states of the partitions.
 #
 # **Promise.**
 #
 # - **Stage 1: store what has changed.** Store `alive` if it differs from `self.alive`. Store each
-#   state that `elect` changes in any way, with the next `partition_epoch`. If nothing has changed,
-#   do not call `store`.
+#   state that `elect` changes in any way, with the next `partition_epoch`. A state can change even
+#   if `alive` does not: a new topic may have a dead leader. Call `store` only if you have an entry.
 # - **Stage 2: store all or nothing.** The controller can die between two calls of `store`, so make
 #   only one call. If it raises an error, let that error reach your caller. Do not set `self.alive`:
 #   the commit does that.
@@ -385,9 +386,8 @@ print("20 s later, these count as alive:", sorted(failover.alive))
 # Without `watch`, the dead broker is never fenced. But a `watch` that trusted these notes would
 # fence all three brokers.
 #
-# There is a second danger. Other code in the controller makes decisions too, such as the function
-# that answers heartbeats, their *handler*. Until a decision is committed, `self.alive` does not
-# show it:
+# There is a second danger. The function that answers heartbeats is the *heartbeat handler*. It
+# makes decisions too. Until a decision is committed, `self.alive` does not show it:
 
 # %%
 show_case("B8.overtaken")
@@ -424,9 +424,9 @@ job = run.wait(run.begin(look_twice(failover), failover.broker.node_id))
 #   timeout.
 # - **Stage 2: go on after an error.** `decide` raises `KafkaError` if it cannot commit. The loop
 #   must go on, or no broker would ever be fenced again.
-# - **Stage 3: be patient as a new controller.** Silence does not count while this broker is not the
-#   controller. You may change `heard_at` for that. A broker can become the controller more than
-#   once.
+# - **Stage 3: be patient as a new controller.** Count silence only from the moment when this broker
+#   became the controller. You may change `heard_at` for that. A broker can become the controller
+#   more than once.
 # - **Stage 4: wait for earlier decisions.** Read `self.alive` and `self.heard_at` only after
 #   `wait_until_settled`, because both can change during that wait. If the wait raises `KafkaError`,
 #   decide nothing in this round.
@@ -517,7 +517,9 @@ print("with an endless lease, it answers:", run.produce(batch(1), acks=1).outcom
 # The new leader will never get that acknowledged record. So the lease must end before the
 # controller's 9 s are over. It lasts 7 s, which leaves 2 s to spare.
 #
-# **The hard case** is a slow response. When do the 7 s begin?
+# **The hard case** is a slow answer. `ask_controller` sends the heartbeat, and then waits until
+# this broker has copied the controller's latest decisions. Together, that can take several seconds.
+# When do the 7 s begin?
 
 # %%
 show_case("B8.late")
@@ -548,7 +550,7 @@ job = run.wait(run.begin(one_heartbeat(failover, controller_of(run)), broker=1))
 # - Send the first heartbeat at once. After each answer, sleep for one *interval*. That is a quarter
 #   of the session timeout, but at most 2000 ms.
 # - Each answer gives a new lease. Its length is the session timeout minus one interval. It begins
-#   at the earliest time when the controller could have heard this heartbeat.
+#   when you *send* the heartbeat, because the controller cannot begin to count before that.
 # - After a `KafkaError`, the lease stays as it is. Sleep for 100 ms, so that you do not flood the
 #   controller, and try again.
 #
@@ -659,8 +661,9 @@ viz.Failover(orders(kafka.PARTS), title="With failover")
 
 # %% [markdown]
 # This search plays ten runs. Each run has its own random *seed*, so it kills, pauses and cuts off
-# brokers at other times. Two consumers must read every order, in order. Try `seeds=200` too. If it
-# finds harm, `found.theatre()` shows it.
+# brokers at other times. The search itself checks only that no acknowledged order is lost. The
+# story `shop` adds its own asserts: a group of two consumers must read every order, in the order of
+# each partition. Try `seeds=200` too. If it finds harm, `found.theatre()` shows it.
 
 # %%
 from minikafka.lab.course.scratch.stories.failover import shop
@@ -680,7 +683,7 @@ export_kafka("my_kafka")
 # %% [markdown]
 # In a terminal, go to this notebook's folder. The first command tests your functions, and ends with
 # a score. The second starts three brokers, and prints their process ids. In another terminal, write
-# with kcat, kill a broker, and read everything back.
+# with the command-line client kcat, kill a broker, and read everything back.
 #
 # ```sh
 # python -m pytest my_kafka
@@ -694,8 +697,9 @@ export_kafka("my_kafka")
 # - **A clean shutdown.** A broker first hands its partitions over
 #   ([engine/controller/brokers.py](../../minikafka/engine/controller/brokers.py)).
 # - **Unclean shutdowns.** A crashed replica may have lost records, so the controller prefers the
-#   others ([engine/controller/elections.py](../../minikafka/engine/controller/elections.py)). Yours
-#   compares their logs ([tiny/failover.py](../../minikafka/tiny/failover.py)).
+#   others ([engine/controller/elections.py](../../minikafka/engine/controller/elections.py)). The
+#   tiny Kafka compares the replicas' logs instead, in code that we give you
+#   ([tiny/failover.py](../../minikafka/tiny/failover.py)).
 # - **No `serves_until`.** A replaced leader keeps answering, and clients compare leader epochs.
 #
 # ## Two questions

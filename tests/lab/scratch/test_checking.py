@@ -37,7 +37,7 @@ def test_a_pass_lists_its_runs_and_counts():
     verdict = run_cell(cell("Log.append"))
     assert verdict.why.count("✓") >= 3 and verdict.why.endswith("1 of 28.")
     assert len(verdict.outputs()) == 2
-    assert run_cell(cell("Producer.seal")).why.endswith("1 of 28.")
+    assert run_cell(cell("Producer.seal")).why.endswith("1 of 28. An optional task does not count.")
     assert run_cell(cell("Log.read")).why.endswith("2 of 28.")
 
 

@@ -23,6 +23,7 @@ from minikafka.viz.static import svg, themed
 
 CASES = Path(__file__).with_name("cases")
 STEP = re.compile(r"(.+?)(?: -([>x]) (.+?))?: (!?)(.+)")
+EPOCH_COLOURS = ("surface", "ink"), ("rule-soft", "ink"), ("rule", "inv"), ("ink-2", "inv")
 WIDTH, CELL, ROW, LINE, LETTER = 720, 36, 38, 16, 7.6  # in pixels
 
 
@@ -57,7 +58,7 @@ def show_logs(title: str, logs: Mapping[str, Any]) -> Diagram:
         picture.text(0, y + 19, name, size=13)
         for offset, epoch in enumerate(epochs):
             x = left + CELL * offset
-            fill, ink = (("surface", "ink"), ("rule-soft", "ink"), ("rule", "inv"))[epoch % 3]
+            fill, ink = EPOCH_COLOURS[epoch % len(EPOCH_COLOURS)]
             picture.rect(x + 2, y, CELL - 4, 28, rx=3, fill=fill, stroke="edge")
             picture.text(x + CELL / 2, y + 19, f"e{epoch}", ink, text_anchor="middle")
         picture.label += f"\n{name}: {' '.join(f'e{epoch}' for epoch in epochs) or 'empty'}"

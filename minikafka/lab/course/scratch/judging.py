@@ -143,8 +143,8 @@ class Run:
         self.sim.run_until(lambda: all(it.node.topics for it in self.hosts.values()), 3_000)
         for host in self.hosts.values():
             assert host.node.topics, (
-                f"{host.name} never learns of the topic. Its creation is a record in the metadata "
-                "log, which uses your function too, and which must commit that record"
+                f"{host.name} never learns of the topic. The brokers keep their topics in a log "
+                "too, the metadata log. It uses your function, and must commit that record"
             )
         self.since_ms = self.sim.now / MS
 

@@ -112,10 +112,12 @@ def check_function(name: str, function: Any) -> Verdict:
     own = own_functions()
     count = len([each for each in REQUIRED.values() if each in own])
     why = f"{verdict.why}\nIt is now part of your Kafka: {count} of {len(REQUIRED)}."
+    why += " An optional task does not count." * (name not in REQUIRED.values())
     if len(own) > 1 and not (together := _quietly(own, name)).is_accepted:
         pairs = ({other: own[other], name: code} for other in own if other != name)
         faulty = next((next(iter(it)) for it in pairs if not _quietly(it, name).is_accepted), "")
-        why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {together.why}"
+        problem = together.why.partition("\n\n")[0]  # without a second list of the stages
+        why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {problem}"
         return replace(together, is_accepted=True, why=why)
     return replace(verdict, why=why)
 

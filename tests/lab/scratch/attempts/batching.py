@@ -6,7 +6,7 @@ MISTAKES = {
         ("partition_for(key)", "partition_for(key or None)", "An empty key is a key"),
         ("key, value)", "key, value or b'')", "become (b'bob', b''"),
         ("now // MS", "(batch.opened_at or now) // MS", "its own key, value and time"),
-        ("if batch.estimated", "if has_open_batch and batch.estimated", "can already fill it"),
+        ("if batch.estimated", "if has_open_batch and batch.estimated", "one record can fill it"),
         (" and not queue[-1].is_closed", "", "the batches have 3 records, not 3 and 1"),
         ("queue[-1].is_closed", "queue[0].is_closed", "only if the *last* one is closed"),
         (">= self.batch_size", "> self.batch_size", "the batches have"),

@@ -10,6 +10,7 @@ MISTAKES = {
         ("min(", "max(", "a sleep of 10 ms ends after"),
     ],
     "Partition.write": [
+        (">= end_offset", "== end_offset", "the high watermark jumps to 6"),
         (
             "self.advance()",
             "if acks != 1: self.advance()",

@@ -1,5 +1,6 @@
 MISTAKES = {
     "Failover.decide": [
+        ("entries = []", "if alive == self.alive: return\n    entries = []", "no state is stored"),
         ("new != old", "new.leader != old.leader", "its state is not stored"),
         ("new != old", "new.isr != old.isr", "its state is not stored"),
         ("new != old", "new.leader_epoch != old.leader_epoch", "its state is not stored"),
@@ -141,7 +142,7 @@ MISTAKES = {
         (
             "await wait_until_settled(broker)",
             "pass",
-            "Each must add 1 to the latest",
+            "decides before the earlier decision ends",
         ),
         (
             "await wait_until_settled(broker)\n            alive = {}\n"
@@ -167,7 +168,7 @@ MISTAKES = {
         (" if isr else old", "", "The next ISR is [], not [2, 1]"),
         ("old.leader in alive", "False", "The next leader is 3, not 1"),
         ("old.leader_epoch + 1", "old.leader_epoch", "It adds 1 if the leader changes"),
-        ("with_isr(self.broker, old, isr)", "replace(old, isr=isr)", "`eligible` is not"),
+        ("with_isr(self.broker, old, isr)", "replace(old, isr=isr)", "Use `with_isr`"),
     ],
 }
 

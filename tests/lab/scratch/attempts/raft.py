@@ -68,6 +68,7 @@ MISTAKES = {
         (", vote=candidate)", "); self.voted_for = candidate", TWICE),
     ],
     "Raft.campaign": [
+        ('"Prospective", self.epoch', '"Prospective", self.epoch, vote=own_id', "vote is now 1"),
         ("await self.store(", "if not self.log.end_offset: await self.store(", "Each one must"),
         (
             "(is_pre_vote=False):\n",
@@ -97,7 +98,7 @@ MISTAKES = {
         (" and self.state is state", "", 'enters "Leader" in epoch 2'),
         ("self.state is state", "self.epoch == state.leader_epoch", "hears that 3 leads epoch 0"),
         ("> len", ">= len", "only 2 of 4 voters"),
-        ("len(self.broker.addresses)", "len(votes)", "not only of those that have answered"),
+        ("len(self.broker.addresses)", "len(votes)", "leads before any other voter"),
         (", ELECTION_TIMEOUT_MS", "", "not begun a second attempt"),
         ("wait(has_majority,", "wait(lambda: False,", "does not lead in 600 ms"),
         ("sum(votes.values())", "len(votes)", "only 2 of 4 voters"),

@@ -99,7 +99,7 @@ def is_large(run: Run) -> None:
     """linger.ms is 50. With its key, one record is larger than batch.size."""
     start_shop(run, linger_ms=50, batch_size=100).send(b"tea" * 9, b"bob" * 9)
     run.sim.run(10)
-    assert len(run.records()) == 2, "the batch still waits. Its first record can already fill it"
+    assert len(run.records()) == 2, "the batch still waits. With its key, one record can fill it"
 
 
 @story(

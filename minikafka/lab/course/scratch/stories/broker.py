@@ -180,15 +180,20 @@ def times_out(run: Run) -> None:
 
 @story("Partition.write", promise="A write waits only for its own batch.")
 def overlaps(run: Run) -> None:
-    """Two writes with acks=-1 wait for slow copies. Only the first is committed."""
+    """Writes with acks=-1 wait for slow copies. One is committed, and then two together."""
     start_slow(run)
     show_partition(run)
     first = run.produce(batch(2))
-    run.produce(batch(2))
+    second = run.produce(batch(2))
     commit(run, 2)
     assert run.wait(first, 0).outcome == "success", (
         f"the offsets 0 and 1 are committed, but their write has {first.outcome}. Does it wait "
         "for the log's end, which later writes move?"
+    )
+    run.produce(batch(2))
+    commit(run, 6)
+    assert run.wait(second, 0).outcome == "success", (
+        f"the high watermark jumps to 6, but the write of the offsets 2 and 3 has {second.outcome}"
     )
 
 

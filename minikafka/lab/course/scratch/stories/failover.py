@@ -28,14 +28,14 @@ STEADY = "A broker sends a heartbeat after each interval, and soon tries again i
 
 
 def renew_budget(run: Run) -> None:
-    """Give each second of a story a whole budget of events.
+    """Give each 50 ms of a story a whole budget of events.
 
     These stories are long, and a right loop may wake every millisecond. A loop that lets no time
     pass still uses up its budget.
     """
     if events_left.get() is not None:  # a notebook's own run has no budget
         events_left.set(iter(range(MAX_EVENTS, 0, -1)))
-        run.sim.call_later(1_000, lambda: renew_budget(run))
+        run.sim.call_later(50, lambda: renew_budget(run))
 
 
 def start_brokers(run: Run, count: int, timeout_ms: int = 2_000, **configs: int) -> Any:
@@ -95,7 +95,7 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
     )
     assert new.partition_epoch == 9, "leave `partition_epoch` to `decide`"
     wanted = run.kafka.partitions.with_isr(broker, old, left)
-    assert new.eligible == wanted.eligible, f"{case} `eligible` is not what `with_isr` makes it"
+    assert new.eligible == wanted.eligible, f"{case} `eligible` is wrong. Use `with_isr` to set it"
 
 
 @story(
@@ -197,6 +197,20 @@ def stores_changes(run: Run) -> None:
     """Broker 3 dies. It leads two partitions, follows one, and has no replica of two others. Each
     has the leader epoch 7, and the partition epoch 9."""
     expect_decision(run, {1: 11, 2: 22})
+
+
+@story("Failover.decide", promise="A state can change although the live brokers stay the same.")
+def has_a_new_topic(run: Run) -> None:
+    """Broker 3 is already fenced, but it leads a partition of a new topic."""
+    kinds: list[str] = []
+
+    async def store(*entries: Any) -> None:
+        kinds.extend(kind for kind, _ in entries)
+
+    failover = lone_controller(run, store)
+    del failover.alive[3]
+    run.wait(run.begin(failover.decide(dict(failover.alive)), 1))
+    assert "partition" in kinds, "`elect` gives that partition a new leader, but no state is stored"
 
 
 @story("Failover.decide", promise="All of a decision takes effect, or none.")
@@ -508,7 +522,7 @@ stages(
 )
 stages(
     "Failover.decide",
-    ("store what has changed", is_quiet, stores_changes),
+    ("store what has changed", is_quiet, stores_changes, has_a_new_topic),
     ("store all or nothing", cannot_store),
     ("repeat states", repeats_states, asks_elect, dies, restarts, has_the_only_copy),
 )
@@ -517,7 +531,7 @@ stages(
     ("fence silent brokers", is_quiet, dies, die_in_turn),
     ("go on after an error", meets_errors),
     ("be patient as a new controller", loses_the_controller, is_elected_again),
-    ("wait for earlier decisions", is_busy, is_overtaken, is_heard_in_time, cannot_settle),
+    ("wait for earlier decisions", cannot_settle, is_overtaken, is_heard_in_time, is_busy),
 )
 
 

@@ -74,6 +74,16 @@ def keeps_order(run: Run) -> None:
     assert replica.log.end_offset == 6, "the log does not end at 6. `append` takes one batch"
 
 
+@story("Replica.copy", promise="A follower commits what the leader has committed.")
+def follows_commits(run: Run) -> None:
+    """A response has two records, and the high watermark 1. The next has no records, and 2."""
+    replica = lone_replica(run, leader=2)
+    for records, wanted in (batch() + batch(1, 1), 1), (b"", 2):
+        replica.copy(PartitionData(records=records, high_watermark=wanted))
+        got = replica.high_watermark
+        assert got == wanted, f"the follower's high watermark must be {wanted}, but is {got}"
+
+
 def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, str]) -> Any:
     replica = lone_replica(run, leader=1, count=10)
     replica.followers[2].end_offset = 8
@@ -93,7 +103,8 @@ def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, 
 
 @story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
 def commits(run: Run) -> None:
-    """The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR varies."""
+    """The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR varies. At the end,
+    the leader no longer knows how many broker 2 has."""
     replica = expect_commits(
         run,
         (2, [1, 2, 3], [], 2, 5, "all three are in sync"),
@@ -105,7 +116,9 @@ def commits(run: Run) -> None:
     replica.high_watermark = 2
     replica.followers[2].end_offset = -1
     replica.advance()
-    assert replica.high_watermark == 2, "broker 2 has not fetched yet, but the high watermark moves"
+    assert replica.high_watermark == 2, (
+        "the high watermark moves while broker 2 has not fetched yet, and its `end_offset` is -1"
+    )
 
 
 @story("Replica.advance", promise="Each replica that may be elected has every committed record.")
@@ -242,7 +255,7 @@ def catches_up(run: Run) -> None:
 @story("Replica.copy", "Replica.follow", promise=SAME_LOG)
 def diverges(run: Run) -> None:
     """Three times, a new leader lacks the last two records of the old one, and appends others.
-    The third already has two others there, from an earlier epoch."""
+    In the third round, the new leader has no record of the old leader's last epoch."""
     start(run)
     for old, new, size in ((1, 2, 4), (2, 3, 5), (3, 1, 6)):
         replica = run.partition(old)
@@ -298,7 +311,7 @@ def changes_leader(run: Run) -> None:
     becomes the leader before that record arrives."""
     start_with_a_slow_response(run)
     run.appoint(3)
-    run.sim.run(1_000)
+    run.sim.run_until(lambda: bool(run.records(3)), 1_000)
     assert not run.records(3), "broker 3 leads, but has copied a response to its last fetch"
     count = run.count("Fetch", 1_000, "broker-3")
     run.picture = None
@@ -373,7 +386,9 @@ def is_one_behind(run: Run) -> None:
     assert 3 in lag(run, [*range(15)]), "broker 3 keeps up, but has to leave the ISR"
     mark = run.partition().high_watermark
     assert mark == 14, f"broker 3 has 14 of 15 records, but the high watermark is {mark}"
-    assert 3 in lag(run, [*range(16, 36, 2)], 2), "broker 3 has even more than that, but must leave"
+    assert 3 in lag(run, [*range(16, 36, 2)], 2), (
+        "broker 3 has more than the leader had at its previous fetch, but is removed from the ISR"
+    )
 
 
 @story("Replica.on_fetch", "Replica.belongs_in_isr", promise=KEEPS_UP)
@@ -440,8 +455,8 @@ stages(
 stages(
     "Replica.copy",
     ("append the batches", keeps_order),
-    ("follow the high watermark", copies, waits_for_the_leader, catches_up),
-    ("truncate where the logs part", diverges),
+    ("follow the high watermark", follows_commits, copies, waits_for_the_leader, catches_up),
+    ("truncate where the logs diverge", diverges),
 )
 stages(
     "Replica.follow",

@@ -376,10 +376,7 @@ def wins(run: Run) -> None:
     """Of three voters, one is dead. The other votes for broker 1 at once."""
     epochs = stand(run, None, Voter())
     assert leads(run, 600), "two of three voters are for broker 1, but it does not lead in 600 ms"
-    assert epochs, (
-        "broker 1 leads before any other voter has been asked for a real vote. It needs a majority "
-        "of *all* voters, not only of those that have answered so far"
-    )
+    assert epochs, "broker 1 leads before any other voter has been asked for a real vote"
     assert epochs[0] == 1, f"its first request for real votes has the epoch {epochs[0]}, not 1"
     epoch = run.hosts[1].node.metadata.epoch
     assert epoch == 1, f"broker 1 has won epoch 1, but leads epoch {epoch}"
@@ -417,7 +414,7 @@ def crashes_while_standing(run: Run) -> None:
     )
 
 
-@story("Raft.enter", "Raft.campaign", promise=ONE_VOTE)
+@story("Raft.enter", "Raft.campaign", "Raft.handle_vote", promise=ONE_VOTE)
 def cannot_commit(run: Run) -> None:
     """Broker 1 is elected, but nobody fetches. Its first record times out, and it resigns."""
     stand(run, Voter(), Voter())
@@ -483,6 +480,16 @@ def finds_the_leader(run: Run) -> None:
     expect_to_follow(run, f"hears that 3 leads epoch {epoch}")
 
 
+@story("Raft.campaign", promise=ONE_VOTE)
+def keeps_its_vote(run: Run) -> None:
+    """Broker 1 has voted for 2 in epoch 5. Then it hears nothing, and asks for pre-votes."""
+    stand(run, None, None)
+    vote(run, 2, 5)
+    run.sim.run(3_000)
+    got = run.hosts[1].node.metadata.voted_for
+    assert got == 2, f"broker 1's vote is now {got}. Asking for pre-votes must not change it"
+
+
 @story("Raft.campaign", promise=STAYS)
 def is_cut_off(run: Run) -> None:
     """A follower is cut off for 4 s."""
@@ -522,8 +529,8 @@ def expect_commit(run: Run, ends: list[int], wanted: int, why: str) -> None:
     run.picture = partial(show_logs, "What each follower has of the leader's log", logs)
     assert raft.high_watermark == wanted, (
         f"the leader's log ends at {raft.log.end_offset}, and those of its followers at "
-        f"{', '.join(map(str, ends))}. The high watermark is {raft.high_watermark}, not {wanted}. "
-        f"{why}"
+        f"{', '.join(map(str, ends))}. The high watermark must be {wanted}, but is "
+        f"{raft.high_watermark}. {why}"
     )
     assert not wanted or run.trace.of("high_watermark"), "only `self.commit` applies the records"
 
@@ -531,7 +538,8 @@ def expect_commit(run: Run, ends: list[int], wanted: int, why: str) -> None:
 @story("Raft.advance", promise="The leader commits its own records when a majority has them.")
 def commits(run: Run) -> None:
     """The leader of four voters has three records. Its followers copy them one by one."""
-    lead(run, voters=4, epochs=[1, 1, 1])
+    raft = lead(run, voters=4, epochs=[1, 1, 1])
+    assert not raft.high_watermark, "the leader commits while each follower's `end_offset` is -1"
     expect_commit(run, [0, 0, 0], 0, "Only the leader has these records")
     expect_commit(run, [0, 3, 0], 0, "Two of four voters are no majority")
     expect_commit(run, [1, 3, 0], 1, "With the leader, three of four voters have one record")
@@ -598,13 +606,13 @@ stages(
 stages(
     "Raft.campaign",
     ("win an epoch", wins, has_half, crashes_while_standing, is_overtaken),
-    ("ask for pre-votes first", is_cut_off, loses, finds_the_leader),
+    ("ask for pre-votes first", is_cut_off, loses, finds_the_leader, keeps_its_vote),
     ("write a first record", cannot_commit, elects),
 )
 stages(
     "Raft.handle_vote",
     ("keep the latest epoch", refuses_the_past),
-    ("vote for one candidate in an epoch", votes_once, crashes_while_voting),
+    ("vote for one candidate in an epoch", votes_once, crashes_while_voting, cannot_commit),
     ("refuse a log that is behind", compares_logs),
     ("respect a known leader", comes_too_late),
     ("answer pre-votes", *PRE_VOTES, meets_a_rival, elects),
