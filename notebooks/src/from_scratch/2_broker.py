@@ -175,11 +175,12 @@ show_tiny("Tasks.poll", folded=True)
 # partition's `state` has its leader and that epoch.
 #
 # Records travel in *batches*. A producer cannot know which offsets its batch will get. So the
-# leader *stamps* the batch: it writes the first offset and the leader epoch into the batch's
-# header.
+# leader *stamps* the batch: it writes the first offset and the leader epoch into the batch's bytes.
+# A `header` that you have read before that keeps its old offsets.
 #
-# A producer that gets no answer sends its batch again. `find_duplicate` recognizes such a *retry*
-# by the producer's numbers in the header. It returns the offset that the batch got the first time.
+# A producer that gets no answer sends its batch again. This is a *retry*. A producer writes its id
+# and a counter into each header, and `find_duplicate` recognizes a retry by these numbers. It
+# returns the offset that the batch got the first time.
 #
 # A record is [committed](../glossary.ipynb#committed-record) when enough copies have it. All
 # records below the *high watermark* are committed, and `advance` raises that mark as far as the
@@ -242,7 +243,7 @@ print("broker 1 leads:", partition.is_leader, " leader epoch:", partition.state.
 with run.hosts[1].entered():  # the broker gets a turn after this block
     partition.log.truncate(0)  # removes our record
     partition.log.append(batch(1, epoch=1))  # the new leader's record
-    partition.commit(1)
+    partition.commit(1)  # the high watermark becomes 1
 print("our write ends with:", run.wait(job).outcome)
 show_logs("Our record is gone", {"broker 1, before": [0], "broker 1, after": partition})
 
@@ -262,10 +263,10 @@ show_logs("Our record is gone", {"broker 1, before": [0], "broker 1, after": par
 #   *this* batch are committed, also for a retry. After `timeout_ms`, raise
 #   `KafkaError(ErrorCode.REQUEST_TIMED_OUT)`, and leave the batch in the log.
 # - **Stage 4: give up when deposed.** This broker is deposed if it no longer leads. It can also
-#   lose the lead and get it back while the write waits. So it is deposed too if the leader epoch
-#   has changed since `write` began. In both cases, raise
-#   `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is.
-#   `self.state` has other fields too, but compare only its `leader_epoch`.
+#   lose the lead and get it back while the write waits. The record may have been replaced in
+#   between, so also give up if the leader epoch has changed since `write` began. In both cases,
+#   raise `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is. Do
+#   not compare the whole `self.state`, because that can change while the leader stays.
 #
 # **You may use**
 #

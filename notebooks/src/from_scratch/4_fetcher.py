@@ -88,7 +88,7 @@ print("fetched after: ", offsets(billing.fetched), " positions:", billing.positi
 Offsets(run.sim, title="After one poll")
 
 # %% [markdown]
-# Each position stops at the first record that the program has not seen. The *lag* counts the
+# Each position is now just after the last record that `poll` has returned. The *lag* counts the
 # records from there to the end of the log.
 #
 # Here is a `poll` that forgets the positions. Each call of `my_kafka()` makes a new copy of the
@@ -98,7 +98,7 @@ Offsets(run.sim, title="After one poll")
 # %%
 def forgetful(self, timeout_ms=0):
     self.block(lambda: self.fetched.get(0), timeout_ms)  # waits until partition 0 has records
-    with self.host.entered():
+    with self.host.entered():  # pauses the background work
         return {0: self.fetched.pop(0)}
 
 
@@ -110,9 +110,9 @@ print("first poll:", offsets(billing.poll(100)), " second poll:", offsets(billin
 # %% [markdown]
 # Each customer gets a second bill. To prevent that, `poll` must set the new position with `move`.
 #
-# `with self.host.entered():` is a *lock*. The background work stops during that block, and notices
-# your changes when the block ends. So change the consumer only inside the lock, and wait only
-# outside it. Here we take three records by hand:
+# `with self.host.entered():` is a *lock*. Inside `with`, the background work pauses. Afterwards, it
+# sees your changes. So change the consumer only inside the lock, and wait only outside it. Here we
+# take three records by hand:
 
 # %%
 run, billing = shop(kafka)
@@ -133,8 +133,8 @@ print("positions:", billing.positions, " the program waits in poll:", billing.is
 # - **Stage 2: keep to the limit.** Return as many records as you can, up to `self.max_poll_records`
 #   for all partitions together. The rest stays in `fetched`.
 # - **Stage 3: say when the program waits.** Set `self.is_polling` to True before the wait, and to
-#   False after it. A waiting program has finished its earlier records, so its partitions can safely
-#   go to another consumer (B5).
+#   False after it. Take the lock for each of the two changes. B5 needs this flag, because it says
+#   that the program has finished its earlier records.
 #
 # **You may use**
 #
@@ -226,8 +226,8 @@ run, billing = shop(broken)
 # Position 1 also gets record 0, because a response always begins at the start of a
 # [batch](../glossary.ipynb#batch). The consumer must drop that record.
 #
-# **The hard case** is a position that changes during the `await`. For example, in B5 a consumer can
-# go back to a saved position.
+# **The hard case** is a position that changes during the `await`. For example, the consumers of B5
+# share the partitions. Such a consumer can lose a partition, or get it back at an earlier position.
 
 # %%
 show_case("B4.moved")
@@ -254,7 +254,8 @@ broken = my_kafka()
 broken.fetcher.Consumer.talk_to = trusting
 run, billing = shop(broken)
 billing.poll()  # takes the records 0 to 2, so the next fetch asks for 3
-billing.move(0, 1)
+with billing.host.entered():
+    billing.move(0, 1)
 run.produce(batch(3))
 run.sim.run(50)
 print("the position is", billing.positions[0], "but fetched has", offsets(billing.fetched))
@@ -265,11 +266,11 @@ print("the position is", billing.positions[0], "but fetched has", offsets(billin
 # **Promise.**
 #
 # - **Stage 1: fetch from the position.** If the wanted position is `"earliest"` or `"latest"`, move
-#   to `result.offset`. Otherwise, put the records from the position on into `self.fetched[index]`,
-#   and do not move.
-# - **Stage 2: handle errors.** After `OFFSET_OUT_OF_RANGE`, start that partition again. Raise any
-#   other error. The consumer then looks for the partition's *leader*: the broker that serves it
-#   now.
+#   to `result.offset`. Otherwise, store the records with `offset >= position` in
+#   `self.fetched[index]`, and do not call `move`.
+# - **Stage 2: handle errors.** After `OFFSET_OUT_OF_RANGE`, call `start_at`. It sets the position
+#   back to `"earliest"` or `"latest"`. Raise any other error. The consumer then looks for the
+#   partition's *leader*: the broker that serves it now.
 # - **Stage 3: ignore old results.** If a position has changed since you asked, skip its result.
 #   Skip it even if it has an error.
 #
@@ -347,7 +348,8 @@ check("Consumer.talk_to", talk_to)
 # instead. This is called *long polling*.
 #
 # A fetch says: "Respond when you have `min_bytes` of records for me, but wait at most
-# `max_wait_ms`."
+# `max_wait_ms`." These two come from the consumer's settings `fetch.min.bytes` and
+# `fetch.max.wait.ms`.
 #
 # **The hard case** is a fetch that wakes up, and still has too little. Below, billing wants 400
 # bytes within 500 ms. The log has 91 bytes. A small batch of 71 bytes arrives after about 200 ms,
@@ -357,7 +359,7 @@ check("Consumer.talk_to", talk_to)
 # %%
 def slow_day(kafka):
     run, billing = shop(kafka, fetch_min_bytes=400, fetch_max_wait_ms=500)
-    for pause_ms in 150, 200:
+    for pause_ms in 150, 200:  # 50 ms have passed in `shop`
         run.sim.run(pause_ms)
         run.produce(batch(1))
     billing.poll(2_000)
@@ -380,17 +382,17 @@ async def too_patient(self, request):
         waited_ms = (self.now - began) / MS
         print("the fetch wakes after", waited_ms, "ms")
         if waited_ms >= request.max_wait_ms:
-            results = self.read_partitions(request)
-            return with_partitions(fetch.FetchResponse, results)
+            results = self.read_partitions(request)  # what the logs have now
+            return with_partitions(fetch.FetchResponse, results)  # makes the response
 
 
 broken = my_kafka()
 broken.broker.Broker.handle_fetch = too_patient
-Fetching(slow_day(broken), title="Each batch restarts the wait")
+sim = slow_day(broken)
 
 # %% [markdown]
-# Look at the time axis: the response leaves after 900 ms instead of 500 ms. On a busy log, this
-# fetch would never get a response.
+# The three waits add up to about 900 ms instead of 500 ms. Each further batch would delay the
+# response again.
 #
 # `read_partitions` does the reading. Each call reads again from the offsets in the request, and
 # keeps to the request's size limits. In the broker, a result is a dict. It has the key
@@ -417,7 +419,8 @@ for key, result in broker.read_partitions(request).items():
 # - **Stage 1: respond with what is there.** The response has the current result of each partition.
 # - **Stage 2: wait for enough bytes.** Respond as soon as all results together have at least
 #   `request.min_bytes`. If `request.max_wait_ms` have passed since the request came, respond with
-#   less. In between, wake up only when a partition changes. Not every change brings records.
+#   less. Wait with `wait_for_partitions`. It returns after any change of a partition, such as a new
+#   batch or a new leader.
 # - **Stage 3: report an error at once.** If any result has an error, respond with all results now,
 #   so that the consumer can act. An error can also appear after a wait, for example when a
 #   partition gets another leader.

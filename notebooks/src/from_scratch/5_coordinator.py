@@ -26,7 +26,7 @@ from minikafka.lab import ask, check, my_kafka, show_case, show_map
 from minikafka.lab.course.scratch.judging import Run, batch
 from minikafka.lab.course.scratch.stories.coordinator import start_pair
 from minikafka.node import MS
-from minikafka.tiny.coordinator import COMPLETING, EMPTY, STABLE, Coordinator, Group
+from minikafka.tiny.coordinator import COMPLETING, EMPTY, PREPARING, STABLE, Coordinator, Group
 from minikafka.viz import Groups, Offsets
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import offset_commit, sync_group
@@ -50,14 +50,161 @@ for name in "a", "b":
 ask("B5.bills", Offsets(run.sim, title="Without a group"))
 
 # %% [markdown]
-# ## Task 1 · `Group.watch`: expel a silent member
+# ## How a group changes
 #
 # A consumer that crashes cannot say goodbye. So each member regularly sends a *heartbeat*, a
 # request that means "I am alive". If a member is silent for its whole *session timeout*, the
 # coordinator *expels* it: it removes the member from the group.
 #
-# When a member comes or goes, the group divides the partitions again. This is a *rebalance*. Each
-# member sends a JoinGroup request, and gets the response only when all members have joined.
+# When a member comes or goes, the group divides the partitions again. This is a *rebalance*. The
+# group counts its rebalances, and that number is its *generation*. A rebalance goes through the
+# first three of these states:
+#
+# | state | what happens |
+# |---|---|
+# | `PREPARING` | Each member finishes its records, and then sends the request JoinGroup. |
+# | `COMPLETING` | A new generation has begun. Each member asks for its partitions with SyncGroup. |
+# | `STABLE` | The members read their partitions. |
+# | `EMPTY` | The group has no members. |
+#
+# The helper `pair` makes a group with two members, `a` and `b`, whose requests we send by hand.
+# This cell plays one rebalance:
+
+
+# %%
+def pair(kafka):
+    run = Run(kafka)
+    a, b = start_pair(run)  # the group "g" is now COMPLETING, in generation 2
+    coordinator = run.hosts[1].node.parts[0]  # the part of broker 1 that handles groups
+    return coordinator, coordinator.group("g"), a, b
+
+
+coordinator, group, a, b = pair(kafka)
+names = {PREPARING: "PREPARING", COMPLETING: "COMPLETING", STABLE: "STABLE"}
+a.join()
+print("a has sent JoinGroup:", names[group.state], "in generation", group.generation)
+b.join()
+print("b has sent JoinGroup:", names[group.state], "in generation", group.generation)
+a.generation = group.generation  # the response tells a member its new generation
+a.sync()
+print("a has sent SyncGroup:", names[group.state], "in generation", group.generation)
+
+# %% [markdown]
+# ## Task 1 · `Coordinator.commit_offset`: save the progress
+#
+# A member saves its progress: it sends the offset of the next record that it will read. The
+# coordinator stores that offset in a log, and the partition's next reader starts there. Kafka calls
+# this a *commit*. It is a second meaning of the word, besides B2's committed record.
+#
+# **The hard case** is a commit from a member that has lost its partition, and does not know that
+# yet:
+
+# %%
+show_case("B5.late")
+
+# %% [markdown]
+# The next cell plays that case. Its function accepts any old generation. A request can commit
+# several partitions, and `asked` is its entry for one of them.
+
+
+# %%
+async def trusting(self, request, topic, index, asked):
+    group = self.group(request.group_id)
+    generation = request.generation_id_or_member_epoch
+    if generation > group.generation:
+        raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
+    await self.store_offset(request.group_id, topic, index, asked)
+    is_member = request.member_id in group.members
+    print("stored", asked.committed_offset, "from generation", generation, "- member:", is_member)
+
+
+coordinator, group, a, b = pair(kafka)
+a.beat(for_ms=1_200)  # only a sends heartbeats, so b is expelled
+a.join()
+a.generation = group.generation
+a.sync()
+for sender, offset in (a, 8), (b, 3):
+    request = offset_commit.OffsetCommitRequest("g", sender.generation, sender.id)
+    asked = offset_commit.OffsetCommitRequestPartition(committed_offset=offset)
+    work = trusting(coordinator, request, "orders", 0, asked)
+    sender.run.begin(work, broker=1)  # awaits it inside the broker
+
+# %% [markdown]
+# The next reader would start at 3, and write the bills 3 to 7 again.
+#
+# But do not refuse too much. In `PREPARING`, a member still has its partitions, and commits for the
+# last time before it joins. In `COMPLETING`, no member has its new partitions yet.
+#
+# **Goal.** Store the offset in `asked`, or raise a `KafkaError`.
+#
+# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
+# next stage to the same function.
+#
+# - **Stage 1: store the offset.** Return only when it is safe in the log. If storing raises an
+#   error, do not catch it.
+# - **Stage 2: refuse a sender without partitions.** Store nothing, and raise the first error that
+#   applies. A sender that is not a member gets `UNKNOWN_MEMBER_ID`. A member with a wrong
+#   generation gets `ILLEGAL_GENERATION`. In `COMPLETING`, the error is `REBALANCE_IN_PROGRESS`.
+# - **Stage 3: let a tool commit.** An administrator's tool can set the offset, so that the group
+#   reads old orders again. A tool is not a member, and sends the generation -1. Accept its commit,
+#   but only while the group is `EMPTY`.
+#
+# **You may use**
+#
+# | name | what it is |
+# |---|---|
+# | `self.group(request.group_id)` | the group, with `members`, `generation` and `state` |
+# | `request.member_id`, `request.generation_id_or_member_epoch` | the sender, and its generation |
+# | `await self.store_offset(request.group_id, topic, index, asked)` | returns when it is safe |
+# | `KafkaError(ErrorCode.ILLEGAL_GENERATION)` | an error to raise |
+
+
+# %%
+async def commit_offset(self: Coordinator, request, topic, index, asked):
+    # your code
+    ...
+
+
+check("Coordinator.commit_offset", commit_offset)
+
+# %% [markdown]
+# <details><summary>Hint 1</summary>
+#
+# You need three `if` statements that raise, and one more around them for the tool.
+# </details>
+#
+# <details><summary>Hint 2: the steps</summary>
+#
+# 1. Look up the group.
+# 2. If the generation is -1 and the group is `EMPTY`, skip step 3.
+# 3. Test the member, the generation and the state, in that order.
+# 4. Store the offset.
+# </details>
+
+# %% [markdown]
+# <details><summary>Answer</summary>
+#
+# ```python
+# async def commit_offset(self, request, topic, index, asked):
+#     group = self.group(request.group_id)
+#     generation = request.generation_id_or_member_epoch
+#     if generation >= 0 or group.state != EMPTY:
+#         if request.member_id not in group.members:
+#             raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
+#         if generation != group.generation:
+#             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
+#         if group.state == COMPLETING:
+#             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
+#     await self.store_offset(request.group_id, topic, index, asked)
+# ```
+# </details>
+
+# %% [markdown]
+# ## Task 2 · `Group.watch`: expel a silent member
+#
+# The coordinator expels a member that has been silent for its whole session timeout. But silence
+# does not always mean death. In a rebalance, each member sends JoinGroup, and gets the response
+# only when all members have joined.
 #
 # **The hard case** is a member that waits for that response. Below, the session timeout is 1000 ms,
 # and the coordinator makes a mistake:
@@ -66,18 +213,11 @@ ask("B5.bills", Offsets(run.sim, title="Without a group"))
 show_case("B5.waiting")
 
 # %% [markdown]
-# The next cell plays that case with the right `watch`, so `b` stays. The coordinator has notes on
-# each member, under a name that it has chosen. Its clock counts microseconds, and `MS` is 1000.
+# The next cell plays that case with the right `watch`, so `b` stays. The coordinator gives each
+# member a name, and keeps notes under that name. The clock counts microseconds, and `MS` is 1000.
 
 
 # %%
-def pair(kafka):
-    run = Run(kafka)
-    a, b = start_pair(run)  # a broker, and two members of the group "g"
-    coordinator = run.hosts[1].node.parts[0]
-    return coordinator, coordinator.group("g"), a, b
-
-
 coordinator, group, a, b = pair(kafka)  # in your function, `group` is `self`
 b.join()  # b sends JoinGroup
 a.beat(for_ms=1_500)  # a sends a heartbeat every 100 ms
@@ -106,12 +246,11 @@ print("a's last heartbeat gets", a.beat(for_ms=1_500))
 # %% [markdown]
 # **Goal.** Watch one member for as long as `name` is in `self.members`.
 #
-# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
-# next stage to the same function.
+# **Promise.**
 #
 # - **Stage 1: expel a silent member.** Do that when its silence reaches its session timeout, or at
-#   most 100 ms later. Look the member up again after each sleep: it may have left, and each
-#   JoinGroup replaces its notes with a new object.
+#   most 100 ms later. Use a loop that sleeps, and read `self.members` again after each sleep. The
+#   member may have left. It may also have joined again, which gives it a new object there.
 # - **Stage 2: keep a member that waits.** A member is never expelled while it waits in JoinGroup.
 #
 # **You may use**
@@ -165,29 +304,18 @@ check("Group.watch", watch)
 # </details>
 
 # %% [markdown]
-# ## Task 2 · `Group.begin_generation`: wait for all members
+# ## Break
 #
-# A group counts its rebalances. That number is its *generation*. A rebalance goes through the first
-# three of these states:
-#
-# | state | what happens |
-# |---|---|
-# | `PREPARING` | Each member stops reading, and sends JoinGroup. |
-# | `COMPLETING` | A new generation has begun. The members ask for their partitions. |
-# | `STABLE` | The members read their partitions. |
-# | `EMPTY` | The group has no members. |
-#
-# The coordinator calls your function when `PREPARING` begins. As soon as you raise the generation,
-# it responds to the waiting JoinGroup requests.
-
-# %%
-coordinator, group, a, b = pair(kafka)
-joining = a.join()
-print("a has joined:", group.state, "in generation", group.generation, "- a has", joining.outcome)
-b.join()
-print("b has joined:", group.state, "in generation", group.generation, "- a has", joining.outcome)
+# Your coordinator stores offsets, and notices a dead member. Next comes the rebalance itself. When
+# you return, run all cells above this one.
 
 # %% [markdown]
+# ## Task 3 · `Group.begin_generation`: wait for all members
+#
+# The coordinator calls your function when the state `PREPARING` begins. The function waits until
+# all members have sent JoinGroup, and then adds 1 to the generation. At that moment, the
+# coordinator responds to the waiting requests.
+#
 # **The hard case** is a member that never joins. A consumer sends its heartbeats in the background,
 # even while its program hangs. So `watch` does not expel it.
 
@@ -217,7 +345,8 @@ print("b may take", member.request.rebalance_timeout_ms, "ms. It has joined:", m
 print("after 200 ms, a already has", joining.outcome)
 
 # %% [markdown]
-# Now `a` could get a partition that `b` still reads, and both would write the same bills.
+# `b` has not joined, so it may still be reading. If `a` now gets the same partition, both would
+# write the same bills.
 #
 # **Goal.** End the state `PREPARING`, and begin the next generation.
 #
@@ -234,8 +363,8 @@ print("after 200 ms, a already has", joining.outcome)
 #
 # | name | what it is |
 # |---|---|
-# | `self.members` | as in task 1; it may be empty from the start |
-# | `member.has_joined`, `member.heard_at`, `self.broker.now` | as in task 1 |
+# | `self.members` | as in task 2; it may be empty from the start |
+# | `member.has_joined`, `member.heard_at`, `self.broker.now` | as in task 2 |
 # | `self.generation`, `self.state` | a number; one of the four states |
 # | `await self.broker.wait(condition)` | waits until `condition()` is true |
 # | `await self.broker.wait(condition, ms)` | the same, but at most for `ms` |
@@ -286,15 +415,11 @@ check("Group.begin_generation", begin_generation)
 # </details>
 
 # %% [markdown]
-# ## Break
+# ## Task 4 · `Group.sync`: hand out the partitions
 #
-# Your group knows who its members are. When you return, run all cells above this one.
-
-# %% [markdown]
-# ## Task 3 · `Group.sync`: hand out the partitions
-#
-# One member, the group's *leader*, decides who reads which partition. Its *plan* has a *share* for
-# each member. The code calls a share an `assignment`. For the coordinator, a share is just bytes.
+# One member, the group's *leader*, decides who reads which partition. (It is a consumer, and not a
+# partition's leader.) Its *plan* has a *share* for each member. The code calls a share an
+# `assignment`. For the coordinator, a share is just bytes.
 #
 # In the state `COMPLETING`, each member asks for its share with a SyncGroup request. The leader's
 # request also brings the plan. Below, `b` asks before the leader, and the function does not wait:
@@ -315,7 +440,7 @@ broken.coordinator.Group.sync = hasty
 coordinator, group, a, b = pair(broken)
 print("b gets", b.sync().value.assignment)  # `value` is the response
 plan = {a.id: b"partition 0", b.id: b"partition 1"}
-print("a gets", a.sync(**plan).value.assignment)
+print("a gets", a.sync(**plan).value.assignment)  # its request has the plan
 
 # %% [markdown]
 # `b` gets an empty share, so nobody reads partition 1. `b` must wait for the plan.
@@ -347,8 +472,9 @@ except KafkaError as error:
 #   group `STABLE`. The other members wait for that.
 # - **Stage 2: keep one plan for each generation.** The leader's first plan replaces the whole plan
 #   of the previous generation. Ignore a second plan, because members may already use the first.
-# - **Stage 3: refuse a member that must join again.** It gets the error of `hear`, and its plan is
-#   not stored. A waiting member gets that error as soon as a new rebalance begins.
+# - **Stage 3: refuse a member that must join again.** Call `hear` before you store anything, and
+#   again after the wait. The wait must also end when a new rebalance begins. Do not call `hear`
+#   inside the wait's condition, because a condition must not raise.
 #
 # **You may use**
 #
@@ -357,7 +483,7 @@ except KafkaError as error:
 # | `request.member_id`, `request.generation_id` | the sender's name and generation |
 # | `request.assignments` | the plan: a list whose items have `member_id` and `assignment` |
 # | `self.leader`, `self.assignments` | the leader's name; a dict from a name to a share |
-# | `self.state`, `await self.broker.wait(condition)` | as in task 2 |
+# | `self.state`, `await self.broker.wait(condition)` | as in task 3 |
 # | `self.hear(name, generation)` | raises an error if the member must join again |
 # | `sync_group.SyncGroupResponse(assignment=share)` | the response |
 
@@ -402,112 +528,6 @@ check("Group.sync", sync)
 # </details>
 
 # %% [markdown]
-# ## Task 4 · `Coordinator.commit_offset`: save the progress
-#
-# A member *commits* the offset of the next record that it will read. The coordinator stores that
-# offset in a log. The partition's next reader starts there.
-#
-# **The hard case** is a commit from a member that has lost its partition, and does not know that
-# yet:
-
-# %%
-show_case("B5.late")
-
-# %% [markdown]
-# The next cell plays that case. Its function accepts any old generation.
-
-
-# %%
-async def trusting(self, request, topic, index, asked):
-    group = self.group(request.group_id)
-    generation = request.generation_id_or_member_epoch
-    if generation > group.generation:
-        raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
-    await self.store_offset(request.group_id, topic, index, asked)
-    is_member = request.member_id in group.members
-    print("stored", asked.committed_offset, "from generation", generation, "- member:", is_member)
-
-
-coordinator, group, a, b = pair(kafka)
-a.beat(for_ms=1_200)  # b is silent, and is expelled
-a.generation = a.join().value.generation_id
-a.sync()
-for sender, offset in (a, 8), (b, 3):
-    request = offset_commit.OffsetCommitRequest("g", sender.generation, sender.id)
-    asked = offset_commit.OffsetCommitRequestPartition(committed_offset=offset)
-    work = trusting(coordinator, request, "orders", 0, asked)
-    sender.run.begin(work, broker=1)  # awaits it inside the broker
-
-# %% [markdown]
-# The next reader would start at 3, and write the bills 3 to 7 again.
-#
-# But do not refuse too much. In `PREPARING`, a member still has its partitions, and commits for the
-# last time before it joins. In `COMPLETING`, no member has a share yet.
-#
-# **Goal.** Store the offset in `asked`, or raise a `KafkaError`.
-#
-# **Promise.**
-#
-# - **Stage 1: store the offset.** Return only when it is safe in the log. If storing raises an
-#   error, do not catch it.
-# - **Stage 2: refuse a sender without partitions.** Store nothing, and raise the first error that
-#   applies. A sender that is not a member gets `UNKNOWN_MEMBER_ID`. A member with a wrong
-#   generation gets `ILLEGAL_GENERATION`. In `COMPLETING`, the error is `REBALANCE_IN_PROGRESS`.
-# - **Stage 3: let a tool commit.** An administrator's tool can set the offset, so that the group
-#   reads old orders again. A tool is not a member, and sends the generation -1. Accept its commit,
-#   but only while the group is `EMPTY`.
-#
-# **You may use**
-#
-# | name | what it is |
-# |---|---|
-# | `self.group(request.group_id)` | the group, with `members`, `generation` and `state` |
-# | `request.member_id`, `request.generation_id_or_member_epoch` | the sender, and its generation |
-# | `await self.store_offset(request.group_id, topic, index, asked)` | returns when it is safe |
-# | `KafkaError(ErrorCode.ILLEGAL_GENERATION)` | an error to raise |
-
-
-# %%
-async def commit_offset(self: Coordinator, request, topic, index, asked):
-    # your code
-    ...
-
-
-check("Coordinator.commit_offset", commit_offset)
-
-# %% [markdown]
-# <details><summary>Hint 1</summary>
-#
-# `group.hear` does not fit here, because it refuses a member in `PREPARING`.
-# </details>
-#
-# <details><summary>Hint 2: the steps</summary>
-#
-# 1. Look up the group.
-# 2. If the generation is -1 and the group is `EMPTY`, skip step 3.
-# 3. Test the member, the generation and the state, in that order.
-# 4. Store the offset.
-# </details>
-
-# %% [markdown]
-# <details><summary>Answer</summary>
-#
-# ```python
-# async def commit_offset(self, request, topic, index, asked):
-#     group = self.group(request.group_id)
-#     generation = request.generation_id_or_member_epoch
-#     if generation >= 0 or group.state != EMPTY:
-#         if request.member_id not in group.members:
-#             raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
-#         if generation != group.generation:
-#             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
-#         if group.state == COMPLETING:
-#             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
-#     await self.store_offset(request.group_id, topic, index, asked)
-# ```
-# </details>
-
-# %% [markdown]
 # ## Your group
 #
 # Press **kill a consumer**. Nobody reads its partition until `watch` expels that consumer.
@@ -522,6 +542,8 @@ Groups(kafka=kafka)
 #
 # - **Many coordinators**, which also store the members
 #   ([engine/group/shard.py](../../minikafka/engine/group/shard.py)).
+# - **A member that waits in SyncGroup is not expelled** for its silence. The tiny Kafka expels it,
+#   and it must join again.
 # - **A newer protocol**, in which a rebalance does not stop the whole group
 #   ([engine/group/consumer.py](../../minikafka/engine/group/consumer.py)).
 

@@ -145,8 +145,8 @@ for broker_id, follower in leader.followers.items():
 # - **Stage 2: wait for joining followers too.** They must also have each record that you commit.
 # - **Stage 3: commit nothing with too few copies.** If the leader were alone in the ISR, one disk
 #   could lose a committed record. So commit only if the ISR has at least `self.min_isr` members.
-#   Joining followers are not members yet. There is one exception: if all replicas are in the ISR,
-#   commit even if `min_isr` is larger.
+#   Joining followers are not members yet. There is one exception. A topic may have fewer replicas
+#   than `min_isr`. Then it is enough that all of them are in the ISR.
 #
 # **You may use**
 #
@@ -256,13 +256,13 @@ print("at that time, the leader's log ended at", follower.end_at_last_fetch)
 # **Promise.**
 #
 # - **Stage 1: note how much the follower has.** Its `end_offset` becomes `offset`, even if that is
-#   lower than before: a crash can shorten a log. Then the leader commits what it can.
+#   lower than before: a damaged disk can shorten a log. Then the leader commits what it can.
 # - **Stage 2: note the time.** Each fetch sets `fetched_at`. If the follower has the whole log, it
 #   is caught up now.
-# - **Stage 3: be fair on a busy log.** Each fetch also stores the end of the leader's log in
-#   `end_at_last_fetch`. If a follower is behind, compare `offset` with the value that its previous
-#   fetch has stored. If `offset` has reached that value, the follower was caught up at the time of
-#   its previous fetch. Otherwise `caught_up_at` stays as it is.
+# - **Stage 3: be fair on a busy log.** A follower may be behind, but have reached
+#   `end_at_last_fetch`. Then it was caught up at the time of its previous fetch. If it has not even
+#   reached that offset, `caught_up_at` stays as it is. After this test, store the end of the
+#   leader's log in `end_at_last_fetch`, for the next fetch.
 #
 # **You may use**
 #
@@ -337,8 +337,8 @@ stuck_follower(broken, replica_lag_time_max_ms=500).partition(1).state.isr
 #
 # **The hard case** is a new leader, which may not know what is committed. A follower hears of a
 # commit only in the next response to a fetch, so its high watermark rises late. Below, broker 3 is
-# out of the ISR. Broker 1 writes and commits three records in epoch 1, and broker 2 takes over
-# before it hears of that.
+# out of the ISR. Broker 1 writes and commits three records in epoch 1. Broker 2 has copied them,
+# but becomes the leader before it hears that they are committed.
 
 # %%
 run = three_brokers(kafka)
@@ -366,7 +366,7 @@ draw("Broker 2 has just become the leader", run)
 #   caught up within the limit. It also stays if it has the whole log, because then it blocks
 #   nothing. For now, return False in all other cases.
 # - **Stage 2: decide who joins.** A follower outside the ISR joins if it has fetched within the
-#   last second, and has reached the high watermark. It joins however old its `caught_up_at` is.
+#   last second, and has reached the high watermark. `caught_up_at` does not matter here.
 # - **Stage 3: be careful as a new leader.** To join, a follower must also have reached
 #   `epoch_start`.
 #
@@ -514,7 +514,7 @@ show_logs("A cut at 3 would keep too much", {"leader": [0, 0, 0, 2], "follower":
 # | `data.high_watermark`, `self.commit(offset)` | the leader's high watermark; raises yours |
 # | `data.diverging_epoch` | has `epoch` and `end_offset`; that end is -1 only if the logs agree |
 # | `self.log.end_of_epoch(epoch).end_offset` | where that epoch ends in your log |
-# | `self.truncate(offset)` | removes the records from that offset on |
+# | `self.truncate(offset)` | cuts the log there, and updates the notes, unlike `self.log.truncate` |
 
 
 # %%
@@ -608,9 +608,9 @@ for _ in range(4):
 # records would have offset 0.
 #
 # There is one more rule. A broker that has lost contact with the controller may have an old
-# `state`, so it must not *serve*: it takes no writes, and does not fetch. B8 decides when that is
-# so. A broker may serve until the time `serves_until`. Here, we set that time by hand, so that
-# broker 3 must wait for 300 ms:
+# `state`, so it must not *serve*: it takes no writes, and does not fetch. In B8, you will see how a
+# broker notices the lost contact. A broker may serve until the time `serves_until`. Here, we set
+# that time by hand, so that broker 3 must wait for 300 ms:
 
 # %%
 run = three_brokers(kafka)

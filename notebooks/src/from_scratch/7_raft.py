@@ -109,9 +109,9 @@ run.sim.run(30)
 show_case("B7.late")
 
 # %% [markdown]
-# The next cell plays that case, with a function that waits only for broker 2. Broker 1 calls that
-# function by itself when it stands for election. `vote` sends broker 3's request to broker 1. Watch
-# `self.state`: it becomes a new object at each change of role.
+# The next cell plays that case, with a function that waits only for broker 2. The cell does not
+# call that function. Broker 1 calls it when it stands for election. `vote` sends broker 3's request
+# to broker 1. Watch `self.state`: it becomes a new object at each change of role.
 
 
 # %%
@@ -143,8 +143,8 @@ print("broker 1 leads:", raft.is_leader, " in epoch:", raft.epoch)
 # - **Stage 1: wait for a majority.** Return True as soon as a majority has said yes. Return False
 #   if that does not happen within `ELECTION_TIMEOUT_MS`. There may be any number of voters.
 # - **Stage 2: give up if the role has changed.** If `self.state` has changed during the wait,
-#   return False. Compare the state with `is`, and not the epoch: another candidate can win your own
-#   epoch.
+#   return False. Keep `self.state` in a variable before the wait, and compare the two with `is`.
+#   The epoch is not enough, because another candidate can win in the same epoch.
 #
 # **You may use**
 #
@@ -265,11 +265,11 @@ run.sim.run(2_500)
 #
 # **Promise.**
 #
-# - **Stage 1: win an epoch.** Enter `"Candidate"` in the next epoch, with a vote for yourself, but
-#   without a leader. Then ask for real votes. If you win, enter `"Leader"` in that epoch, with
-#   yourself as the leader. If you lose, just return: you may already follow another leader.
+# - **Stage 1: win an epoch.** Enter `"Candidate"` in the next epoch, with a vote for yourself. Do
+#   not pass `leader=` yet. Then ask for real votes. If you win, enter `"Leader"` in that epoch,
+#   with yourself as the leader. If you lose, just return: you may already follow another leader.
 # - **Stage 2: ask for pre-votes first.** Before all that, enter `"Prospective"` in your current
-#   epoch, without a vote or a leader, and ask for pre-votes. If you lose, just return.
+#   epoch. Pass neither `vote=` nor `leader=`. Then ask for pre-votes. If you lose, just return.
 # - **Stage 3: write a first record.** A winner stores `("leader", own_id)` at once, and ignores a
 #   `KafkaError`. Task 4 shows why this record is needed.
 #
@@ -398,9 +398,9 @@ show_logs("A voter, and four possible candidates", logs)
 # - **A is behind.** It also ends in epoch 2, but it is shorter.
 # - **B is not behind.** It is equal to the voter's log.
 # - **C is behind**, although it is longer. It has missed the `e2` records, which may be committed.
-# - **D is not behind**, although it is shorter. The leader of epoch 3 won without the `e2` records,
-#   so no majority had them: that majority would have refused its votes. They were therefore never
-#   committed.
+# - **D is not behind**, although it is shorter. The leader of epoch 3 won without the `e2` records.
+#   If the leader of epoch 2 had committed them, a majority would have voted against that candidate.
+#   So they were not committed.
 #
 # A request describes the candidate's log with two numbers. `last_offset_epoch` is the epoch of the
 # last record. `last_offset` is, despite its name, the end offset of the log. The next voter
@@ -432,7 +432,7 @@ for name in "A", "B", "C", "D":
 # epoch.
 #
 # A pre-vote asks something else: "Do we need a new election?" So the voter refuses a pre-vote while
-# it *hears* its leader. A timer of 2 seconds decides that. Each response to a fetch restarts the
+# it *hears* its leader. A timer of 2 seconds decides that. Each successful fetch restarts the
 # timer, and so does `enter`. Below, leader 2 stays silent:
 
 # %%
@@ -462,8 +462,8 @@ for when in "at once", "after 2 s":
 # - **Stage 4: respect a known leader.** If you have not voted in this epoch, but know its leader,
 #   refuse.
 # - **Stage 5: answer pre-votes.** There are only four reasons to refuse a pre-vote: its epoch is
-#   old, the candidate is no voter, its log is behind, or you hear a leader. Your code calls `enter`
-#   only when it grants a real vote. Each call restarts your timer, which delays your own election.
+#   old, the candidate is no voter, its log is behind, or you hear a leader. Do not call `enter` for
+#   a pre-vote, or when you refuse. Each call restarts your timer, which delays your own election.
 #
 # **You may use** `asked = partitions_of(request)[KEY]`, and these names:
 #
@@ -547,9 +547,9 @@ check("Raft.handle_vote", handle_vote)
 # leader waits for a majority. If five logs end at 5, 4, 3, 1 and 1, then three of the five voters
 # have the first 3 records.
 #
-# **The hard case** is a record that a majority has, and that is lost all the same. It is Figure 8
-# of the paper that introduced Raft, *In Search of an Understandable Consensus Algorithm*. Watch the
-# record `e2` at offset 1.
+# **The hard case** is a record that is lost although a majority has it. It is Figure 8 of the paper
+# that introduced Raft, *In Search of an Understandable Consensus Algorithm*. Watch the record `e2`
+# at offset 1.
 #
 # **Step a.** Broker 1 leads epoch 2, and writes `e2`. Only broker 2 copies it.
 

@@ -131,7 +131,7 @@ lose_the_leader(broken)
 #
 # In your function, `self` is the controller's `Failover` object. `alive` is a dict whose keys are
 # the ids of the live brokers. Always change an ISR with `with_isr`, and not with `replace`. It also
-# updates a second field, which other code needs.
+# updates the field `eligible`, which other code needs.
 
 
 # %%
@@ -215,14 +215,16 @@ check("Failover.without_dead", without_dead)
 #
 # All brokers must learn the new state. So the controller writes it into the *metadata log*. An
 # entry there is *committed* when a majority of the voters has it. In the tiny Kafka, each broker is
-# a voter. Then it takes effect: each broker applies it, and takes its *role* as leader or follower.
+# a voter. A committed entry takes effect: each broker applies it, and takes its *role* as leader or
+# follower.
 #
 # A decision has two kinds of entries. `"partition"` has one state, and `"brokers"` has the dict
 # `alive`. Each value in that dict is an *incarnation*: a random number that a broker chooses each
 # time it starts. A broker that is not in the dict counts as dead, or *fenced*.
 #
-# This cell fences broker 3 by hand. `elect` computes a partition's next state. For a dead broker,
-# it calls your `without_dead`.
+# This cell fences broker 3 by hand. `elect` computes a partition's next state. It uses your
+# `without_dead` to remove dead brokers. `asdict` turns a state into a dict, which the log can
+# store.
 
 # %%
 run = three_brokers(kafka)
@@ -238,8 +240,8 @@ run.wait(job)
 print("after the commit, alive:", sorted(failover.alive), " ISR:", failover.states()[0].isr)
 
 # %% [markdown]
-# `partition_epoch` counts the stored states of a partition. With it, the controller can refuse a
-# request that builds on an old state.
+# `partition_epoch` counts the stored states of a partition. A leader that asks for another ISR
+# sends this number along. The controller refuses if the number is out of date.
 #
 # **The hard case** is a broker that restarts. It reads the metadata log from the beginning, where
 # the roles may be out of date. So a broker of the tiny Kafka first waits for a `"brokers"` entry
@@ -276,8 +278,9 @@ for name, version in ("forgetful", broken), ("right", kafka):
 # **Promise.**
 #
 # - **Stage 1: store what has changed.** Store `alive` if it differs from `self.alive`. Store each
-#   state that `elect` changes in any way, with the next `partition_epoch`. A state can change even
-#   if `alive` does not: a new topic may have a dead leader. Call `store` only if you have an entry.
+#   state that `elect` changes in any way, with the next `partition_epoch`. Look at the states even
+#   if `alive` is unchanged, because the tiny Kafka may have given a new topic a dead leader. Call
+#   `store` only if you have an entry.
 # - **Stage 2: store all or nothing.** The controller can die between two calls of `store`, so make
 #   only one call. If it raises an error, let that error reach your caller. Do not set `self.alive`:
 #   the commit does that.
@@ -420,10 +423,9 @@ job = run.wait(run.begin(look_twice(failover), failover.broker.node_id))
 # **Promise.**
 #
 # - **Stage 1: fence silent brokers.** Only the controller does that. It calls `decide` with a copy
-#   of `self.alive`. The copy lacks each broker that has been silent for longer than the session
-#   timeout.
+#   of `self.alive`. Leave out each broker that has been silent for longer than the session timeout.
 # - **Stage 2: go on after an error.** `decide` raises `KafkaError` if it cannot commit. The loop
-#   must go on, or no broker would ever be fenced again.
+#   must go on, or this controller would never fence a broker again.
 # - **Stage 3: be patient as a new controller.** Count silence only from the moment when this broker
 #   became the controller. You may change `heard_at` for that. A broker can become the controller
 #   more than once.
@@ -525,15 +527,15 @@ print("with an endless lease, it answers:", run.produce(batch(1), acks=1).outcom
 show_case("B8.late")
 
 # %% [markdown]
-# Here is one heartbeat, by hand. The broker knows the first and the last of these three times. Only
-# the controller knows the time in the middle.
+# Here is one heartbeat, by hand. The cell prints when it is sent, heard and answered. The sender
+# does not know when it is heard.
 
 
 # %%
 async def one_heartbeat(self, controller):
     request = BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)
     print("sent at", self.broker.now // MS, "ms")
-    await ask_controller(self.broker, request, 2_000)  # with a timeout of 2000 ms
+    await ask_controller(self.broker, request, 2_000)  # each of its waits may take 2000 ms
     print("heard at", controller.heard_at[self.broker.node_id] // MS, "ms")
     print("answered at", self.broker.now // MS, "ms")
 
@@ -654,7 +656,7 @@ follow_record(kafka)
 viz.Failover(kafka=kafka)
 
 # %% [markdown]
-# This is the first run again, with your failover.
+# This is the first run again, with your failover. The picture shows 5 of the 25 orders.
 
 # %%
 viz.Failover(orders(kafka.PARTS), title="With failover")

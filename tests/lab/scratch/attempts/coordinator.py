@@ -19,11 +19,17 @@ MISTAKES = {
     ],
     "Group.watch": [
         (
+            "silence_ms = 0",
+            "if member.has_joined and self.broker.now - member.heard_at > 500 * MS: return\n"
+            "        silence_ms = 0",
+            "after its wait",
+        ),
+        (
             "member.request.session_timeout_ms",
             "min(member.request.session_timeout_ms, 1_000)",
             "again after each sleep",
         ),
-        ("while name", "if name", "b has been silent for 1.2 s, but"),
+        ("while name", "if name", "b has been silent for 1.2 s, so"),
         ("member.has_joined", "False", "b has sent JoinGroup, but is expelled"),
         (
             "while name in self.members:\n        member = self.members[name]",
@@ -33,6 +39,7 @@ MISTAKES = {
         (" / MS", "", "and in microseconds?"),
     ],
     "Coordinator.commit_offset": [
+        ("state != EMPTY", "state == STABLE", "a tool, while the group has members, gets success"),
         (
             "if group.state == COMPLETING:",
             "group.hear(request.member_id, generation)\n        if group.state == COMPLETING:",

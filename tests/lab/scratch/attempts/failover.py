@@ -158,6 +158,7 @@ MISTAKES = {
         ("await broker.sleep(100)", "pass", "times in 1.5 s, not about every 100 ms"),
     ],
     "Failover.without_dead": [
+        ("return new", "return replace(old, isr=isr)", "Use `with_isr`"),
         ("in old.isr if", "in old.replicas if replica in old.isr and", "The next ISR is [3, 2, 1]"),
         (
             "isr[0] if isr else NOBODY",

@@ -73,6 +73,9 @@ MISTAKES = {
         ),
     ],
     "Consumer.talk_to": [
+        ("positions.get(index)", "positions[index]", "billing has no position"),
+        ("results.items()", "[(each, results[each]) for each in wanted]", "has no result for"),
+        ("start_at(index, None)", "move(index, 0)", "the position must be 3, but is 0"),
         (" if record.offset >= position", "", "returns the offsets 0, 1, 2 instead"),
         ("self.positions.get(index) != position", "False", "returns the offsets 3, 4, 5 instead"),
         ("!= position:", "!= position and not result.error_code:", "error for the old position 99"),

@@ -30,6 +30,7 @@ MISTAKES = {
         ("up_at = follower.fetched_at", "up_at = now", "broker 3 stays in sync, although it is"),
     ],
     "Replica.advance": [
+        ("offset = self", "self.state.isr.extend(self.joining); offset = self", "changes the list"),
         (" or replica in self.joining", "", "broker 3 is `joining`"),
         ("replica in self.state.isr or", "True or", "broker 3 is out of the ISR"),
         ("min(self.min_isr, len(self.state.replicas))", "self.min_isr", "`min_isr` is 4"),

@@ -44,10 +44,11 @@ class Member:
     def expect_generation(self, wanted: int) -> None:
         job = self.run.wait(self.joining, 10)
         assert job.outcome != "UNKNOWN_MEMBER_ID", (
-            f"{self.name} has sent JoinGroup, but is expelled. Does its wait count as silence?"
+            f"{self.name} has sent JoinGroup, but is expelled. "
+            "Is its `heard_at` old, and does its wait count as silence?"
         )
         assert job.outcome == "success", (
-            f"generation {wanted} is due, but {self.name} has {job.outcome}"
+            f"generation {wanted} must begin now, but {self.name}'s JoinGroup has {job.outcome}"
         )
         self.id, self.generation = job.value.member_id, job.value.generation_id
         assert self.generation == wanted, f"the generation is {self.generation}, not {wanted}"
@@ -138,7 +139,7 @@ def keeps_the_plan(run: Run) -> None:
 
 @story("Group.begin_generation", promise="The group waits for all, up to the longest timeout.")
 def is_overdue(run: Run) -> None:
-    """The rebalance timeout is 3 s for b, else 2 s. c and a join, but b only sends heartbeats."""
+    """a and c have a rebalance timeout of 2 s, and join. b has 3 s, and only sends heartbeats."""
     a, b = start_pair(run)
     run.picture = None  # it would show only heartbeats
     c = Member(run, "c")
@@ -183,7 +184,8 @@ def is_empty(run: Run) -> None:
     for member in start_pair(run):
         member.send(leave_group.LeaveGroupRequest("g", member.id))
     run.sim.run(1_500)
-    group = run.hosts[1].node.parts[0].group("g")
+    coordinator = run.hosts[1].node.handlers[FindCoordinatorRequest].__self__  # in old exports too
+    (group,) = coordinator.groups.values()
     assert group.state == EMPTY, f"all members have left, but the state is {group.state}"
     c = Member(run, "c")
     generation = group.generation
@@ -223,7 +225,7 @@ def dies(run: Run) -> None:
     assert got == "success", f"b has been silent for only 900 ms, but a's heartbeat gets {got}"
     got = a.beat(300)
     assert got == "REBALANCE_IN_PROGRESS", (
-        f"b has been silent for 1.2 s, but a's heartbeat gets {got}"
+        f"b has been silent for 1.2 s, so a rebalance must begin. But a's heartbeat gets {got}"
     )
     a.join()
     a.expect_generation(3)
@@ -246,12 +248,15 @@ def asks_for_more_time(run: Run) -> None:
 
 @story("Group.watch", promise="A member that waits in JoinGroup is not expelled.")
 def waits_in_join(run: Run) -> None:
-    """b waits for 1.5 s until a has joined too. Meanwhile, b sends no heartbeats."""
+    """b waits for 1.5 s until a has joined too. b sends no heartbeats, neither then nor later."""
     a, b = start_pair(run)
     b.join()
     a.beat(1_500)
     a.join()
     b.expect_generation(3)
+    run.sim.run(1_200)
+    run.broken_promise = "After its wait, a member is watched again."
+    assert b.beat() == "UNKNOWN_MEMBER_ID", "b is silent for 1.2 s after its wait, but stays"
 
 
 @story("Coordinator.commit_offset", promise="Only a member that may own partitions can commit.")
@@ -259,7 +264,7 @@ def commits(run: Run) -> None:
     """a commits in each state of a rebalance. b commits with an old generation, and again after it
     has left."""
     a, b = start_pair(run)
-    a.commit(1, "REBALANCE_IN_PROGRESS", "a member that has no share yet")
+    a.commit(1, "REBALANCE_IN_PROGRESS", "a member in COMPLETING")
     a.sync()
     a.commit(2, "NONE", "a member of a stable group")
     b.join()
@@ -279,8 +284,8 @@ def rewinds(run: Run) -> None:
     a.sync()
     a.commit(4, "NONE", "a member of a stable group")
     tool = Member(run, "tool", generation=-1)
-    tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, while the group has members,")
     for member in (a, b):
+        tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, while the group has members,")
         member.send(leave_group.LeaveGroupRequest("g", member.id))
     a.commit(6, "UNKNOWN_MEMBER_ID", "a former member of an empty group")
     tool.commit(0, "NONE", "a tool that rewinds an empty group")

@@ -102,9 +102,10 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
     "Failover.without_dead", promise="A live leader keeps its epoch, and the ISR keeps its order."
 )
 def keeps_the_leader(run: Run) -> None:
-    """Nobody dies. Then a follower does. Then the ISR has another order than the replicas."""
+    """Nobody dies. Then followers do. Then the ISR has another order than the replicas."""
     expect_state(run, isr=[3, 2, 1], alive=[1, 2, 3, 4], leaders=[1])
     expect_state(run, isr=[3, 2, 1], alive=[1, 3, 4], leaders=[1])
+    expect_state(run, isr=[2, 1], alive=[1, 3, 4], leaders=[1])
     expect_state(run, isr=[1, 3, 2], alive=[1, 2, 3, 4], leaders=[1])
 
 

@@ -292,6 +292,26 @@ def starts_again(run: Run) -> None:
     expect_poll(run, reader_at(run, 99), {0: [0, 1, 2]})
 
 
+@story("Consumer.talk_to", promise="After OFFSET_OUT_OF_RANGE, `start_at` chooses the position.")
+def starts_at_the_end(run: Run) -> None:
+    """Billing's setting is "latest", and one of its two positions is out of range. The request for
+    the new offset has no result for the other partition."""
+    start_with(run, 1, 1)
+    billing = reader(run, auto_offset_reset="latest")
+    billing.move(0, 99)
+    run.sim.run(700)
+    assert billing.positions[0] == 3, f"the position must be 3, but is {billing.positions[0]!r}"
+
+
+@story("Consumer.talk_to", promise=OLD_RESULT)
+def loses_a_partition(run: Run) -> None:
+    """While a fetch waits, another consumer gets its partition, so billing has no position."""
+    billing = reader_at(run, 3)
+    del billing.positions[0]
+    run.produce(batch(3))
+    expect_poll(run, billing, {}, 50)
+
+
 @story("Consumer.talk_to", promise=OLD_RESULT)
 def moves(run: Run) -> None:
     """While a fetch from offset 3 waits, the position moves back to 1. Then 3 to 5 arrive."""
@@ -341,8 +361,8 @@ stages(
 stages(
     "Consumer.talk_to",
     ("fetch from the position", keeps_order, is_idle, continues, starts_inside_a_batch),
-    ("handle errors", starts_again, loses_its_leader),
-    ("ignore old results", moves, moves_before_an_error),
+    ("handle errors", starts_again, starts_at_the_end, loses_its_leader),
+    ("ignore old results", moves, moves_before_an_error, loses_a_partition),
 )
 stages(
     "Broker.handle_fetch",

@@ -91,11 +91,13 @@ def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, 
     logs = {"broker 1 (leader)": replica, "broker 2": [0] * 8, "broker 3": [0] * 5}
     run.picture = partial(show_logs, "After your advance", logs)
     for before, isr, joining, min_isr, wanted, case in cases:
-        replica.state = replace(replica.state, isr=isr)
+        replica.state = replace(replica.state, isr=list(isr))
         replica.high_watermark = before
         replica.joining = set(joining)
         replica.min_isr = min_isr
         replica.advance()
+        assert replica.state.isr == isr, "your function changes the list `self.state.isr`"
+        assert replica.joining == set(joining), "your function changes the set `self.joining`"
         got = replica.high_watermark
         assert got == wanted, f"{case}. The high watermark must be {wanted}, but is {got}"
     return replica
@@ -367,7 +369,11 @@ def start_without_fetches(run: Run) -> None:
 @story("Replica.on_fetch", promise="A follower that has the whole log is caught up now.")
 def reaches_the_end(run: Run) -> None:
     """The leader has 10 records. Broker 2 fetches from offset 10, and broker 3 from offset 4."""
-    replica = lone_replica(run, leader=1, count=10)
+    start(run)
+    run.produce(batch(10))
+    run.sim.run(10)
+    run.picture = None
+    replica = run.partition()
     replica.broker.now += 100 * MS
     for broker, offset, words in (2, 10, "is not"), (3, 4, "is"):
         follower = replica.followers[broker]
