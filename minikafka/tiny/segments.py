@@ -249,12 +249,20 @@ class Log:
 
     def first_record_since(self, timestamp: int) -> Record | None:
         """The first record with this timestamp or a later one. Timestamps may be in any order."""
+        next_offset = 0
         for segment in self.segments:
             for position, header in segment.headers(position=0):
+                if header.base_offset != next_offset:
+                    break
                 if header.max_timestamp >= timestamp:
-                    for record in records_in(segment.file.read(position, header.size_bytes)):
+                    batch = segment.file.read(position, header.size_bytes)
+                    check_crc(batch, position=0, header=header)
+                    for record in records_in(batch):
                         if record.timestamp >= timestamp:
                             return record
+                next_offset = header.next_offset
+        if next_offset != self.end_offset:
+            raise CorruptBatch(f"a header near offset {next_offset} is damaged")
         return None
 
     def end_of_epoch(self, epoch: int) -> EpochEnd:

@@ -428,9 +428,10 @@ def offset_since(sim, timestamp):
     return partitions_of(ask(sim, request))["t", 0]
 
 
-def test_a_search_by_time_names_a_damaged_batch():
+@pytest.mark.parametrize("position", [7, 10, 65], ids=["offset", "length", "record"])
+def test_a_search_by_time_names_a_damaged_batch(position):
     sim, (host,) = with_orders(1)
-    flip(host.files, LOG, 65, 1)
+    flip(host.files, LOG, position, 1)
     assert offset_since(sim, 0).error_code == mk.ErrorCode.CORRUPT_MESSAGE
 
 

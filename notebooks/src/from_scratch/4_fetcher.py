@@ -58,7 +58,8 @@ ask("B4.idle", f"Billing has sent about {round(idle.node.request_count, -1)} req
 # `fetched`. The program takes them from there by calling `poll`.
 #
 # For each partition, the consumer also keeps a [position](../glossary.ipynb#position): the offset
-# of the next record for the program. The next fetch begins there.
+# of the next record for the program. When `fetched` has no more records of that partition, the next
+# fetch begins there.
 #
 # **The hard case** is a `poll` that must leave some records behind. Below, two partitions have
 # three records each, but each `poll` may return only four records.
@@ -110,9 +111,9 @@ print("first poll:", offsets(billing.poll(100)), " second poll:", offsets(billin
 # %% [markdown]
 # Each customer gets a second bill. To prevent that, `poll` must set the new position with `move`.
 #
-# `with self.host.entered():` is a *lock*. Inside `with`, the background work pauses. Afterwards, it
-# sees your changes. So change the consumer only inside the lock, and wait only outside it. Here we
-# take three records by hand:
+# `with self.host.entered():` is a *lock*. Inside `with`, the background work pauses. After `with`,
+# that work goes on, and sees your changes. So change the consumer only inside the lock, and wait
+# only outside it. Here we take three records by hand:
 
 # %%
 run, billing = shop(kafka)
@@ -133,8 +134,8 @@ print("positions:", billing.positions, " the program waits in poll:", billing.is
 # - **Stage 2: keep to the limit.** Return as many records as you can, up to `self.max_poll_records`
 #   for all partitions together. The rest stays in `fetched`.
 # - **Stage 3: say when the program waits.** Set `self.is_polling` to True before the wait, and to
-#   False after it. Take the lock for each of the two changes. B5 needs this flag, because it says
-#   that the program has finished its earlier records.
+#   False after it. Take the lock for each of the two changes. A program that waits in `poll` has
+#   finished its earlier records. Only then may a consumer of B5 give a partition away.
 #
 # **You may use**
 #
@@ -197,8 +198,9 @@ check("Consumer.poll", poll)
 # %% [markdown]
 # ## Task 2 · `Consumer.talk_to`: fetch once
 #
-# Now you write the background work, which needs no lock. The consumer calls `talk_to` again and
-# again for each broker. One call sends one request, and gets a *result* for each partition in it.
+# Now you write the background work itself. The lock exists to pause this work, so only `poll` takes
+# it. The consumer calls `talk_to` again and again for each broker. One call sends one request, and
+# gets a *result* for each partition in it.
 #
 # A new consumer knows no offsets. Its position is the word `"earliest"` or `"latest"`, and the
 # broker's result says which offset that is. This `talk_to` only prints the results for three
@@ -370,8 +372,8 @@ Fetching(slow_day(kafka), title="The fetch waits for 500 ms in all")
 
 # %% [markdown]
 # The broker looks at the log after each batch, finds too little, and waits for the *rest* of the
-# 500 ms. The next function waits for the whole 500 ms again after each batch. The broker's clock,
-# `self.now`, counts microseconds, and `MS` is 1000.
+# 500 ms. The next function makes a mistake: it waits for the whole 500 ms again after each batch.
+# The broker's clock, `self.now`, counts microseconds, and `MS` is 1000.
 
 
 # %%

@@ -13,7 +13,7 @@
 # %% [markdown]
 # # B5 · The coordinator: sharing the work
 #
-# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 100
+# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 105
 # minutes, in two sittings.
 #
 # A topic has one or more logs, its [partitions](../glossary.ipynb#partition). The consumers of a
@@ -56,9 +56,9 @@ ask("B5.bills", Offsets(run.sim, title="Without a group"))
 # request that means "I am alive". If a member is silent for its whole *session timeout*, the
 # coordinator *expels* it: it removes the member from the group.
 #
-# When a member comes or goes, the group divides the partitions again. This is a *rebalance*. The
-# group counts its rebalances, and that number is its *generation*. A rebalance goes through the
-# first three of these states:
+# When a member comes or goes, the group divides the partitions again. This is a *rebalance*, in
+# which all members must join the group again. The group counts its rebalances, and that number is
+# its *generation*. A rebalance goes through the first three of these states:
 #
 # | state | what happens |
 # |---|---|
@@ -68,7 +68,8 @@ ask("B5.bills", Offsets(run.sim, title="Without a group"))
 # | `EMPTY` | The group has no members. |
 #
 # The helper `pair` makes a group with two members, `a` and `b`, whose requests we send by hand.
-# This cell plays one rebalance:
+# This cell plays one rebalance. `a` decides who reads what (task 4), so its SyncGroup ends the
+# rebalance:
 
 
 # %%
@@ -103,8 +104,9 @@ print("a has sent SyncGroup:", names[group.state], "in generation", group.genera
 show_case("B5.late")
 
 # %% [markdown]
-# The next cell plays that case. Its function accepts any old generation. A request can commit
-# several partitions, and `asked` is its entry for one of them.
+# The next cell plays that case. Each commit carries its sender's generation, and the function below
+# wrongly accepts an earlier one. A request can commit several partitions, and `asked` is its entry
+# for one of them.
 
 
 # %%
@@ -133,7 +135,8 @@ for sender, offset in (a, 8), (b, 3):
 # The next reader would start at 3, and write the bills 3 to 7 again.
 #
 # But do not refuse too much. In `PREPARING`, a member still has its partitions, and commits for the
-# last time before it joins. In `COMPLETING`, no member has its new partitions yet.
+# last time before it joins. In `COMPLETING`, no member has its new partitions yet, so refuse
+# commits then.
 #
 # **Goal.** Store the offset in `asked`, or raise a `KafkaError`.
 #
@@ -188,7 +191,8 @@ check("Coordinator.commit_offset", commit_offset)
 # async def commit_offset(self, request, topic, index, asked):
 #     group = self.group(request.group_id)
 #     generation = request.generation_id_or_member_epoch
-#     if generation >= 0 or group.state != EMPTY:
+#     is_allowed_tool = generation < 0 and group.state == EMPTY
+#     if not is_allowed_tool:
 #         if request.member_id not in group.members:
 #             raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
 #         if generation != group.generation:
@@ -250,7 +254,7 @@ print("a's last heartbeat gets", a.beat(for_ms=1_500))
 #
 # - **Stage 1: expel a silent member.** Do that when its silence reaches its session timeout, or at
 #   most 100 ms later. Use a loop that sleeps, and read `self.members` again after each sleep. The
-#   member may have left. It may also have joined again, which gives it a new object there.
+#   member may have left. Also, each join replaces `self.members[name]` with a new object.
 # - **Stage 2: keep a member that waits.** A member is never expelled while it waits in JoinGroup.
 #
 # **You may use**
@@ -356,8 +360,8 @@ print("after 200 ms, a already has", joining.outcome)
 #   joined, add 1 to the generation. Set the state to `COMPLETING`, or to `EMPTY` if no member is
 #   left. Set each `has_joined` back to False, for the next rebalance.
 # - **Stage 2: limit the wait.** Wait at most for the longest rebalance timeout among the members.
-#   Then keep only the members that have joined. They were silent during that long wait, so set
-#   their `heard_at` to now. Otherwise `watch` could expel them.
+#   Then keep only the members that have joined. Members are silent while they wait, so always set
+#   their `heard_at` to now after the wait. Otherwise `watch` could expel them.
 #
 # **You may use**
 #
@@ -470,8 +474,9 @@ except KafkaError as error:
 #
 # - **Stage 1: pass on the leader's plan.** The leader's request stores the plan, and makes the
 #   group `STABLE`. The other members wait for that.
-# - **Stage 2: keep one plan for each generation.** The leader's first plan replaces the whole plan
-#   of the previous generation. Ignore a second plan, because members may already use the first.
+# - **Stage 2: keep one plan for each generation.** In `COMPLETING`, `self.assignments` still has
+#   the plan of the previous generation. The leader's first plan replaces all of it. Ignore a second
+#   plan, because members may already use the first.
 # - **Stage 3: refuse a member that must join again.** Call `hear` before you store anything, and
 #   again after the wait. The wait must also end when a new rebalance begins. Do not call `hear`
 #   inside the wait's condition, because a condition must not raise.

@@ -514,7 +514,7 @@ show_logs("A cut at 3 would keep too much", {"leader": [0, 0, 0, 2], "follower":
 # | `data.high_watermark`, `self.commit(offset)` | the leader's high watermark; raises yours |
 # | `data.diverging_epoch` | has `epoch` and `end_offset`; that end is -1 only if the logs agree |
 # | `self.log.end_of_epoch(epoch).end_offset` | where that epoch ends in your log |
-# | `self.truncate(offset)` | cuts the log there, and updates the notes, unlike `self.log.truncate` |
+# | `self.truncate(offset)` | cuts the log there; use it, and not `self.log.truncate` |
 
 
 # %%

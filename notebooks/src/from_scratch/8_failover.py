@@ -418,7 +418,7 @@ job = run.wait(run.begin(look_twice(failover), failover.broker.node_id))
 
 # %% [markdown]
 # **Goal.** Fence silent brokers, in a loop that never ends. Sleep for 250 ms in each round. A
-# shorter sleep is right too, but makes the check slower.
+# shorter sleep, down to 1 ms, is right too, but makes the check slower.
 #
 # **Promise.**
 #

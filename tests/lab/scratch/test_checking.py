@@ -223,6 +223,18 @@ def test_a_right_unit_is_not_blamed():
     assert "it must join" in why and "unit" not in why
 
 
+@pytest.mark.parametrize(
+    ("name", "right", "wrong"),
+    [
+        ("Group.watch", "max(left_ms, 1)", "member.request.session_timeout_ms"),
+        ("Failover.watch", "250", "broker.config.broker_session_timeout_ms"),
+    ],
+)
+def test_a_sleep_that_is_too_long_has_no_wrong_unit(name, right, wrong):
+    verdict = run_cell(cell(name, code=answer_of(name).replace(right, wrong)))
+    assert not verdict and "unit" not in verdict.why
+
+
 def test_a_wrong_unit_is_named_before_the_later_stages_are_written():
     code = answer_of("Replica.belongs_in_isr").replace("is_alive and", "False and")
     assert (

@@ -107,8 +107,10 @@ def _other_units(code: str) -> Iterator[tuple[str, str, str, str]]:
         if isinstance(node, ast.BinOp) and ast.unparse(node.right) in ("MS", "1000"):
             left = f"({ast.unparse(node.left)})"
             others = [left, f"{left} / 1000", f"{left} * 1000"]
-        elif any(TIME.search(part) for part in re.findall(r"[\w.]+", text)):
-            others = [f"({text}) * 1000", f"({text}) / 1000", f"({text}) // 1000"]
+        elif times := [part for part in re.findall(r"[\w.]+", text) if TIME.search(part)]:
+            others = [f"({text}) * 1000"]
+            if not all(each.endswith("_ms") for each in times):  # nothing here counts seconds
+                others += [f"({text}) / 1000", f"({text}) // 1000"]
         else:
             continue
         line = lines[node.lineno - 1].encode()

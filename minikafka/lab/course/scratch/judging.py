@@ -228,7 +228,8 @@ class Run:
         if len(self.hosts) > 1:
             view = "replicas" if self.since_ms else "raft"
             return viz.Theatre(self.trace, at_ms=now_ms, view=view, title=title)
-        title += " (LEO: log end, HW: high watermark)"
+        if any(each.what.get("topic") == "orders" for each in self.trace.of("append")):
+            title += " (LEO: log end, HW: high watermark)"
         return viz.SpaceTime(self.trace, since_ms=self.since_ms, title=title)
 
 
@@ -240,7 +241,7 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
     if not __debug__:
         raise RuntimeError("the stories use `assert`, so they cannot run with `python -O`")
     file, _ = find(name)
-    outputs, picture = [], None
+    outputs, picture, drawn = [], None, ""
     for each in only or STORIES[name]:
         run = Run(kafka)
         outputs.append(StringIO())
@@ -265,11 +266,13 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
             if each.stage:
                 lines = _with_stages(lines, stages_of(name), each.stage)
             return Verdict(False, "\n".join(lines), run.picture if is_told else None)
-        picture = run.picture or picture
+        if run.picture:
+            picture, drawn = run.picture, each.told
     _show(outputs[0])
     if titles := stages_of(name):
         lines = [f"`{name}` has survived {len(STORIES[name])} runs, so all stages hold:"]
         lines += [f"✓ Stage {number}: {title}" for number, title in enumerate(titles, 1)]
+        lines.append(f"(The picture shows this story: {drawn})")
     else:
         lines = [f"`{name}` has survived these runs:", *(f"✓ {it.told}" for it in STORIES[name])]
     return Verdict(True, "\n".join(lines), picture)

@@ -12,6 +12,7 @@ MISTAKES = {
         (" if each.has_joined}", "}", "b is still a member: it gets ILLEGAL_GENERATION."),
     ],
     "Group.sync": [
+        ("lambda: self", "lambda: name in self.assignments or self", 'instead of the share "all"'),
         (" and name == self.leader", "", "b gets success before the leader has sent its plan."),
         ("await self.broker", "self.broker", "Without `await`"),
         ('.get(name, b"")', "[name]", "raises KeyError"),
@@ -39,14 +40,14 @@ MISTAKES = {
         (" / MS", "", "and in microseconds?"),
     ],
     "Coordinator.commit_offset": [
-        ("state != EMPTY", "state == STABLE", "a tool, while the group has members, gets success"),
+        ("state == EMPTY", "state != STABLE", "a tool, while the group has members, gets success"),
         (
             "if group.state == COMPLETING:",
             "group.hear(request.member_id, generation)\n        if group.state == COMPLETING:",
             "still owns its partitions in PREPARING gets REBALANCE_IN_PROGRESS",
         ),
-        ("generation >= 0 or ", "", "a former member of an empty group gets success"),
-        (" or group.state != EMPTY", "", "a tool, while the group has members, gets success"),
+        ("generation < 0 and ", "", "a former member of an empty group gets success"),
+        (" and group.state == EMPTY", "", "a tool, while the group has members, gets success"),
         ("generation != group.generation", "False", "the generation before gets success"),
         (
             "await self.store_offset(request.group_id, topic, index, asked)",
@@ -72,7 +73,7 @@ STEPS_BACK = {
         {"self.state == COMPLETING and ": "", "self.assignments =": "self.assignments |="},
     ],
     "Coordinator.commit_offset": [
-        {"generation >= 0 or group.state != EMPTY": "True"},
+        {"not is_allowed_tool": "True"},
         {"if True": "if False"},
     ],
 }

@@ -71,6 +71,7 @@ MISTAKES = {
         ),
     ],
     "Failover.watch": [
+        ("sleep(250)", "sleep(0.5)", "`sleep` counts milliseconds"),
         ("pass", "return", "is not fenced"),
         ("pass", "raise", "raises KafkaError"),
         ("pass", "await broker.sleep(100 * MS)", "is not fenced"),

@@ -73,6 +73,7 @@ MISTAKES = {
         ),
     ],
     "Consumer.talk_to": [
+        ("!= position:", "!= position and position != 'earliest':", "It moves to 2"),
         ("positions.get(index)", "positions[index]", "billing has no position"),
         ("results.items()", "[(each, results[each]) for each in wanted]", "has no result for"),
         ("start_at(index, None)", "move(index, 0)", "the position must be 3, but is 0"),
@@ -92,6 +93,7 @@ MISTAKES = {
         ),
     ],
     "Consumer.poll": [
+        ("= False", "= not any(self.fetched.values())", "after a `poll` without records"),
         (".offset + 1", ".offset", "both positions must be 3, but they are {0: 2, 1: 2}"),
         ("room -= len(taken)", "pass", "`poll` returns 6 records in all"),
         ("self.is_polling = True", "pass", "billing gets no records. Is `is_polling` set inside"),

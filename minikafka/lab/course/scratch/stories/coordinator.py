@@ -126,7 +126,7 @@ def shares(run: Run) -> None:
 @story("Group.sync", promise=ONE_PLAN)
 def keeps_the_plan(run: Run) -> None:
     """a, the leader, sends two different plans in one generation. Then b asks. In the next
-    generation, the plan has nothing for a."""
+    generation, b asks first, and the plan gives it everything."""
     a, b = start_pair(run)
     a.sync(**{a.id: b"0", b.id: b"1"})
     expect_share(run, a.sync(**{a.id: b"1"}), "a", b"0")
@@ -134,7 +134,10 @@ def keeps_the_plan(run: Run) -> None:
     b.join()
     a.join()
     a.expect_generation(3)
+    b.expect_generation(3)
+    waiting = b.sync()
     expect_share(run, a.sync(**{b.id: b"all"}), "a", b"")
+    expect_share(run, waiting, "b", b"all")
 
 
 @story("Group.begin_generation", promise="The group waits for all, up to the longest timeout.")
@@ -214,7 +217,8 @@ def is_late(run: Run) -> None:
 
 @story("Group.watch", promise="A member is expelled when its session ends, and not before.")
 def dies(run: Run) -> None:
-    """The session timeout is 1 s. a keeps sending heartbeats. b sends its last one after 300 ms."""
+    """a and b wait in JoinGroup, and form a group. The session timeout is 1 s. a keeps sending
+    heartbeats. b sends its last one after 300 ms."""
     a, b = start_pair(run)
     b.beat(300)
     got = a.beat(900)

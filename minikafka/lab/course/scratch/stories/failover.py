@@ -214,7 +214,7 @@ def has_a_new_topic(run: Run) -> None:
     assert "partition" in kinds, "`elect` gives that partition a new leader, but no state is stored"
 
 
-@story("Failover.decide", promise="All of a decision takes effect, or none.")
+@story("Failover.decide", promise="All of a decision takes effect, or its caller gets an error.")
 def cannot_store(run: Run) -> None:
     """Broker 3 dies, which changes three partitions. `store` raises a `KafkaError`."""
     sizes = []
@@ -246,7 +246,11 @@ def asks_elect(run: Run) -> None:
 def is_quiet(run: Run) -> None:
     """Three brokers start, and nothing fails for 5 s."""
     _, other = start(run)
-    appends = len(run.trace.of("append"))
+    appends, timers = len(run.trace.of("append")), run.sim.fired
+    run.sim.run(100)
+    assert run.sim.fired - timers < 130 * len(run.hosts), (
+        "your loop wakes up more than once in a millisecond. `sleep` counts milliseconds"
+    )
     run.sim.run_until(lambda: not other.node.may_serve(), 3_000)
     assert other.node.may_serve(), f"{other.name} is healthy, but stops serving"
     count = run.count("BrokerHeartbeat", 2_000, other.name)

@@ -270,13 +270,13 @@ def is_idle(run: Run) -> None:
     expect_poll(run, billing, {0: [3, 4, 5]})
 
 
-def reader_at(run: Run, position: int) -> Any:
+def reader_at(run: Run, position: int | str) -> Any:
     """A consumer that is moved to this position while none of its requests is on the way."""
     start_with(run, 1)
     billing = reader(run)
     with billing.host.entered():
         billing.fetched.clear()
-        billing.move(0, position)
+        billing.positions[0] = position
     return billing
 
 
@@ -301,6 +301,14 @@ def starts_at_the_end(run: Run) -> None:
     billing.move(0, 99)
     run.sim.run(700)
     assert billing.positions[0] == 3, f"the position must be 3, but is {billing.positions[0]!r}"
+
+
+@story("Consumer.talk_to", promise=OLD_RESULT)
+def moves_early(run: Run) -> None:
+    """Billing asks which offset "earliest" is. It moves to 2 before the result arrives."""
+    billing = reader_at(run, "earliest")
+    billing.move(0, 2)
+    expect_poll(run, billing, {0: [2]})
 
 
 @story("Consumer.talk_to", promise=OLD_RESULT)
@@ -350,6 +358,8 @@ def joins(run: Run) -> None:
     run.sim.run(500)
     assert offsets(billing, 500), "billing gets no records. Is `is_polling` set inside `entered()`?"
     assert not billing.is_polling, "`is_polling` is still true while the program does its work"
+    billing.poll(10)
+    assert not billing.is_polling, "`is_polling` is still true after a `poll` without records"
 
 
 stages(
@@ -362,7 +372,7 @@ stages(
     "Consumer.talk_to",
     ("fetch from the position", keeps_order, is_idle, continues, starts_inside_a_batch),
     ("handle errors", starts_again, starts_at_the_end, loses_its_leader),
-    ("ignore old results", moves, moves_before_an_error, loses_a_partition),
+    ("ignore old results", moves, moves_early, moves_before_an_error, loses_a_partition),
 )
 stages(
     "Broker.handle_fetch",
