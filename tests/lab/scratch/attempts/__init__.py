@@ -15,4 +15,4 @@ for lesson in LESSONS:
     attempts = import_module(f"{__name__}.{lesson}")
     MISTAKES |= attempts.MISTAKES
     ANSWERS |= attempts.ANSWERS
-    STEPS_BACK |= getattr(attempts, "STEPS_BACK", {})
+    STEPS_BACK |= getattr(attempts, "STEPS_BACK", {})  # B1 and B3 have no stages
