@@ -11,6 +11,7 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
+from minikafka import viz
 from minikafka.lab.course.scratch import TASKS
 from minikafka.lab.course.scratch.diagrams import show_logs
 from minikafka.lab.course.scratch.judging import Job, Run, batch, stages, story
@@ -18,7 +19,6 @@ from minikafka.node import MS
 from minikafka.tiny.partitions import KEY
 from minikafka.tiny.raft import END_FILE, VOTE_FILE
 from minikafka.tiny.tasks import NOBODY, Server
-from minikafka.viz import Election
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.vote import VoteRequest, VoteResponse
@@ -592,7 +592,7 @@ def elects(run: Run) -> None:
     wanted = {"Prospective": epoch, "Candidate": later, "Leader": later, "Follower": later}
     for role, at in wanted.items():
         assert (role, at) in roles, f"no `quorum_role` event has role={role!r} and epoch={at}"
-    run.picture = partial(Election, run.sim)
+    run.picture = lambda: viz.Election(run.sim)
 
 
 COUNTING = (wins, has_half, wins_late, hears_too_few, gets_stale_votes, is_alone)
