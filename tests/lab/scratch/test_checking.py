@@ -243,6 +243,14 @@ def test_a_wrong_unit_is_named_before_the_later_stages_are_written():
     )
 
 
+def test_a_pass_names_the_story_of_its_picture_only_if_it_draws_that_story():
+    right = cell("Replica.on_fetch")
+    assert "The picture shows" in run_cell(right).why
+    progress.keep("Replica.advance", "def advance(self):\n    self.commit(self.log.end_offset)")
+    why = run_cell(right).why
+    assert "But with your Replica.advance" in why and "The picture shows" not in why
+
+
 def test_a_verdict_is_true_only_if_it_accepts():
     assert run_cell(cell("Log.read"))
     assert not run_cell(cell("Log.read", "return b''"))

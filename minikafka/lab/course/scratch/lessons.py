@@ -116,6 +116,7 @@ def check_function(name: str, function: Any) -> Verdict:
     if len(own) > 1 and not (together := _quietly(own, name)).is_accepted:
         pairs = ({other: own[other], name: code} for other in own if other != name)
         faulty = next((next(iter(it)) for it in pairs if not _quietly(it, name).is_accepted), "")
+        why = re.sub(r"\n\(The picture shows .*", "", why)  # it now shows the story that fails
         problem = together.why.partition("\n\n")[0]  # without a second list of the stages
         why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {problem}"
         return replace(together, is_accepted=True, why=why)
@@ -127,11 +128,11 @@ def _calls_a_rule(code: str) -> bool:
 
 
 def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:
-    """The story that has failed, and then all stories up to the end of its stage."""
+    """The story that has failed, and then the others up to the end of its stage."""
     stories = STORIES[name]
     failed = next(each for each in stories if each.told in verdict.why)
     last = max(place for place, each in enumerate(stories) if each.stage == failed.stage)
-    return [failed, *stories[: last + 1]]
+    return [failed, *(each for each in stories[: last + 1] if each is not failed)]
 
 
 def _quietly(functions: dict[str, str], name: str, *only: LessonStory) -> Verdict:
