@@ -18,7 +18,8 @@ from inspect import isfunction, unwrap
 from pathlib import Path
 from typing import Any
 
-PACKAGE_FOLDERS = ("site-packages", "dist-packages", "node_modules")
+from minikafka.origins import is_installed
+
 LANDMARKS = ("pyvenv.cfg", "conda-meta", "os.py", "EGG-INFO")
 """These mark a virtual environment, a conda environment, a standard library, and an egg."""
 MINIKAFKA = Path(__file__).resolve().parent.parent
@@ -43,7 +44,7 @@ def own_function(name: str) -> Any:
         if not isfunction(found) or found.__module__ != "__main__":
             return None
         file = unwrap(found).__code__.co_filename  # __main__ may also be an installed program
-        return None if os.path.isfile(file) and _is_installed(Path(file)) else found
+        return None if os.path.isfile(file) and _may_be_installed(Path(file)) else found
     found = load(name) if _is_own_module(module) else None
     return found if isfunction(found) and _is_own_module(found.__module__) else None
 
@@ -76,13 +77,14 @@ def _is_own_file(file: str | None) -> bool:
         is_near = path.parent == here  # the folders below / and the home hold all kinds of programs
     else:
         is_near = path.is_relative_to(here)
-    return is_near and not _is_installed(path) and not _is_installed(Path(file).absolute())
+    return is_near and not _may_be_installed(path) and not _may_be_installed(Path(file).absolute())
 
 
-def _is_installed(path: Path) -> bool:
+def _may_be_installed(path: Path) -> bool:
+    """A mistake would run a stranger's choice of code, so this also looks for other Pythons."""
+    if is_installed(str(path)) or path.is_relative_to(MINIKAFKA):
+        return True
     for folder in path.parents:
-        if folder == MINIKAFKA or folder.name in PACKAGE_FOLDERS:
-            return True
         if any(os.path.exists(folder / landmark) for landmark in LANDMARKS):
             return True
         line = f"\n{path.relative_to(folder).as_posix()},".encode()

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import gc
 import sys
-import sysconfig
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -27,14 +26,14 @@ from pickle import Pickler
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
+from minikafka.origins import is_users, variables_of
+
 Fingerprint = dict[str, str | None]
 """A digest for each variable of a module. None stands for a value that cannot be compared."""
 Fingerprints = dict[str, Fingerprint | None]
 """By module. None stands for a module that the other process must not import."""
 
 SCALARS = str, bytes, int, float, bool, type(None)
-PYTHON_FOLDER = sysconfig.get_path("stdlib")
-INSTALLED = "site-packages", "dist-packages"
 CALLABLE = "()"
 """Ends the key of a library's class or function in a fingerprint."""
 MAX_OBJECTS = 20_000
@@ -49,7 +48,7 @@ class Differs(Exception):
 
 def fingerprints(sent: Collection[str]) -> Fingerprints:
     """Describe this process. The modules in `sent` go along as code, and are not to be imported."""
-    own = {name for name, module in [*sys.modules.items()] if _is_own(name, module)}
+    own = {name for name, module in [*sys.modules.items()] if _is_own(module)}
     if replaced := [*_patched(), *_replaced(own | {"__main__"})]:
         raise Differs(f"{replaced[0]} is replaced, and only in this process")
     found: Fingerprints = {}
@@ -67,22 +66,17 @@ def fingerprints(sent: Collection[str]) -> Fingerprints:
 
 
 def _variables(owner: object) -> dict[str, Any]:
-    """A copy of `vars(owner)`. It does not make a lazy module or a proxy load."""
-    try:
-        return {**object.__getattribute__(owner, "__dict__")}
-    except (AttributeError, TypeError):
-        return {}
+    return {**variables_of(owner)}  # another thread may change the original
 
 
 def _is_python(name: str) -> bool:
     return name.partition(".")[0] in sys.stdlib_module_names
 
 
-def _is_own(name: str, module: object) -> bool:
-    file = _variables(module).get("__file__") or ""
-    is_installed = any(each in file for each in INSTALLED)
-    is_installed = is_installed or file.startswith(PYTHON_FOLDER) or _is_python(name)
-    return file.endswith(".py") and not is_installed and name.partition(".")[0] != "minikafka"
+def _is_own(module: object) -> bool:
+    """Only Python's source can be compared."""
+    variables = variables_of(module)
+    return str(variables.get("__file__")).endswith(".py") and is_users(variables)
 
 
 # --- mocks ---
@@ -133,7 +127,7 @@ def _is_substitute(value: Any, own: set[str]) -> bool:
 # --- digests ---
 def _fingerprint(name: str, module: object) -> Fingerprint:
     variables = _variables(module)
-    if not _is_own(name, module):
+    if not _is_own(module):
         constants = (key for key in variables if key.isupper() and not key.startswith("_"))
         found = {key: repr(variables[key]) for key in constants if type(variables[key]) in SCALARS}
         return {**found, **_homes(variables)}
@@ -199,7 +193,7 @@ class _Describer(Pickler):
         return None
 
     def _contents(self, value: Any) -> object:
-        is_own = _is_own(value.__module__ or "", sys.modules.get(value.__module__))
+        is_own = _is_own(sys.modules.get(value.__module__))
         if id(value) in self._seen or not (is_own or "<" in value.__qualname__):
             return None
         self._seen.add(id(value))
@@ -257,7 +251,7 @@ class _Guard:
         del module.__loader__.exec_module  # type: ignore[union-attr]
         run(module)
         self._compare(name, module)
-        if _is_own(name, module):  # it may have changed the others
+        if _is_own(module):  # it may have changed the others
             self.compare_all()
 
     def compare_all(self) -> None:

@@ -26,12 +26,15 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from inspect import unwrap
-from types import BuiltinFunctionType, FunctionType, ModuleType
+from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
 from minikafka.extras import needs
+from minikafka.origins import is_users, variables_of
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.aio.loop import FAKE, Loop
+from minikafka.simulator.aio.patches import Patch, Patches
+from minikafka.simulator.aio.watchdog import watching
 from minikafka.simulator.process import muted
 
 with needs("simulated asyncio code", "lab"):
@@ -53,9 +56,6 @@ CONFLUENT = (
     "use aiokafka or kafka-python, or kill a real process as docs/asyncio.md shows",
 )
 REGISTRATOR = "faststream._internal.broker.registrator"
-
-Change = tuple[Any, str, Any]
-"""An object, the name of its attribute, and the value during a turn."""
 
 _current: dict[int, Loop] = {}
 """The running loop, by thread. Other threads keep the real functions."""
@@ -172,7 +172,7 @@ def _as_declared(real: Any, broker: Any) -> list[Any]:
     return sorted(real.fget(broker), key=lambda it: places.get(it, len(places)))
 
 
-def _library_changes() -> Iterator[Change]:
+def _library_changes() -> Iterator[Patch]:
     modules = sys.modules
     start = _in_turn(threading.Thread.start, lambda loop, _: loop.refuse(*THREAD))
     yield threading.Thread, "start", start
@@ -207,20 +207,7 @@ def _replacement(value: object) -> Any:
     return _in_turn(value, lambda loop, *_, **__: loop.refuse(*CONFLUENT)) if is_client else None
 
 
-def _own_modules() -> Iterator[dict[str, Any]]:
-    """The variables of the modules that belong neither to Python nor to an installed package."""
-    for name, module in [*sys.modules.items()]:
-        package = name.partition(".")[0]
-        is_known = package == "minikafka" or package in sys.stdlib_module_names
-        if type(module) is ModuleType and not is_known:
-            names = vars(module)
-            file = names.get("__file__") or ""
-            is_installed = "site-packages" in file or "dist-packages" in file
-            if name == "__main__" or (file and not is_installed):
-                yield names
-
-
-def _changes_for(main: Any) -> list[Change]:
+def _changes_for(main: Any) -> list[Patch]:
     """A name from `from time import monotonic` is replaced too, in the user's own modules."""
     while isinstance(main, partial):
         main = main.func
@@ -230,7 +217,7 @@ def _changes_for(main: Any) -> list[Change]:
         vars(os),
         vars(signal),
         getattr(unwrap(main), "__globals__", {}),  # in a worker, it is not in any module
-        *_own_modules(),
+        *filter(is_users, map(variables_of, [*sys.modules.values()])),
         *(vars(sys.modules[it]) for it in clients if it in sys.modules),
     ]
     changes = [*_library_changes()]
@@ -278,7 +265,7 @@ class World:
     def __init__(self, loop: Loop, main: Any) -> None:
         self.loop, self._main = loop, main
         self._random_state = random.Random(loop.random.random()).getstate()
-        self._changes, self._module_count = list[Change](), 0
+        self._patches, self._module_count = Patches(), 0
         _prepare()
 
     @contextmanager
@@ -286,13 +273,10 @@ class World:
         loop, thread = self.loop, get_ident()
         with PATCHING, ExitStack() as undo:
             if self._module_count != len(sys.modules):  # the program may import a library later
-                self._changes, self._module_count = _changes_for(self._main), len(sys.modules)
-            for owner, name, value in self._changes:
-                if (old := getattr(owner, name, undo)) is undo:
-                    undo.callback(delattr, owner, name)
-                else:
-                    undo.callback(setattr, owner, name, old)
-                setattr(owner, name, value)
+                self._patches = Patches(_changes_for(self._main))
+                self._module_count = len(sys.modules)
+            undo.enter_context(watching(loop))
+            undo.enter_context(self._patches)
             undo.callback(self._swap_random)
             self._swap_random()
             undo.enter_context(_as_running(loop))
