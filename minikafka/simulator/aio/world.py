@@ -4,6 +4,7 @@
       random, uuid4, os.urandom   seeded
       signal handlers, alarms     the program's own, and not those of the user's process
       sockets, processes, threads refused
+      other waits                 end in an error (watchdog.py)
       aiokafka                    its sets are sorted, so string hashes do not decide its order
 
 time-machine replaces the wall clock, which `datetime.now` reads in C. It leaves `monotonic` alone.
@@ -34,7 +35,7 @@ from minikafka.origins import is_users, variables_of
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.aio.loop import FAKE, Loop
 from minikafka.simulator.aio.patches import Patch, Patches
-from minikafka.simulator.aio.watchdog import watching
+from minikafka.simulator.aio.watchdog import is_in_debugger, watching
 from minikafka.simulator.process import muted
 
 with needs("simulated asyncio code", "lab"):
@@ -56,6 +57,9 @@ CONFLUENT = (
     "use aiokafka or kafka-python, or kill a real process as docs/asyncio.md shows",
 )
 REGISTRATOR = "faststream._internal.broker.registrator"
+NATIVE_LOOPS = "uvloop", "winloop"
+"""Their sockets are in C, where no audit hook sees them. scripts/loops.py replaces these loops."""
+NATIVE_LOOP = "use a real loop of uvloop or winloop", "use asyncio's loop"
 
 _current: dict[int, Loop] = {}
 """The running loop, by thread. Other threads keep the real functions."""
@@ -177,6 +181,11 @@ def _library_changes() -> Iterator[Patch]:
     start = _in_turn(threading.Thread.start, lambda loop, _: loop.refuse(*THREAD))
     yield threading.Thread, "start", start
     yield asyncio, "as_completed", _in_turn(asyncio.as_completed, _in_order)
+    if set_policy := vars(asyncio).get("set_event_loop_policy"):  # it would outlive the program
+        yield asyncio, "set_event_loop_policy", _in_turn(set_policy, lambda loop, policy: None)
+    for name in NATIVE_LOOPS:
+        if isinstance(kind := getattr(modules.get(name), "Loop", None), type):
+            yield kind, "__new__", _in_turn(kind.__new__, lambda loop, _: loop.refuse(*NATIVE_LOOP))
     for name in WITH_SETS:
         if module := modules.get(f"aiokafka.{name}"):
             yield from ((module, *each) for each in SETS.items())
@@ -240,21 +249,25 @@ class _Space:
 
 
 @cache
-def _prepare() -> None:
+def prepare() -> None:
     """Python cannot remove an audit hook, so this one does nothing outside of a turn.
 
     A library that is first imported during a turn would run that turn without our changes.
     """
-    for name in ("aiokafka.admin", "anyio.to_thread", REGISTRATOR):
+    for name in ("aiokafka.admin", "anyio.to_thread", REGISTRATOR, *NATIVE_LOOPS):
         with suppress(ImportError):
             import_module(name)
 
     def hook(event: str, arguments: Any) -> None:
         if _current and (running := _current.get(get_ident())):
+            if event == "socket.getaddrinfo" and arguments[0] == "localhost" and is_in_debugger():
+                return  # `breakpoint()` looks it up
             if event in REFUSED:
                 running.refuse(*REFUSED[event])
             if event == "import" and arguments[0] == "confluent_kafka":
                 running.refuse(*CONFLUENT)
+            if event == "import" and arguments[0] in ("uvloop.loop", "winloop.loop"):
+                running.refuse(*NATIVE_LOOP)  # a fresh copy would not have our changes
 
     sys.addaudithook(hook)
 
@@ -266,7 +279,7 @@ class World:
         self.loop, self._main = loop, main
         self._random_state = random.Random(loop.random.random()).getstate()
         self._patches, self._module_count = Patches(), 0
-        _prepare()
+        prepare()
 
     @contextmanager
     def entered(self) -> Iterator[None]:

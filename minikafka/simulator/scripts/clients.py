@@ -16,11 +16,14 @@ from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
+from pkgutil import walk_packages
 from types import ModuleType, SimpleNamespace
 from typing import Any
 from weakref import WeakSet
 
-from minikafka.simulator.aio.world import SETS
+from minikafka.simulator.aio.patches import Patch
+from minikafka.simulator.aio.world import SETS, prepare
+from minikafka.simulator.scripts import private_names
 from minikafka.simulator.scripts.threads import Threads, current_strand
 
 WITH_SETS = tuple(
@@ -123,10 +126,17 @@ vars(SOCKET).update(vars(socket), socket=Socket, socketpair=_socket_pair, getadd
 
 @cache
 def load() -> dict[str, ModuleType]:
-    """Import kafka-python, if it is there."""
+    """Import and check the clients that are installed. Returns the modules of kafka-python."""
+    prepare()
+    _import_kafka_python()
+    private_names.check()
+    return {name: each for name, each in [*sys.modules.items()] if name.startswith("kafka.")}
+
+
+def _import_kafka_python() -> None:
     spec = find_spec("kafka")
     if spec is None or spec.origin is None:
-        return {}  # the script may use aiokafka
+        return  # the script may use aiokafka
     six = Path(spec.origin).parent / "vendor/six.py"
     if six.exists() and b"find_spec" not in six.read_bytes():
         raise ImportError(
@@ -134,7 +144,10 @@ def load() -> dict[str, ModuleType]:
             "search's workers and on Python 3.12 or newer; install kafka-python 2.0.6 or newer"
         )
     import_module("kafka")
-    return {name: each for name, each in [*sys.modules.items()] if name.startswith("kafka.")}
+    # Version 3.1 imports its network code when a client is created, too late for our changes.
+    for found in walk_packages([str(Path(spec.origin).parent / "net")], "kafka.net."):
+        with suppress(ImportError):  # it needs an optional package
+            import_module(found.name)
 
 
 class Clients:
@@ -143,7 +156,7 @@ class Clients:
     def __init__(self) -> None:
         self._made: WeakSet[Any] = WeakSet()
 
-    def replacements(self) -> Iterator[tuple[Any, str, Any]]:
+    def replacements(self) -> Iterator[Patch]:
         modules = load()
         for name, module in modules.items():
             if vars(module).get("socket") is socket:
@@ -156,10 +169,13 @@ class Clients:
                     yield kind, "DEFAULT_CONFIG", defaults | {"selector": Selector}
                 if "__del__" in vars(kind) or kind.__name__ == "NetworkSelector":
                     yield kind, "__init__", self._noting(kind.__init__)
+                if kind.__name__ == "Task":  # it would order timers by address
+                    yield kind, "__lt__", lambda *_: False
         if producer := modules.get("kafka.producer.kafka"):  # it numbers the client ids
             yield producer, "PRODUCER_CLIENT_ID_SEQUENCE", producer.AtomicInteger()
-        if selector := modules.get("kafka.net.selector"):  # it would order timers by address
-            yield selector.Task, "__lt__", lambda *_: False
+        if net := modules.get("kafka.net.backend.abstract"):
+            # Its asyncio backend would pass our late refusal of a connection on to the script.
+            yield net, "_BACKENDS", net._BACKENDS | {"asyncio": net._BACKENDS["selector"]}
 
     def _noting(self, real: Any) -> Any:
         def init(client: Any, *arguments: Any, **named: Any) -> None:

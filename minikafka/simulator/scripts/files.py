@@ -14,16 +14,23 @@ import builtins
 import io
 import os
 import sqlite3
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cache, partial
 from typing import Any
 from weakref import WeakSet
 
+from minikafka.origins import variables_of
+from minikafka.simulator.aio.patches import Patch
 from minikafka.simulator.scripts.threads import Strand, in_script
 
 COMMITS = "commit", "__exit__"
 STATEMENTS = "execute", "executemany", "executescript"
+WITHOUT_STEPS = (
+    *("cursor", "rollback", "close", "fetchone", "fetchmany", "fetchall", "__next__", "backup"),
+    *("blobopen", "create_function", "create_aggregate", "create_collation"),
+)
 
 
 class Files:
@@ -76,12 +83,27 @@ def _close_descriptor(real: Any, me: Strand, fd: int) -> None:
     real(fd)
 
 
-def _call(real: Any, me: Strand, owner: Any, *arguments: Any, **named: Any) -> Any:
+def _check_thread(db: Any) -> None:
+    """SQLite's own check sees only the one real thread that all of a script's threads share."""
+    creator = getattr(db, "_only_thread", None)
+    if creator is not None and creator != threading.get_ident():
+        raise sqlite3.ProgrammingError(
+            "SQLite objects created in a thread can only be used in that same thread. The object "
+            f"was created in thread id {creator} and this is thread id {threading.get_ident()}."
+        )
+
+
+def _call(name: str, real: Any, me: Strand, owner: Any, /, *arguments: Any, **named: Any) -> Any:
     """A statement that only reads has no steps, and neither has one inside a transaction."""
     db = owner.connection if isinstance(owner, sqlite3.Cursor) else owner
-    if arguments and str(arguments[0]).lstrip().upper().startswith("SELECT"):
+    _check_thread(db)
+    if db is owner and name in STATEMENTS and real is getattr(sqlite3.Connection, name):
+        owner = sqlite3.Connection.cursor(db, _with_steps(sqlite3.Cursor))  # not a plain cursor
+        real = getattr(sqlite3.Cursor, name)
+    is_query = arguments and str(arguments[0]).lstrip().upper().startswith("SELECT")
+    if is_query or name in WITHOUT_STEPS:
         return real(owner, *arguments, **named)
-    if real.__name__ in COMMITS or not db.in_transaction:
+    if name in COMMITS or not db.in_transaction:
         me.threads.step()
     result = real(owner, *arguments, **named)
     if not db.in_transaction:
@@ -94,20 +116,25 @@ def _with_steps(kind: Any) -> Any:
     """A subclass of a connection's or a cursor's class."""
     if not isinstance(kind, type):
         return kind
-    reals = {name: getattr(kind, name) for name in COMMITS + STATEMENTS if hasattr(kind, name)}
-    methods = {name: in_script(real, partial(_call, real)) for name, real in reals.items()}
-    if cursor := getattr(kind, "cursor", None):
+    names = COMMITS + STATEMENTS + WITHOUT_STEPS
+    reals = {name: getattr(kind, name) for name in names if hasattr(kind, name)}
+    methods = {name: in_script(real, partial(_call, name, real)) for name, real in reals.items()}
+    if cursor := methods.get("cursor"):
         methods["cursor"] = lambda db, factory=sqlite3.Cursor: cursor(db, _with_steps(factory))
     return type(kind.__name__, (kind,), methods)
 
 
-def _connect(real: Any, _: Strand, *arguments: Any, **named: Any) -> Any:
+def _connect(real: Any, me: Strand, *arguments: Any, **named: Any) -> Any:
     if len(arguments) < 6:  # the sixth is the factory
         named["factory"] = _with_steps(named.get("factory", sqlite3.Connection))
-    return real(*arguments, **named)
+    db = real(*arguments, **named)
+    checks_thread = arguments[4] if len(arguments) > 4 else named.get("check_same_thread", True)
+    if checks_thread and me.threads.files.is_own_call():  # a stand-in may imitate another database
+        variables_of(db)["_only_thread"] = threading.get_ident()
+    return db
 
 
-def replacements() -> Iterator[tuple[Any, str, Any]]:
+def replacements() -> Iterator[Patch]:
     """What a script finds in `io`, `os` and `sqlite3`."""
     simulated: dict[tuple[Any, str], Callable[..., Any]] = {
         (builtins, "open"): _open,

@@ -6,12 +6,15 @@ A blocking call in a coroutine therefore stops all tasks of that loop, as it rea
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from minikafka.simulator.aio.loop import Loop
-from minikafka.simulator.scripts.threads import Strand, Threads, in_script
+from minikafka.simulator.aio.patches import Patch
+from minikafka.simulator.aio.world import NATIVE_LOOPS
+from minikafka.simulator.scripts.threads import Strand, current_strand, in_script
 
 SHARED = (
     *("now", "random", "numbers", "fatal", "is_struck", "on_step", "may_run", "signal_handlers"),
@@ -32,8 +35,10 @@ class ThreadLoop(Loop):
 
     _is_made = False
 
-    def __init__(self, threads: Threads) -> None:
-        self._threads = threads
+    def __init__(self) -> None:
+        me = current_strand()
+        assert me is not None, "only a script's thread can create this loop"
+        self._threads = threads = me.threads
         super().__init__(threads.loop.now, threads.loop.random)
         self._is_made = True
         self._is_running = self._must_stop = False
@@ -92,14 +97,14 @@ for _name in SHARED:
 
 
 def _get_loop(me: Strand, *_: object, **__: object) -> Any:
-    me.event_loop = me.event_loop or ThreadLoop(me.threads)
+    me.event_loop = me.event_loop or ThreadLoop()
     return asyncio._get_running_loop() or me.event_loop
 
 
-def replacements() -> Iterator[tuple[Any, str, Any]]:
-    """What a script finds in `asyncio`. `asyncio.run` itself stays as it is."""
+def replacements() -> Iterator[Patch]:
+    """What a script finds in `asyncio` and uvloop. `asyncio.run` itself stays as it is."""
     simulated: dict[str, Any] = {
-        "new_event_loop": lambda me: ThreadLoop(me.threads),
+        "new_event_loop": lambda me: ThreadLoop(),
         "set_event_loop": lambda me, loop: setattr(me, "event_loop", loop),
         "get_event_loop": _get_loop,
         "_get_event_loop": _get_loop,
@@ -107,3 +112,6 @@ def replacements() -> Iterator[tuple[Any, str, Any]]:
     for module in asyncio, asyncio.events:
         for name in simulated.keys() & vars(module).keys():
             yield module, name, in_script(getattr(module, name), simulated[name])
+    for name in NATIVE_LOOPS:
+        for module in filter(None, map(sys.modules.get, [name, f"{name}.loop"])):
+            yield module, "Loop", ThreadLoop  # `run`, `new_event_loop` and the policy look it up

@@ -12,17 +12,22 @@ import signal
 import socket
 import threading
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from functools import partial
 from multiprocessing.pool import ThreadPool
 from multiprocessing.process import BaseProcess
 from multiprocessing.synchronize import Condition
 from typing import Any
 
+from minikafka.simulator.aio.patches import Patch
 from minikafka.simulator.aio.world import REFUSED
 from minikafka.simulator.scripts.threads import Strand, in_script
 
 SERVER = "start a server", "give mk.script a stand-in for that module"
 THREADING = "use threading, or concurrent.futures.ThreadPoolExecutor"
+
+_is_in_handler = ContextVar("is_in_handler", default=False)
+"""A real handler runs in the main thread, so it may call `signal.signal`."""
 
 
 def _connect(me: Strand, address: Any, *_: object, **__: object) -> socket.socket:
@@ -43,23 +48,38 @@ def _select(me: Strand, *arguments: Any, real: Any = select.select) -> Any:
 
 def _signal(send: Callable[..., None], me: Strand, *arguments: int) -> None:
     """The handler runs in the sender's thread, where `sys.exit` would end only that thread."""
+    before = _is_in_handler.set(True)
     try:
         send(*arguments)
     except SystemExit as error:
         if me.thread is threading.main_thread():
             raise
         me.threads.exit_at_once(error.code)
+    finally:
+        _is_in_handler.reset(before)
+
+
+def _set_handler(real: Any, me: Strand, signalnum: int, handler: Any) -> Any:
+    if me.thread is not threading.main_thread() and not _is_in_handler.get():
+        raise ValueError("signal only works in main thread of the main interpreter")
+    return real(signalnum, handler)
+
+
+def _pause(me: Strand) -> None:
+    count = me.threads.signal_count
+    me.threads.wait(lambda: me.threads.signal_count > count)
 
 
 def _refusal(attempt: str, advice: str) -> Callable[..., Any]:
     return lambda me, *_, **__: me.threads.loop.refuse(attempt, advice)
 
 
-def replacements() -> Iterator[tuple[Any, str, Any]]:
+def replacements() -> Iterator[Patch]:
     """What a script finds in `os`, `signal`, `socket`, `multiprocessing` and their like."""
     simulated: dict[tuple[Any, str], Callable[..., Any]] = {
         (os, "_exit"): lambda me, status: me.threads.exit_at_once(status),
-        (signal, "pause"): lambda me: me.threads.wait(bool),
+        (signal, "pause"): _pause,
+        (signal, "signal"): partial(_set_handler, signal.signal),
         (socket, "create_connection"): _connect,
         (socket, "gethostbyaddr"): lambda me, name: (name, [], []),  # `getfqdn` would ask DNS
         (socket.socket, "listen"): _refusal(*SERVER),
