@@ -17,6 +17,8 @@ PYTHON_FOLDERS = (
 )
 CLIENTS = "minikafka", "kafka", "aiokafka", "faststream"
 """These are libraries in any folder, such as a checkout."""
+SCRIPT_MARK = "__stand_ins__"
+"""A script's own modules have this variable, even if pip has installed them."""
 
 
 @cache
@@ -30,7 +32,7 @@ def is_installed(file: str) -> bool:
 def is_users(variables: Mapping[str, Any]) -> bool:
     """Whether these are the global variables of a notebook, a script, or the user's own module."""
     package = package_of(variables)
-    if package == "__main__":
+    if package == "__main__" or SCRIPT_MARK in variables:
         return True
     if package in CLIENTS:
         return False

@@ -40,6 +40,8 @@ ACTS = {
 }
 """The acts and their letters in a token. An act applies to a node, a link, a rack, a message in
 flight, the topics, or the election timers of all controllers."""
+LETTERS = ACTS | {"stop": "x", "widen": "y"}
+"""A theatre has no button for these two, which the search of a script uses."""
 WORDS = {
     "kill": ["kill {one}"],
     "power": ["power off {one}"],
@@ -65,6 +67,8 @@ WORDS = {
     "mend-rack": ["reconnect the rack of {one}"],
     "send": ["send a record to partition {number}", "send a record"],
     "min-isr": ["set min.insync.replicas to {number}"],
+    "stop": ["send SIGTERM to {one}"],
+    "widen": ["let feed create {number} partitions"],
 }
 """How a reader writes each act after its time, as in "5 s: kill broker-3"."""
 _NODE, _NUMBER = r"(?:broker|controller|node)[- ](\d{1,9})", r"(\d{1,12})"
@@ -73,14 +77,15 @@ FOR_ALL = ("align", "spread")
 FOR_LINKS = ("cut", "cut-one-way", "slow")
 FOR_MESSAGES = ("lose", "delay", "repeat")
 FOR_TOPICS = ("send", "min-isr")
-FOR_PROGRAMS = ("kill", "pause", "isolate", "mend")
+FOR_PROGRAMS = ("kill", "stop", "pause", "isolate", "mend")
+WITHOUT_NODES = (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS, "widen")
 FOR_LEADERS = ("kill", "power", "pause", "isolate", "slow", "mend")
 FOR_RACKS = ("cut-rack", "mend-rack")
 FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
 """These reach into a node, so they do not work on one from `sim.server`."""
-_WHAT = {letter: what for what, letter in ACTS.items()}
+_WHAT = {letter: what for what, letter in LETTERS.items()}
 _ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
-_PROGRAM_ACT = re.compile(r"(\d{1,12})(k[1-9]\d{0,11}|[kzim])@([\w%-]+)")
+_PROGRAM_ACT = re.compile(r"(\d{1,12})([kx][1-9]\d{0,11}|[kxzim])@([\w%-]+)")
 _LEADER_ACT = re.compile(r"(\d{1,12})([kpzism])=([\w%-]+-\d{1,9})")
 _PARTITION = r"([\w.-]+-\d{1,9})"
 _PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d+))"
@@ -108,12 +113,12 @@ class Act(NamedTuple):
 
     def __str__(self) -> str:
         if self.leader_of:
-            return f"{self.at_ms}{ACTS.get(self.what, self.what)}={quoted(self.leader_of)}"
+            return f"{self.at_ms}{LETTERS.get(self.what, self.what)}={quoted(self.leader_of)}"
         if self.program:
-            letter = ACTS.get(self.what, self.what)
+            letter = LETTERS.get(self.what, self.what)
             return f"{self.at_ms}{letter}{self.broker or ''}@{quoted(self.program)}"
         broker = "" if self.what in FOR_ALL and not self.broker else self.broker
-        letter = ACTS.get(self.what, self.what)
+        letter = LETTERS.get(self.what, self.what)
         return f"{self.at_ms}{letter}{broker}{f'-{self.other}' * bool(self.other)}"
 
     @classmethod
@@ -131,6 +136,10 @@ class Act(NamedTuple):
             act = cls(int(found[1]), what, int(found[3] or 0), int(found[4] or 0))
         else:
             raise ValueError(f"{text!r} is not an act; 11000k3 kills broker 3 at 11000 ms")
+        if act.what == "stop" and not act.program:
+            raise ValueError(f"{text!r} is not an act; only a program can get SIGTERM")
+        if act.what == "widen" and (act.at_ms or not 0 < act.broker <= 100):
+            raise ValueError(f"{text!r} is not an act; it needs 0 s, and 1 to 100 partitions")
         if act.what == "delay" and not act.delay_ms:
             raise ValueError(f"{text!r} needs a delay in ms, such as {act}-1000")
         if act.what in FOR_LINKS and act.nodes and act.broker == act.other:
@@ -142,7 +151,7 @@ class Act(NamedTuple):
     @property
     def nodes(self) -> tuple[int, ...]:
         """The ids of the nodes that this act names."""
-        if self.program or self.leader_of or self.what in (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS):
+        if self.program or self.leader_of or self.what in WITHOUT_NODES:
             return ()
         is_link = self.other or self.what in ("cut", "cut-one-way")
         return (self.broker, self.other) if is_link else (self.broker,)
@@ -169,7 +178,7 @@ class Act(NamedTuple):
 
     @property
     def step(self) -> int | None:
-        """The step of a program at which a kill strikes (process.py)."""
+        """The step of a program at which a kill or a signal strikes (process.py)."""
         return self.broker if self.program and self.broker else None
 
     @property
@@ -204,7 +213,8 @@ def _parse_words(text: str) -> Act:
     examples = []
     for what, wordings in WORDS.items():
         for wording in wordings:
-            examples.append(wording.format(one="broker-1", two="broker-2", number=1, amount=500))
+            name = "consumer-1" if what == "stop" else "broker-1"
+            examples.append(wording.format(one=name, two="broker-2", number=1, amount=500))
             if found := re.fullmatch(wording.format_map(_BLANKS), words.strip()):
                 one, two, *_ = *map(int, found.groups()), 0, 0
                 return Act(at_ms, what, one, two)
@@ -218,7 +228,7 @@ def _parse_words(text: str) -> Act:
     for what in FOR_PROGRAMS:
         for wording in _wordings_for_one(what):
             pattern = wording.format(one=_PROGRAM)
-            pattern += r"(?: at step ([1-9]\d{0,11}))?" if what == "kill" else "()"
+            pattern += r"(?: at step ([1-9]\d{0,11}))?" if what in ("kill", "stop") else "()"
             if found := re.fullmatch(pattern, written, re.IGNORECASE):
                 return Act(at_ms, what, int(found[3] or 0), program=found[1] or found[2])
     nearest = get_close_matches(words.strip(), examples, 1, cutoff=0.5)

@@ -39,7 +39,7 @@ class Databases:
         for found in gc.get_referrers(*self.classes) if self.classes else ():
             if type(found) in self.classes and _openers.get(id(found)) is self:
                 # A release searches all objects, so an old connection must be in use to get one.
-                if id(found) not in self.released or _has_transaction(found):
+                if id(found) not in self.released or has_transaction(found):
                     _release(found)
                 self.released.add(id(found))
 
@@ -56,7 +56,7 @@ def _add_hook() -> None:
     sys.addaudithook(hook)
 
 
-def _has_transaction(connection: Any) -> bool:
+def has_transaction(connection: Any) -> bool:
     import sqlite3
 
     with suppress(sqlite3.ProgrammingError):  # it is closed
@@ -68,12 +68,12 @@ def _release(connection: Any) -> None:
     import sqlite3
 
     with suppress(sqlite3.ProgrammingError):  # the program has closed it
-        has_transaction = connection.in_transaction
+        was_open = connection.in_transaction
         for found in gc.get_referrers(connection):
             if issubclass(type(found), sqlite3.Cursor):
                 with suppress(sqlite3.ProgrammingError):
                     found.execute("")  # ends an unfinished SELECT, which holds a lock
-        if has_transaction and getattr(connection, "autocommit", None) is True:
+        if was_open and getattr(connection, "autocommit", None) is True:
             connection.execute("ROLLBACK")  # in this mode, `rollback` does nothing
         connection.rollback()
         if "exclusive" in str(sqlite3.Cursor(connection).execute("PRAGMA locking_mode").fetchall()):

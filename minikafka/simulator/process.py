@@ -18,7 +18,6 @@ from __future__ import annotations
 import atexit
 import gc
 import io
-import linecache
 import sys
 import warnings
 import weakref
@@ -26,7 +25,8 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, NamedTuple
+from signal import SIG_DFL, SIGTERM
+from typing import Any
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
@@ -38,6 +38,7 @@ from minikafka.ruleset import RuleError
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.databases import Databases, opener
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
+from minikafka.simulator.lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE
 
@@ -49,7 +50,8 @@ FOREIGN_AWAIT = (
     "call `app.spawn` to do two things at once, or use mk.asyncio_program"
 )
 
-LIBRARIES = "minikafka", "asyncio", "contextlib", "aiokafka", "faststream", "fast_depends", "anyio"
+GRACE_MS = 30_000
+"""How long a process may take to end after SIGTERM. This is Kubernetes' default."""
 
 _killed: list[object] = []
 _runs: ContextVar[list[_Run] | None] = ContextVar("runs", default=None)
@@ -82,13 +84,6 @@ def muted() -> Iterator[None]:
         yield
 
 
-class Line(NamedTuple):
-    """A line of the user's code."""
-
-    number: int
-    text: str
-
-
 class Process:
     """A program in the simulator. When it has ended, it has a `result` or an `error`."""
 
@@ -97,9 +92,13 @@ class Process:
         self.cluster = cluster
         self._sim = sim
         self.struck_at: list[str] = []
-        """The program's line at each kill by `kill_at_step`."""
+        """The program's line at each kill or stop at a step."""
         self.killed_at: list[Line | None] = []
         """Its line at each kill of any kind. None if no code of the user's was waiting."""
+        self.stopped_at: list[Line | None] = []
+        """Its line at each SIGTERM that it has handled."""
+        self.had_handler = False  # for SIGTERM, at any step
+        self.deaths: list[tuple[int, str, str]] = []  # of its threads and tasks (aio/loop.py)
         self.exit_calls: list[Callable[[], object]] = []
         self.databases = Databases()
         self._start()
@@ -125,6 +124,8 @@ class Process:
         self.error: BaseException | None = None
         self.is_recovering = False
         """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
+        self.is_stopped = False
+        """Whether it has got SIGTERM since its start. It may still be running."""
         self._run = _Run(self._sim, self)
 
     @recorded
@@ -156,7 +157,31 @@ class Process:
 
         If an `await` has just begun, the requests that the program has made are not sent.
         """
-        self._run.steps_left = plain(number) or 0
+        self._run.steps_left, self._run.stops_at_step = plain(number) or 0, False
+
+    @recorded
+    def stop(self, step: int | None = None) -> None:
+        """Send SIGTERM, now or at a step, and kill the process if it still runs after 30 s.
+
+        Without a handler for that signal, it dies at once. Whatever it raises now is no failure.
+        """
+        if step:
+            self._run.steps_left, self._run.stops_at_step = plain(step), True
+        elif not self.handles_sigterm:
+            self.kill()
+        elif self.alive:
+            self._run.send_sigterm(self._run.line())
+
+    @property
+    def script(self) -> Any:
+        """The `Main` (scripts/main.py) of a program from `mk.script`, and otherwise None."""
+        main = getattr(self.program, "main", None)
+        return main if getattr(main, "is_script", False) else None
+
+    @property
+    def handles_sigterm(self) -> bool:
+        """Whether the program has a handler for that signal, or ignores it."""
+        return bool(self._run.signal_handlers.get(SIGTERM, SIG_DFL) != SIG_DFL)
 
     @property
     def last_step(self) -> tuple[int, int]:
@@ -243,7 +268,8 @@ class _Run:
         self._is_checking = False  # whether a check is in the heap or in progress
         self._calls = self._calls_at = 0
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
-        self.has_threads = False
+        self.has_threads = self.stops_at_step = False
+        self.signal_handlers: dict[int, Any] = {}
         self._struck_line: Line | None = None
         self._main_task: Any = None  # of an asyncio program
         self._finalizers: list[Any] = []
@@ -298,6 +324,7 @@ class _Run:
         world, task, node = start(self, self._sim, main, servers)
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
         self._main_task = task
+        world.loop.deaths, world.loop.signal_handlers = self._process.deaths, self.signal_handlers
         self.host(node)
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
 
@@ -306,19 +333,35 @@ class _Run:
         """Count a step. False means that the caller must kill the process."""
         self.steps = self._sim.now // MS, self._process.steps_in_this_ms + 1
         self.steps_left -= 1
-        if not self.steps_left:
-            self._struck_line = _line_of(coroutine)
-            self._process.struck_at.append(self._struck_line.text if self._struck_line else "")
-        return bool(self.steps_left)
+        if self.signal_handlers and self._process.handles_sigterm:
+            self._process.had_handler = True
+        if self.steps_left:
+            return True
+        line = line_of_wait(coroutine)
+        self._process.struck_at.append(line.text if line else "")
+        if self.stops_at_step and self._process.handles_sigterm:
+            self.send_sigterm(line)
+            return True
+        self._struck_line = line
+        return False
+
+    def send_sigterm(self, line: Line | None) -> None:
+        self._process.is_stopped = True
+        self._process.stopped_at.append(line)
+        self._sim.record(self.name, "process_stopping", {})
+        self._main_task.get_loop().send_signal(SIGTERM)
+        self._sim.call_later(0, self._hosts[0].turn)
+        self._sim.call_later(GRACE_MS, self.kill)
 
     def line(self) -> Line | None:
         """Where a kill strikes: at its step, or else where the program's main function waits."""
         own = [each.coroutine for each in self._strands if not each.is_child]
         main = self._main_task.get_coro() if self._main_task else next(iter(own), None)
-        return self._struck_line or _line_of(main)
+        return self._struck_line or line_of_wait(main)
 
     def kill(self) -> None:
-        self._process.kill()
+        if self.state in ("running", "paused"):  # otherwise the process may have a later run
+            self._process.kill()
 
     @contextmanager
     def stepping(self) -> Iterator[None]:
@@ -402,9 +445,14 @@ class _Run:
             return
         if isinstance(error, SystemExit) and not error.code:
             error = None
+        fields = {}
+        if self._process.is_stopped:
+            if isinstance(error, Exception):
+                fields["error"] = summary_with_line(error)
+            error = None
         self._process.result, self._process.error = result, error
         if error is None:
-            self.change("ended", "process_ended", "kill")
+            self.change("ended", "process_ended", "kill", **fields)
         else:
             self.change("failed", "process_failed", "kill", error=repr(error))
             warn(self.name, f"the program has failed at {self.now_ms():g} ms", error)
@@ -460,7 +508,9 @@ class _Run:
 
 
 def is_kafka_error(error: BaseException | None) -> bool:
-    """Whether a program has raised our KafkaError, or aiokafka's. Faults can cause those."""
+    """Whether this is any client's KafkaError, or an exit after one. Faults can cause those."""
+    while isinstance(error, SystemExit):
+        error = error.__context__
     return any(kind.__name__ == "KafkaError" for kind in type(error).__mro__)
 
 
@@ -477,17 +527,6 @@ async def _result(world: Any, task: Any, wait: _Wait) -> Any:
         return task.result()
     finally:
         world.close()
-
-
-def _line_of(coroutine: Any) -> Line | None:
-    """The innermost line of the user's own code at which a coroutine waits."""
-    line = None
-    while frame := getattr(coroutine, "cr_frame", None) or getattr(coroutine, "gi_frame", None):
-        if frame.f_globals.get("__name__", "").partition(".")[0] not in LIBRARIES:
-            text = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip()
-            line = Line(frame.f_lineno, text) if text else None
-        coroutine = getattr(coroutine, "cr_await", None) or getattr(coroutine, "gi_yieldfrom", None)
-    return line
 
 
 async def _nothing() -> None:

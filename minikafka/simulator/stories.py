@@ -31,7 +31,9 @@ from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeout
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.losses import Tally, partition_of
 from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.process import Process
 from minikafka.simulator.simulator import Simulator
+from minikafka.wire.messages.create_topics import CreateTopicsRequest
 
 Story = Callable[[Simulator], object]
 
@@ -126,8 +128,18 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
         if act.leader_of and not any(_leaders_for(sim, act) for sim in sims):
             why = "no such act has hit its leader" if act.what == "mend" else "it has no leader"
             raise ValueError(f"cannot {act.words}: {why} by {act.at_ms} ms")
+        if act.what == "widen" and not any(map(fed_topics, sims)):
+            raise ValueError(f"cannot {act.words}: feed creates no topic in this story")
         if act.at_ms > end_ms:
             raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
+
+
+def fed_topics(sim: Simulator) -> list[str]:
+    """The topics that `feed` has created."""
+    assert sim.trace is not None
+    sent = (event.what for event in sim.trace.of("sent"))
+    requests = [it for it in sent if type(getattr(it, "body", None)) is CreateTopicsRequest]
+    return [it.body.topics[0].name for it in requests if it.client_id == "feed"]
 
 
 def begin(sim: Simulator, act: Act) -> None:
@@ -158,6 +170,8 @@ def begin(sim: Simulator, act: Act) -> None:
         case "slow":
             for name in names[1:] or others:
                 _set_links(sim, names[0], name, SLOW)
+        case "widen":
+            sim.record("story", "topic_widened", {"partitions": act.broker})
         case "expire":
             expire_timer(hosts[act.broker])
         case "cut-rack" | "mend-rack":
@@ -213,7 +227,7 @@ def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:
 
 
 def _begin_on_program(sim: Simulator, act: Act) -> None:
-    """A repair restarts a program that was killed or has failed, but not one that has finished."""
+    """A repair restarts a program, unless it has finished by itself."""
     if (process := sim.processes.get(act.program)) is None:
         return
     match act.what:
@@ -221,6 +235,8 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
             process.kill_at_step(act.step)
         case "kill":
             process.kill()
+        case "stop":
+            process.stop(act.step)
         case "pause":
             process.pause()
         case "isolate":
@@ -232,6 +248,14 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
             process.resume()
             if process.state in ("killed", "failed"):
                 process.restart()
+            _restart_once_stopped(sim, process)
+
+
+def _restart_once_stopped(sim: Simulator, process: Process) -> None:
+    if process.is_stopped and process.alive:
+        sim.call_later(100, partial(_restart_once_stopped, sim, process))
+    elif process.is_stopped:
+        process.restart()
 
 
 def _has_only_the_engine(sim: Simulator) -> bool:

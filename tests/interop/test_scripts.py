@@ -2,6 +2,7 @@
 
 import ast
 import signal
+import time
 
 import pytest
 
@@ -51,3 +52,50 @@ def test_the_same_kill_does_the_same_harm(address, tmp_path, name, when, words, 
             assert service.poll() is None  # the last bill may follow the last commit
     expected = [each for each in ORDERS for _ in range(times if each == harmed else 1)]
     assert bills.read_bytes().split() == expected
+
+
+SIGNALLING_LEDGER = """
+import os, sys
+
+def add_once(value, calls=[]):
+    bills, number, call = sys.argv[2:]
+    calls.append(value)
+    if len(calls) == int(call):
+        os.kill(os.getpid(), int(number))
+    with open(bills, "ab") as file:
+        file.write(value + b" ")
+"""
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("name", "partitions", "number", "lost"),
+    [
+        ("stop_flag_auto", 1, signal.SIGTERM, 1),
+        ("stop_exit_auto", 1, signal.SIGTERM, 1),
+        ("commit_each_partition", 3, signal.SIGKILL, 4),
+        ("commit_each_partition", 1, signal.SIGKILL, 0),
+    ],
+)
+def test_the_losses_of_production(address, tmp_path, name, partitions, number, lost):  # noqa: F811
+    """The signal comes at the third of six orders. test_verdicts.py searches the same scripts."""
+    script, bills = written(tmp_path, name), tmp_path / "bills"
+    (tmp_path / "ledger.py").write_text(SIGNALLING_LEDGER)
+    if partitions > 1:
+        with mk.Admin(address) as admin:
+            admin.create_partitions({"orders": partitions})
+
+    def send(orders):
+        with mk.Producer(address) as shop:
+            for index, order in enumerate(orders):
+                shop.send("orders", order, partition=index % partitions)
+
+    send(ORDERS[:6])
+    with python(script, address, bills, str(int(number)), "3") as service:
+        assert service.wait(120) == (0 if number == signal.SIGTERM else -number)
+    send(ORDERS[6:9])
+    with python(script, address, bills, "0", "0") as service:
+        while not {*ORDERS[6:9]} <= {*bills.read_bytes().split()}:
+            assert service.poll() is None
+            time.sleep(0.1)
+    assert len({*ORDERS[:6]} - {*bills.read_bytes().split()}) == lost

@@ -12,7 +12,7 @@ of a schedule is also a schedule. Settings may come first:
 `invent` draws from twelve kinds of step, and always uses the same settings. `invent_swarm` draws
 only a few kinds for each seed, and its own settings. Rare combinations then happen often, because
 no other step gets in their way (Groce et al., *Swarm Testing*). docs/chaos.md lists the steps.
-`invent_for` draws in the same way for a reader's own cluster (searching.py).
+`invent_for` draws in the same way for a reader's own cluster (plans.py).
 
 A new feature adds its steps and limits to the tables here. A bug that the search finds becomes a
 shrunk schedule in tests/scenarios/chaos/, and tests/engine/cluster/bugs.py can put the bug back.
@@ -59,7 +59,7 @@ LINK_FAULTS = ("cut", "cut-one-way", "loss", "duplicate", "reorder")
 THEATRE_FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "slow")
 """The kinds that `invent_for` uses. The theatre has an act for each, and names nodes by id."""
 PROGRAM_FAULTS = ("kill", "kill", "kill", "pause", "isolate")
-"""The kinds that `invent_for` aims at programs. Their `other` is "program"."""
+"""The kinds that `invent_for` aims at programs."""
 MACHINE_STEPS = {
     **dict.fromkeys(("kill", "power", "stop", "pause", "blackout", "fail-flush"), "node"),
     **dict.fromkeys(("lose-disk", "replace", "roll"), "node"),
@@ -388,6 +388,10 @@ def _clerk_faults(random: Random, setup: Setup, last_ms: int) -> Iterator[Fault]
         yield Fault(at_ms, what, target, other, for_ms)
 
 
+class ProgramFault(Fault):
+    """A step whose target is a program of a reader's story."""
+
+
 def invent_for(
     seed: int, nodes: Sequence[int], first_ms: int, last_ms: int, programs: Sequence[str] = ()
 ) -> list[Fault]:
@@ -414,7 +418,7 @@ def invent_for(
             at_ms = random.uniform(0, 0.8) * span_ms
             for_ms = int((span_ms - at_ms) * random.choice((0.05, 0.3, 1)) * random.random())
             what, target = random.choice(PROGRAM_FAULTS), random.choice(programs)
-            faults.append(Fault(first_ms + int(at_ms), what, target, "program", for_ms))
+            faults.append(ProgramFault(first_ms + int(at_ms), what, target, for_ms=for_ms))
     return sorted(faults)
 
 

@@ -2,24 +2,30 @@
 
 An item that is missing has two explanations. Either the programs have passed its record, and will
 never see it again. Or they have not come to it yet, because they are down, slow or stuck, or do not
-know its partition. What their groups have committed decides between the two.
+know its partition. What their groups have committed decides between the two. For a program that has
+skipped to the end, the offset from which it fetches decides.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
 from minikafka.engine.client.arguments import TopicPartition
+from minikafka.lab.experiments.traffic import events_of
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.messages.join_group import JoinGroupRequest
-from minikafka.wire.messages.list_offsets import ListOffsetsResponse
+from minikafka.wire.messages.list_offsets import LATEST, ListOffsetsRequest, ListOffsetsResponse
 from minikafka.wire.messages.metadata import MetadataRequest
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest
+from minikafka.wire.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
+from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
+from minikafka.wire.messages.sasl_handshake import SaslHandshakeResponse
 from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
 from minikafka.wire.topics import partitions_of
 
@@ -50,12 +56,86 @@ GROUP_REQUESTS = (
 def obstacle(sim: Simulator) -> str:
     """A fault that was never repaired, in a sentence. Empty if there is none."""
     for process in sim.processes.values():
-        if process.state not in ("running", "ended"):
+        if process.state not in ("running", "ended") or process.is_stopped:
             return f"The program {process.name} is not running."
     for host in sim.cluster_hosts():
         if host.is_paused or not host.alive:
             return f"{host.name} is not running."
-    return "A link is still cut." if sim.network.held else ""
+    return "A link is still cut." if sim.network.held else failed_login(sim)
+
+
+def failed_login(sim: Simulator) -> str:
+    """A program whose latest login was refused, in a sentence. Empty if there is none."""
+    for name in sim.processes:
+        bodies = [getattr(each.what, "body", None) for each in events_of(sim, name, "delivered")]
+        logins = [
+            it for it in bodies if isinstance(it, SaslHandshakeResponse | SaslAuthenticateResponse)
+        ]
+        if logins and logins[-1].error_code:
+            return (
+                f"The SASL login of {name} failed with {ErrorCode(logins[-1].error_code).name}. "
+                "Give the story's broker that login, or connect with PLAINTEXT in the test."
+            )
+    return ""
+
+
+def has_group(sim: Simulator, program: str) -> bool:
+    return program in _programs_that_send(sim, OffsetFetchRequest, *GROUP_REQUESTS)
+
+
+def skips(sim: Simulator) -> dict[str, str]:
+    """A sentence for each program that began to read at the end of a partition with records."""
+    sentences = {}
+    for name in sim.processes:
+        for (topic, index), offset in _starts_at_the_end(sim, name):
+            why = "Its group had no commit there" if has_group(sim, name) else "It has no group_id"
+            sentences[name] = (
+                f"{name} began at offset {offset}, the end of {topic}-{index}. {why}, so "
+                'auto_offset_reset="latest" (the default) or seek_to_end has skipped records.'
+            )
+    return sentences
+
+
+def _starts_at_the_end(sim: Simulator, program: str) -> Iterator[tuple[tuple[str, int], int]]:
+    """Each first position of a client that is the answer to its request for the latest offset."""
+    ends: dict[tuple[str, int], int] = {}
+    begun, committed = set[tuple[str, int]](), set[tuple[str, int]]()
+    asked: dict[tuple[str, int], Any] = {}
+    for event in events_of(sim, program, "sent", "delivered", "position", "process_started"):
+        body = getattr(event.what, "body", None)
+        if event.kind == "process_started":
+            ends, begun = {}, set()
+        elif isinstance(body, OffsetFetchResponse):
+            for group in (body, *body.groups):  # newer versions have several groups
+                found = partitions_of(group)
+                committed |= {each for each in found if found[each].committed_offset >= 0}
+        elif isinstance(body, ListOffsetsRequest):
+            asked |= partitions_of(body)
+        elif isinstance(body, ListOffsetsResponse):
+            found = partitions_of(body)
+            ends |= {each: found[each].offset for each in found if asked[each].timestamp == LATEST}
+        elif event.kind == "position":
+            partition, offset = (event.what["topic"], event.what["partition"]), event.what["offset"]
+            if partition not in begun | committed and 0 < offset == ends.get(partition):
+                yield partition, offset
+            begun.add(partition)
+
+
+def has_fetched_all(sim: Simulator) -> bool:
+    """Whether the programs keep fetching from the end of their partitions."""
+    positions = {}
+    for name in sorted(_programs_that_send(sim, FetchRequest)):
+        for each in events_of(sim, name, "position"):
+            positions[each.what["topic"], each.what["partition"]] = each.what["offset"]
+        sent = events_of(sim, name, "sent")
+        recent = [each.what for each in sent if each.time > sim.now - RECENT_MS * MS]
+        if not any(isinstance(getattr(each, "body", None), FetchRequest) for each in recent):
+            return False
+    with suppress(KafkaError):
+        partitions = _partitions(sim, {topic for topic, _ in positions})
+        has_more = any(_has_record(sim, each, positions.get(each)) for each in partitions)
+        return bool(positions) and not has_more
+    return False
 
 
 def asks_former_leader(sim: Simulator) -> bool:

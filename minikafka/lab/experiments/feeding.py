@@ -9,13 +9,15 @@ from typing import Any
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import Program
 from minikafka.lab.experiments.catching_up import RESTART_MS
-from minikafka.lab.experiments.strikes import is_commit
+from minikafka.lab.experiments.traffic import events_of, is_commit
 from minikafka.lab.experiments.work import Work, count_work
 from minikafka.node import MS
+from minikafka.simulator.acts import Act
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import fed_topics
 from minikafka.simulator.supervisor import supervise
-from minikafka.trace import Event
 from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.join_group import JoinGroupRequest
 
 BROKER = {
     "log_flush_interval_messages": 1,  # or a power failure loses records, whatever the program does
@@ -26,6 +28,7 @@ BROKER = {
 INTERVAL_MS, START_MS = 200, 60_000
 BURSTS = 4, 1  # the numbers of records that are sent at once, in turn
 AUTO_COMMIT_MS = 5_000  # the default of auto.commit.interval.ms
+THREE_PARTITIONS = Act(0, "widen", 3)
 
 
 def feed(
@@ -60,6 +63,10 @@ def feed(
     restarted a second after it fails or ends. Most records arrive in bursts of four, so that a poll
     returns several. If the program does not commit the first record at once, the last three come
     later, so that two automatic commits fall between them.
+
+    In some runs of a search, a script's topic has three partitions, which take turns to get the
+    records without a key. Order then counts only within a partition, and the story is judged only
+    up to the end of `feed`.
     """
     pairs = [each if isinstance(each, tuple) else (None, each) for each in records]
     if not pairs or not all(isinstance(value, bytes) for _, value in pairs):
@@ -73,25 +80,67 @@ def feed(
     if not sim.cluster_hosts():
         sim.broker(**BROKER)
     admin = sim.admin(client_id="feed")
+    width = None
     if topic not in admin.list_topics():
-        admin.create_topics([NewTopic(topic)])
+        width = _chosen_width(sim)
+        admin.create_topics([NewTopic(topic, width) if width else NewTopic(topic)])
     process = sim.process(program)
     supervise(sim, process)
 
     def restart_if_ended() -> None:
-        if process.state == "ended":
+        if process.state == "ended" and not process.is_stopped:
             process.restart()
 
     process.on_exit(lambda: sim.call_later(RESTART_MS, restart_if_ended))
     fetched_ms = _await_first_fetch(sim, process.name)
-    shop, sent = sim.producer(client_id="feed"), []
+    shop, sent = sim.producer(client_id="feed"), list[Any]()
     for burst in _on_time(sim, process.name, fetched_ms, pairs):
-        sent += [shop.send(topic, value, key=record_key) for record_key, value in burst]
+        for record_key, value in burst:
+            partition = len(sent) % width if width and record_key is None else None
+            sent.append(shop.send(topic, value, key=record_key, partition=partition))
         sim.run(INTERVAL_MS * len(burst))
     places = [each.result().partition for each in sent]
-    if key is None and len(items) == len(pairs):
-        key = {item: (pair[0], at) for item, pair, at in zip(items, pairs, places, strict=True)}.get
+    if len(items) != len(pairs):  # nothing tells which partition an item belongs to
+        key = None if width else key
+    elif key is None or width:
+        keys = map(key, items) if key else (record_key for record_key, _ in pairs)
+        key = dict(zip(items, zip(keys, places, strict=True), strict=True)).get
     return count_work(sim, items, done, key=key, may_repeat=may_repeat)
+
+
+def _chosen_width(sim: Simulator) -> int | None:
+    """The number of partitions that an act has asked for."""
+    events = sim.trace.of("topic_widened") if sim.trace else []
+    return events[-1].what["partitions"] if events else None
+
+
+def why_not_wider(sim: Simulator) -> str:
+    """Why the story of this run cannot have three partitions. Empty if it can."""
+    assert sim.trace is not None
+    topics = fed_topics(sim) if sim.processes else []
+    created = [each.what for each in sim.trace.of("topic_created") if each.what["topic"] in topics]
+    if not created or created[0]["partitions"] > 1:
+        return "the story chooses the partitions. With several, give the records different keys"
+    if not any(each.script for each in sim.processes.values()):
+        return "only a script gets more"
+    for name in sim.processes:
+        kinds = {type(getattr(each.what, "body", None)) for each in events_of(sim, name, "sent")}
+        if FetchRequest in kinds and JoinGroupRequest not in kinds:
+            return f"no group assigns partitions to {name}"
+    return ""
+
+
+def needs_one_partition(sim: Simulator) -> bool:
+    """Whether the story itself cannot judge a run with more partitions.
+
+    Its stand-in may assert the order, or its items may be running totals.
+    """
+    assert sim.trace is not None
+    errors = [each.what["error"] for each in sim.trace.of("process_failed")]
+    errors += [error for each in sim.processes.values() for *_, error in each.deaths]
+    counts = sim.trace.of("work_counted")
+    has_asserted = any(error.startswith("AssertionError") for error in errors)
+    return has_asserted or not counts or counts[0].what["unexpected"] > 0
 
 
 def _done_before(
@@ -116,7 +165,7 @@ def _on_time(sim: Simulator, name: str, fetched_ms: int, records: list[Any]) -> 
     """
     first, *rest = records
     yield [first]
-    if not rest or any(map(is_commit, _sent_by(sim, name))):
+    if not rest or any(map(is_commit, events_of(sim, name, "sent"))):
         yield from _in_bursts(rest)
         return
     yield from _in_bursts(rest[:-3])
@@ -141,12 +190,7 @@ def _await_first_fetch(sim: Simulator, name: str) -> int:
     """Returns its time. A consumer that starts at the latest offset would miss earlier records."""
     for _ in range(START_MS // INTERVAL_MS):
         sim.run(INTERVAL_MS)
-        for each in _sent_by(sim, name):
+        for each in events_of(sim, name, "sent"):
             if type(each.what.body) is FetchRequest:
                 return each.time // MS
     return sim.now // MS
-
-
-def _sent_by(sim: Simulator, name: str) -> list[Event]:
-    assert sim.trace is not None
-    return [each for each in sim.trace.of("sent") if sim.network.place(each.node) == name]

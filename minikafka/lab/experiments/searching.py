@@ -7,7 +7,7 @@
     print(found.pytest())                        a test that fails in the same way
 
       a run without faults ─► for each seed, invent faults ─► judge the run ─► shrink the faults
-      (its nodes, its length)       (chaos/schedules.py)
+      (its nodes, its length)       (strikes.py, plans.py)
 
 The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
@@ -21,55 +21,40 @@ from __future__ import annotations
 import json
 import logging
 import re
-import warnings
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.broker.member import Member
 from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.chaos.invariants import Invariants, Violation
-from minikafka.lab.chaos.schedules import Fault, invent_for, shrink
+from minikafka.lab.chaos.schedules import shrink
+from minikafka.lab.experiments.coverage import Report, describe
+from minikafka.lab.experiments.feeding import THREE_PARTITIONS, needs_one_partition, why_not_wider
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.pasting import Script
-from minikafka.lab.experiments.repeating import doubt
-from minikafka.lab.experiments.strikes import (
-    AFTER_A_COMMIT,
-    AT_A_STEP,
-    BEFORE_A_COMMIT,
-    Commit,
-    Strike,
-    last_arrivals_ms,
-    strike_after_records,
-    strike_at_commit,
-    watch_commits,
-    without_last_write,
-)
-from minikafka.lab.experiments.verdicts import (
-    WORK,
-    blind_spots,
-    crashes,
-    harms_of_work,
-    kills,
-    lateness,
-)
+from minikafka.lab.experiments.plans import Plan, period
+from minikafka.lab.experiments.repeating import check_libraries, doubt
+from minikafka.lab.experiments.strikes import runs_of
+from minikafka.lab.experiments.traffic import last_arrivals_ms
+from minikafka.lab.experiments.verdicts import WORK, explained, harms_of_work, lateness
 from minikafka.lab.experiments.verdicts import Harm as Harm
-from minikafka.lab.experiments.work import LONG_PATIENCE_MS
+from minikafka.lab.experiments.work import LONG_PATIENCE_MS, counting
 from minikafka.node import MS
 from minikafka.numeric import plain_scalar
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.hardware import Link, links_of
+from minikafka.simulator.lines import line_of_error, summary
 from minikafka.simulator.losses import Tally
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.process import closing_programs, is_kafka_error
 from minikafka.simulator.simulator import Simulator, collecting_rarely
-from minikafka.simulator.stories import begin, check_acts, notes_on, play, with_settings
+from minikafka.simulator.stories import check_acts, notes_on, play, with_settings
 from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError
 
@@ -78,8 +63,6 @@ if TYPE_CHECKING:
 
 OVERTIME_MS = 150_000
 """A story is stuck if faults make it this much longer. A send times out after 120 s."""
-AUTO_COMMIT_MS = 6_000
-"""A story may end before its first automatic commit, which comes after 5 s by default."""
 PATIENCE = 20
 """After a broken invariant, this many more seeds may show what it costs the clients."""
 VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
@@ -173,9 +156,20 @@ class Trial:
             self.story(sim, **self.settings)
         except RuleError:
             raise
-        except (Exception, _Stuck) as error:
-            return error
+        except BaseException as error:
+            if self._end_of_feed(sim) and not isinstance(error, KeyboardInterrupt):
+                return None
+            if isinstance(error, Exception | _Stuck):
+                return error
+            raise
         return None
+
+    def _end_of_feed(self, sim: Simulator) -> float | None:
+        """With more partitions than its own, a story's later checks may expect another order."""
+        assert sim.trace is not None
+        is_wide = any(act.what == "widen" for act in self.acts)
+        counts = sim.trace.of("work_counted") if is_wide else []
+        return counts[0].time / MS if counts else None
 
     def play(
         self, *, has_faults: bool = True
@@ -187,7 +181,7 @@ class Trial:
 
         def watched(sim: Simulator) -> None:
             sim.call_later(0, partial(_watch, sim, harms))
-            with failures.watching(sim):
+            with failures.watching(sim), _quiet_clients():
                 raised.append(self.perform(sim))
 
         sim = play(watched, self.seed, self.acts, rules=self.rules, network=self.network)
@@ -200,11 +194,10 @@ class Trial:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
         if error is not None and not (has_faults and isinstance(error, KafkaError)):
             harms.append(Harm(sim.now / MS, *_describe(error)))
+        if end_ms := self._end_of_feed(sim):
+            harms = [harm for harm in harms if harm.at_ms <= end_ms]
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
-        if first is not None:
-            details = [first.details, *kills(sim, first), *crashes(sim, first)]
-            first = first._replace(details="\n".join(details).strip())
-        return sim, first, error
+        return sim, explained(sim, first) if first else None, error
 
     def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
         """Play without faults, to learn the nodes and the length. Raises the story's mistakes."""
@@ -246,11 +239,25 @@ class _Failures:
         for event, error in self._errors:
             process = sim.processes[event.node]
             stays_down = process.error is error and not process.is_recovering
-            if stays_down or not is_kafka_error(error):
-                kind = type(error).__name__  # aiokafka's texts begin with it
-                text = f"{kind}: {str(error).removeprefix(f'{kind}: ')}"
-                text = text.partition("\n")[0].rstrip(".: ")
-                yield Harm(event.time / MS, "failed", f"the program {event.node} fails with {text}")
+            if error is not None and (stays_down or not is_kafka_error(error)):
+                words = f"the program {event.node} fails with {summary(error)}"
+                if isinstance(error, SystemExit) and error.__context__:
+                    words += f", after {summary(error.__context__)}"
+                line = line_of_error(error)
+                yield Harm(event.time / MS, "failed", words, f"It was at {line}." if line else "")
+
+
+@contextmanager
+def _quiet_clients() -> Iterator[None]:
+    """Their log of each fault would bury the verdict. A user who wants it sets its level."""
+    loggers = [each for each in map(logging.getLogger, ("kafka", "aiokafka")) if not each.level]
+    for logger in loggers:
+        logger.setLevel(logging.CRITICAL + 1)
+    try:
+        yield
+    finally:
+        for logger in loggers:
+            logger.setLevel(logging.NOTSET)
 
 
 def _watch(sim: Simulator, harms: list[Harm]) -> None:
@@ -262,9 +269,10 @@ def _watch(sim: Simulator, harms: list[Harm]) -> None:
 
 
 def _give_up(sim: Simulator, extensions: int = 0) -> None:
-    """A story gets more time whenever `count_work` has decided to wait longer."""
+    """A story gets more time for each `count_work` that is still waiting, or has waited longer."""
     assert sim.trace is not None
-    if extensions == len(sim.trace.of("work_overdue")):
+    waits = len(sim.trace.of("work_overdue")) + (sim in counting)
+    if extensions >= waits:
         raise _Stuck
     sim.call_later(LONG_PATIENCE_MS, partial(_give_up, sim, extensions + 1))
 
@@ -402,10 +410,12 @@ def judge(
     """Play one schedule, and return its harm as `search` does."""
     trial, rehearsal, harm = Trial.of(story, settings, rules, seed, network).rehearse()
     trial = replace(trial, acts=parse_acts(acts))
-    sim = rehearsal
+    sim, was_clear = rehearsal, harm is None
     if trial.acts:
         sim, harm, _ = trial.play()
         check_acts(trial.acts, [rehearsal, sim])
+    if harm:
+        harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
     tried = f"Tried seed {seed} with {len(trial.acts)} acts."
     late = () if harm or not lateness(sim) else (lateness(sim),)
     return Finding(trial, harm, tried, notes=(*late, *notes_on(sim, network)))
@@ -451,192 +461,67 @@ def _search(
     """`sim` and `harm` are those of the run without faults."""
     best = Finding(trial, harm)
     if harm is not None and harm.kind in VISIBLE:
-        return best
-    first_ms, last_ms = _period(sim)
-    attempt = partial(_attempt, trial, first_ms, last_ms, last_arrivals_ms(sim))
-    kinds: Counter[str] = Counter()
-    late: dict[str, int] = {}  # each note, with the first seed that it is about
-    end, cut_short = PATIENCE if best else len(chosen), 0
+        return Finding(trial, check_libraries(trial, sim, harm, was_clear=False))
+    stoppable = tuple(it.name for it in sim.processes.values() if it.script and it.had_handler)
+    narrow = why_not_wider(sim) or _rehearse_wider(trial)
+    plan = Plan(trial, *period(sim), last_arrivals_ms(sim), stoppable, can_widen=not narrow)
+    reports: list[Report] = []
+    end = PATIENCE if best else len(chosen)
     with progress() as show:
-        with fan_out(attempt, chosen, workers, trial.functions) as results:
-            for done, (acts, faults, harm, has_raised, note) in enumerate(results, 1):
+        with fan_out(partial(_try_seed, plan), chosen, workers, trial.functions) as results:
+            for done, runs in enumerate(results, 1):
                 show(bar(done, len(chosen), "seeds"))
-                kinds.update(faults)
-                late.setdefault(note, chosen[done - 1])
-                cut_short += has_raised
-                if harm is not None and (not best or harm.kind in VISIBLE):
-                    best = Finding(replace(trial, seed=chosen[done - 1], acts=acts), harm)
-                    end = done if harm.kind in VISIBLE else done + PATIENCE
+                reports += runs
+                last = runs[-1]
+                if last.harm is not None and (not best or last.harm.kind in VISIBLE):
+                    best = Finding(replace(trial, seed=last.seed, acts=last.acts), last.harm)
+                    end = done if last.harm.kind in VISIBLE else done + PATIENCE
                 if done >= end:
                     break
         show("removing the acts that are not needed")
         if best.harm is not None:
+            check_libraries(trial, sim, best.harm, was_clear=harm is None)
             return _shrunk(best.trial, best.harm)
-    counts = ", ".join(f"{count} {what}" for what, count in kinds.most_common()) or "none"
-    tried = f"Tried {len(chosen)} seeds on {len(trial.nodes)} node{'s' * (len(trial.nodes) != 1)}"
-    if count := len(trial.programs):
-        tried += f" and {count} program{'s' * (count > 1)}"
-    tried += f", from {first_ms / 1_000:.1f} to {last_ms / 1_000:.1f} s.\nFaults: {counts}."
-    tried += _coverage(sim, kinds)
-    if not sim.trace or not sim.trace.of("batch_acknowledged"):
-        tried += "\nThe story has no acknowledged record, so it cannot lose one."
-    tried += "".join(f"\n{each}" for each in blind_spots(sim))
-    if sim.trace and Tally(sim.trace).has_acks_0:
-        tried += "\nRecords with acks=0 may be lost. Nothing is promised, so that is no harm."
-    if cut_short > len(chosen) / 2:
-        warning = (
-            f"{cut_short} of {len(chosen)} runs ended early, because the story did not catch a "
-            "KafkaError. Catch it, or the search tests very little."
-        )
-        warnings.warn(warning, stacklevel=3)  # a test that passes shows no verdict
-        tried = f"But {warning}\n{tried}"
-    elif cut_short:
-        tried += f"\n{cut_short} runs ended early, because the story did not catch a KafkaError."
-    tried += "".join(f"\nSeed {seed}: {note}" for note, seed in late.items() if note)
-    return Finding(trial, None, tried)
-
-
-def _coverage(sim: Simulator, faults: Collection[str]) -> str:
-    """What a search without a finding has looked at, and what it has not."""
-    assert sim.trace is not None
-    checked, unchecked = ["acknowledged records", "the story's asserts"], list[str]()
-    has_members = any(isinstance(host.node, Member) for host in sim.cluster_hosts())
-    (checked if has_members else unchecked).append("the brokers' invariants")
-    if counts := sim.trace.of("work_counted"):
-        for name in ("lost", "repeated", "reordered"):
-            number = sum(name in each.what["checked"] for each in counts)
-            part = f" ({number} of {len(counts)} counts)" * (0 < number < len(counts))
-            (checked if number else unchecked).append(f"{name} work{part}")
-    else:
-        unchecked.append("what consumers read and do (see count_work)")
-    if sim.processes:
-        unchecked.append("kills between two steps" if AT_A_STEP in faults else "kills at a step")
-        for when, kind in ("before", BEFORE_A_COMMIT), ("after", AFTER_A_COMMIT):
-            if kind not in faults:
-                unchecked.append(f"kills just {when} a commit")
-    if any(each.has_threads for each in sim.processes.values()):
-        unchecked.append("kills during work in a thread")
-    return (
-        f"\nChecked: {', '.join(checked)}.\nNot checked: {', '.join([*unchecked, 'lost disks'])}."
-    )
-
-
-def _period(sim: Simulator) -> tuple[int, int]:
-    """The time for faults: from a run's first record, or else its first topic, to near its end."""
-    starts = _starts(sim)
-    first_ms = starts[0].time // MS if starts else 0
-    if not sim.cluster_hosts() or sim.now // MS <= first_ms:
-        raise ValueError("a story must start a cluster and let time pass, as with sim.run(10_000)")
-    return first_ms, first_ms + (sim.now // MS - first_ms) * 9 // 10
-
-
-def _starts(sim: Simulator) -> list[Event]:
-    assert sim.trace is not None
-    return sim.trace.of("batch_opened") or sim.trace.of("topic_created", "leads")
-
-
-class Attempt(NamedTuple):
-    """What one seed has done."""
-
-    acts: tuple[Act, ...]
-    faults: list[str]
-    harm: Harm | None
-    has_raised: bool
-    lateness: str
+    return Finding(trial, None, describe(plan, sim, reports, len(chosen), narrow))
 
 
 @closing_programs()
-def _commits(trial: Trial, seed: int) -> list[Commit]:
-    """Play a seed without faults, to learn when its programs commit."""
-    commits: list[Commit] = []
-
-    def story(sim: Simulator, **settings: Any) -> None:
-        watch_commits(sim, commits)
-        trial.story(sim, **settings)
-        if not commits:
-            sim.run(AUTO_COMMIT_MS)
-
-    replace(trial, story=story, seed=seed).play()
-    return commits
+def _rehearse_wider(trial: Trial) -> str:
+    """Play three partitions without faults. Returns why they do not suit the story, or ""."""
+    sim, harm, _ = replace(trial, acts=(THREE_PARTITIONS,)).play()
+    assert sim.trace is not None
+    counts = [each.what for each in sim.trace.of("work_counted")]
+    counts_offsets = bool(counts) and _counts_offsets(sim, counts[0])
+    if harm and (harm.kind == "failed" or counts_offsets or needs_one_partition(sim)):
+        return f"the test relies on that. With three, even without faults, {harm.words}"
+    return ""
 
 
-def _strike_of(
-    trial: Trial, first_ms: int, last_ms: int, arrivals_ms: Mapping[str, int], seed: int
-) -> Strike | None:
-    """Half of the seeds strike after records arrive, and a quarter at a commit."""
-    if trial.programs and seed % 2:
-        strike = strike_after_records(seed, first_ms, last_ms, trial.programs)
-        if strike.fault.at_ms > (first_ms + 3 * arrivals_ms.get(strike.fault.target, 0)) // 4:
-            early = strike.fault._replace(at_ms=0, for_ms=last_ms)  # or no more records might come
-            return strike._replace(fault=early)
-        return strike
-    if trial.programs and seed % 4 == 2 and (commits := _commits(trial, seed)):
-        return strike_at_commit(seed, commits, last_ms)
-    return None
+def _counts_offsets(sim: Simulator, count: Mapping[str, Any]) -> bool:
+    """If a story's items are offsets, the first missing one is the longest partition's end."""
+    assert sim.trace is not None
+    fed = [each.what for each in sim.trace.of("batch_acknowledged") if each.node.startswith("feed")]
+    end = max(batch["base_offset"] + batch["records"] for batch in fed)
+    is_prefix = count["wanted"] - count["lost"] == end
+    return bool(is_prefix and (count["repeated"] or count["examples"].get("lost") == str(end)))
 
 
 @collecting_rarely()
 @closing_programs()
-def _attempt(
-    trial: Trial, first_ms: int, last_ms: int, arrivals_ms: Mapping[str, int], seed: int
-) -> Attempt:
-    """Play one seed's faults. Each becomes two acts, once it is known who has its role."""
-    faults = invent_for(seed, [*trial.nodes], first_ms, last_ms, trial.programs)
-    if strike := _strike_of(trial, first_ms, last_ms, arrivals_ms, seed):
-        first = strike.fault  # an earlier fault would keep the records from the program
-        later = [each for each in faults if each.at_ms > first.at_ms + first.for_ms // 2]
-        faults = [*strike.pauses, first, *later]
-    steps = []
-    for each in faults:
-        steps += [(each.at_ms, each.what, each), (each.at_ms + each.for_ms, "mend", each)]
-    acts, targets, stops = list[Act](), dict[Fault, int](), dict[Fault, Callable[[], None]]()
-
-    def step(sim: Simulator, at_ms: int, what: str, fault: Fault) -> None:
-        if fault.other == "program":
-            stops.pop(fault, lambda: None)()
-            if strike and what == "strike":
-                stops[fault] = strike.arm(sim, acts)
-            elif fault.target in sim.processes:
-                acts.append(Act(at_ms, what, program=fault.target))
-                begin(sim, acts[-1])
-            return
-        if what != "mend" and (not first_ms or _starts(sim)):  # this seed may start more slowly
-            targets[fault] = _node_id(sim, fault.target)
-        if fault in targets and str(targets[fault]) != fault.other:
-            acts.append(Act(at_ms, what, targets[fault], int(fault.other or 0)))
-            begin(sim, acts[-1])
-
-    def story(sim: Simulator, **settings: Any) -> None:
-        for each in sorted(steps, key=lambda each: each[0]):
-            sim.call_later(each[0], partial(step, sim, *each))
-        trial.story(sim, **settings)
-
-    sim, harm, error = replace(trial, story=story, seed=seed).play()
-    kinds = [act.what for act in acts if act.what != "mend" and not act.step]
-    if strike and any(each.struck_at for each in sim.processes.values()):
-        kinds.append(strike.kind)
-        if not harm and strike.kind == AFTER_A_COMMIT:
-            for other in filter(None, [without_last_write(sim, acts), strike.second_try]):
-                if harm := replace(trial, seed=seed, acts=tuple(other)).play()[1]:
-                    return Attempt(tuple(other), kinds, harm, error is not None, lateness(sim))
-    return Attempt(tuple(acts), kinds, harm, error is not None, lateness(sim))
-
-
-def _node_id(sim: Simulator, target: str) -> int:
-    """For "@leader", the latest leader of a partition; for "@controller", that of the quorum."""
-    if target.isdecimal():
-        return int(target)
-    assert sim.trace is not None
-    if target == "@leader":
-        events = [each for each in sim.trace.of("leads") if each.what["topic"][:2] != "__"]
-    else:
-        events = [each for each in sim.trace.of("quorum_role") if each.what["role"] == "Leader"]
-    return int(events[-1].node.rpartition("-")[2]) if events else 1
+def _try_seed(plan: Plan, seed: int) -> list[Report]:
+    """Play a seed's runs, up to the first with harm."""
+    reports = []
+    for strike, run in runs_of(replace(plan, trial=replace(plan.trial, seed=seed))):
+        reports.append(Report.of(seed, strike, run))
+        if run.harm:
+            break
+    return reports
 
 
 def _shrunk(trial: Trial, harm: Harm) -> Finding:
     def unrepaired(acts: Sequence[Act]) -> set[object]:
         needs_nodes = harm.kind in ("lost work", "unfinished work")
+        acts = [act for act in acts if act != THREE_PARTITIONS]
         last = {act.program or act.nodes: act.what for act in acts if act.program or needs_nodes}
         return {name for name, what in last.items() if what != "mend"}
 
@@ -654,6 +539,9 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
 
     before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
     if harm.kind != "stuck":  # without its repairs, any story is stuck
+        on_programs = [act for act in before if act.program or act == THREE_PARTITIONS]
+        if any(act.step for act in before) and still_harms(on_programs):
+            before = on_programs  # if there are two causes, the aimed kill names a line
         before = shrink(before, still_harms)
     trial = replace(trial, acts=tuple(before))
     if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat

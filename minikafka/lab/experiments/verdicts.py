@@ -1,7 +1,7 @@
 """Puts the harm of a run into words.
 
 'bob-2' was never done.
-The program billing was killed after its commit, at line 12: `await store(order)`.
+The program billing was killed after its commit, at line 12: `await store(order)` in shop.py.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from minikafka.lab.experiments.strikes import has_records, is_commit, is_write
+from minikafka.lab.experiments.catching_up import failed_login, has_group, skips
+from minikafka.lab.experiments.traffic import events_of, has_records, is_commit, is_write
 from minikafka.lab.experiments.work import PATIENCE_MS
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -71,31 +72,35 @@ def lateness(sim: Simulator) -> str:
     return f"Some work was done, but over {PATIENCE_MS // 1_000} s late. {max(causes)}".strip()
 
 
-def blind_spots(sim: Simulator) -> Iterator[str]:
-    """The losses that no fault can reveal in this story, each with what to change."""
+def failed_stops(sim: Simulator) -> Iterator[str]:
+    """An error after SIGTERM is no harm, but it leaves the rest of the shutdown untested."""
     assert sim.trace is not None
-    events = sim.trace.of("sent", "delivered") if sim.processes else []
-    for name in sim.processes:
-        own = [each for each in events if sim.network.place(each.node) == name]
-        if any(map(is_write, own)) and not sim.trace.of("work_counted"):
-            yield (
-                f"Only the acknowledged records of {name} count, so a missing flush is not found. "
-                "To find it, end the story with count_work(sim, values, topic)."
-            )
-        arrivals = [each.time for each in own if has_records(each)]
-        if arrivals and not any(is_commit(each) and each.time < arrivals[-1] for each in own):
-            yield (
-                f"{name} does not commit before its last records arrive, so a commit that "
-                "overtakes its work may not be found. If a timer commits, shorten its interval."
-            )
+    for event in sim.trace.of("process_ended"):
+        if "error" in event.what:
+            yield f"After SIGTERM, {event.node} ended with {event.what['error']}."
 
 
-def kills(sim: Simulator, harm: Harm) -> Iterator[str]:
+def explained(sim: Simulator, harm: Harm) -> Harm:
+    """The harm, with a sentence for each of its likely causes."""
+    assert sim.trace is not None
+    sentences = [harm.details, *_stops(sim), *_kills(sim, harm), *failed_stops(sim)]
+    if harm.kind in ("lost work", "unfinished work", "assertion"):
+        sentences += [*skips(sim).values(), *_deaths(sim)]
+    if harm.kind in ("repeated work", "unfinished work") and not skips(sim):
+        sentences += _without_group(sim)
+    sentences += [*_crashes(sim, harm), failed_login(sim)]
+    for event in sim.trace.of("topic_widened"):
+        sentences.append(
+            f"The topic had {event.what['partitions']} partitions in this run. "
+            "If yours always has one, create it in the story."
+        )
+    return harm._replace(details="\n".join(dict.fromkeys(filter(None, sentences))))
+
+
+def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:
     """A sentence for each kill of a program: where it was, and how that relates to its commits."""
-    assert sim.trace is not None
-    events = sim.trace.of("sent", "delivered", "dropped", "process_killed") if sim.processes else []
     for name, process in sim.processes.items():
-        own = [each for each in events if sim.network.place(each.node) == name]
+        own = events_of(sim, name, "sent", "delivered", "dropped", "process_killed")
         commits_at_all = any(map(is_commit, own))
         lines, has_committed = iter(process.killed_at), False
         for event in own:
@@ -110,11 +115,44 @@ def kills(sim: Simulator, harm: Harm) -> Iterator[str]:
             elif harm.kind == "repeated work" and commits_at_all:
                 when = " before its next commit,"
             if line := next(lines):
-                yield f"The program {name} was killed{when} at line {line.number}: `{line.text}`."
+                yield f"The program {name} was killed{when} at {line}."
             has_committed = False
 
 
-def crashes(sim: Simulator, harm: Harm) -> Iterator[str]:
+def _stops(sim: Simulator) -> Iterator[str]:
+    for name, process in sim.processes.items():
+        lines, is_stopping = iter(process.stopped_at), False
+        kinds = "sent", "process_started", "process_stopping", "process_killed"
+        for event in events_of(sim, name, *kinds):
+            if event.kind == "process_stopping":
+                line, is_stopping = next(lines), True
+                yield f"The program {name} got SIGTERM" + (f" at {line}." if line else ".")
+            elif event.kind == "process_started":
+                is_stopping = False
+            elif is_stopping and is_commit(event):
+                yield "It committed after that. With enable_auto_commit, `close` commits too."
+            elif is_stopping and event.kind == "process_killed":
+                yield "It did not end by itself."
+
+
+def _deaths(sim: Simulator) -> Iterator[str]:
+    """The first thread of a program that an error has ended, and its last task."""
+    for name, process in sim.processes.items():
+        threads = [each for each in process.deaths if each[1] == "thread"]
+        tasks = [each for each in process.deaths if each[1] == "task"]
+        if events_of(sim, name, "process_failed"):  # that is the error of its main task
+            tasks = []
+        for time, kind, error in threads[:1] + tasks[-1:]:
+            yield f"A {kind} of {name} died at {time / 1e6:.1f} s with {error}."
+
+
+def _without_group(sim: Simulator) -> Iterator[str]:
+    for name in sim.processes:
+        if events_of(sim, name, "position") and not has_group(sim, name):
+            yield f"{name} reads without a group_id, so Kafka does not store its position."
+
+
+def _crashes(sim: Simulator, harm: Harm) -> Iterator[str]:
     """A sentence for the first failure of each program. No act shows it, but it can harm work."""
     assert sim.trace is not None
     events = sim.trace.of("process_failed") if harm.kind in WORK else []

@@ -12,13 +12,17 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from minikafka.lab.experiments.catching_up import (
     AUDIT,
     STALE_METADATA,
     asks_former_leader,
+    failed_login,
     has_caught_up,
+    has_fetched_all,
     obstacle,
+    skips,
     undiscovered,
 )
 from minikafka.node import MS
@@ -34,7 +38,16 @@ LONGEST_PATIENCE_MS = 620_000
 """And this long if a program's metadata is known to be stale. After five minutes, the controller
 returns a partition to its preferred leader, so fresh metadata can be stale again at once."""
 FAULTS = "killed", "crashed", "paused", "resumed", "cut", "healed", "slowed", "quickened"
-PROGRAM_FAULTS = "process_killed", "process_failed", "process_paused", "process_resumed"
+PROGRAM_FAULTS = (
+    "process_killed",
+    "process_failed",
+    "process_paused",
+    "process_resumed",
+    "process_stopping",
+)
+
+counting: WeakSet[Simulator] = WeakSet()
+"""The simulators in which `count_work` is waiting. That wait has its own limits."""
 
 
 class Work(NamedTuple):
@@ -71,7 +84,11 @@ def count_work(
     if not (isinstance(done, Sequence) or callable(done)):
         raise TypeError(f"done must be a list, a function or a topic, not a {type(done).__name__}")
     source = _reader(sim, done) if isinstance(done, str) else done
-    counts, outlook = _await_work(sim, wanted, source if callable(source) else lambda: source)
+    counting.add(sim)
+    try:
+        counts, outlook = _await_work(sim, wanted, source if callable(source) else lambda: source)
+    finally:
+        counting.discard(sim)
     work = Work(
         [item for item in places if item not in counts],
         [item for item, times in counts.items() for _ in range(times - 1)],
@@ -105,7 +122,7 @@ def _await_work(
         elif quiet_ms >= patience_ms:
             if cause := obstacle(sim):
                 break
-            has_read_all = has_caught_up(sim)
+            has_read_all = has_caught_up(sim) or (bool(skips(sim)) and has_fetched_all(sim))
             if Counter(done()) != counts:  # time has passed meanwhile
                 continue
             awaited = undiscovered(sim)
@@ -117,7 +134,7 @@ def _await_work(
             patience_ms = LONG_PATIENCE_MS if patience_ms == PATIENCE_MS else limit_ms
             sim.record("story", "work_overdue", {"cause": cause})
         if sim.now - progress_at > (patience_ms + 4 * PATIENCE_MS) * MS:
-            is_final, cause = False, "The faults do not end."
+            is_final, cause = False, failed_login(sim) or "The faults do not end."
             break
         sim.run(500)
     waited_s = (sim.now - progress_at) // (1_000 * MS)
@@ -137,6 +154,7 @@ def _settle_ms(sim: Simulator, has_faults: bool) -> int:
     if not has_faults:
         return 1_000
     is_down = any(each.state in ("killed", "paused") for each in sim.processes.values())
+    is_down = is_down or any(each.is_stopped for each in sim.processes.values())
     if is_down or sim.network.held:
         return PATIENCE_MS  # the repair may still come
     bodies = (getattr(each.what, "body", None) for each in sim.trace.of("sent"))

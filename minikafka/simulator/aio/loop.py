@@ -11,6 +11,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
+from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from math import ceil
@@ -19,6 +20,7 @@ from typing import Any, NoReturn
 from weakref import WeakSet
 
 from minikafka.node import NEVER
+from minikafka.simulator.lines import line_of_error, summary_with_line
 
 FAKE = "replace other services with objects in memory"
 MAX_CALLS = 10_000
@@ -57,7 +59,12 @@ class _Stepped(Coroutine[Any, Any, Any]):
     def _resume(self, method: Callable[..., Any], *arguments: Any) -> Any:
         if not self._loop.survives_step(self._coroutine):
             return None
-        awaited = method(*arguments)
+        try:
+            awaited = method(*arguments)
+        except Exception as error:
+            if not isinstance(error, StopIteration):
+                self._loop.note_death("task", error)
+            raise
         self._loop.survives_step(self._coroutine)
         return awaited
 
@@ -140,6 +147,9 @@ class Loop(asyncio.AbstractEventLoop):
         self.aliases: dict[str, list[str]] = {}
         """A script's own names for the cluster, each with the addresses of its brokers."""
         self.sleep: Callable[[float], None] | None = None  # a script's `time.sleep`
+        self.interrupt: Callable[[Any], None] | None = None  # runs a script's signal handler
+        self.deaths: list[tuple[int, str, str]] = []
+        """The threads and tasks that an error has ended: the time, the kind, and the error."""
         self.may_run: Callable[[], bool] = bool  # false once the process is paused or killed
         self.outgoing: list[tuple[Pipe, bytes | None]] = []
         self.fatal: NotSimulated | SystemExit | None = None
@@ -174,11 +184,26 @@ class Loop(asyncio.AbstractEventLoop):
             if not (handle := ready.popleft()).cancelled():
                 try:
                     handle._run()
-                except SystemExit as error:  # it ends this program, and not the simulator
-                    self.fatal = self.fatal or error
+                except SystemExit as error:
+                    self.exit(error)
                 if self.now > began or self.is_struck or self.fatal or not may_run():
                     return self.now
         return self.now + 1_000
+
+    def exit(self, error: SystemExit) -> None:
+        """`sys.exit` ends this program, and not the simulator."""
+        self.fatal = self.fatal or error
+
+    def send_signal(self, number: int) -> None:
+        handler = self.signal_handlers.get(number)
+        if callable(handler) and self.interrupt:
+            self.interrupt(partial(handler, number))
+        elif callable(handler):
+            self.call_soon(handler, number, None)
+
+    def note_death(self, kind: str, error: Exception) -> None:
+        if not self._is_closed and line_of_error(error):
+            self.deaths.append((self.now, kind, summary_with_line(error)))
 
     def set_clocks(self, now: int) -> None:
         self.now = now
@@ -316,7 +341,6 @@ class Loop(asyncio.AbstractEventLoop):
     remove_writer = remove_reader
 
     def add_signal_handler(self, sig: int, callback: Any, *arguments: Any) -> None:  # type: ignore[override]
-        """A simulated process gets only the signals that it sends to itself (world.py)."""
         self.signal_handlers[sig] = lambda *_: self.call_soon(callback, *arguments)
 
     def remove_signal_handler(self, sig: int) -> bool:

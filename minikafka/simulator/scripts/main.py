@@ -8,50 +8,54 @@ import threading
 import traceback
 import warnings
 from collections.abc import Generator
-from dataclasses import dataclass
-from pathlib import Path
+from contextlib import suppress
+from dataclasses import dataclass, field
 from types import FrameType
 from typing import Any
 
 from minikafka.simulator.aio.loop import Loop
 from minikafka.simulator.databases import opener
 from minikafka.simulator.scripts.files import Files
-from minikafka.simulator.scripts.surroundings import Surroundings
+from minikafka.simulator.scripts.surroundings import Command, Surroundings
 from minikafka.simulator.scripts.threads import Threads
+
+ERRORS = Exception, SystemExit, KeyboardInterrupt
 
 
 @dataclass
 class Main:
     """The `main(bootstrap_servers)` of an `AsyncioProgram`. Each call is a new process."""
 
-    file: Path
-    code: Any
-    arguments: tuple[str, ...]
+    command: Command
     addresses: list[str]
-    env: dict[str, str]
-    modules: dict[str, Any]
+    libraries: set[str] = field(default_factory=set)
+    """The installed packages that the script has imported, and that do not begin afresh."""
+    is_script = True
 
     def __repr__(self) -> str:
-        return f"mk.script({self.file.name!r})"
+        return f"mk.script({self.command.file.name!r})"
 
     async def __call__(self, servers: str) -> None:
         loop = asyncio.get_running_loop()
         if not isinstance(loop, Loop):
-            raise TypeError(f"mk.script needs the simulator; run `python {self.file.name}`")
-        around = Surroundings(self.file, self.arguments, self.env, self.modules)
+            raise TypeError(f"mk.script needs the simulator; run `python {self.command.file.name}`")
+        around = Surroundings(self.command, self.libraries)
         threads, exited = Threads(loop, around.entered, around.is_own), loop.create_future()
         loop.aliases = dict.fromkeys(self.addresses, servers.split(","))
-        loop.sleep = threads.sleep
+        loop.sleep, loop.interrupt = threads.sleep, threads.interrupt
         threads.files = Files(around.is_own_call)
         if databases := opener.get():
             databases.close_files = threads.files.close
 
         def run() -> None:
-            error = None
+            error: BaseException | None = None
             try:
-                around.attach_stand_ins()
-                exec(self.code, vars(around.main))
-            except (Exception, SystemExit, KeyboardInterrupt) as raised:
+                around.run_main()
+            except KeyboardInterrupt as raised:  # a handler's must not interrupt the test
+                error = SystemExit(130) if threads.signal_count else raised
+            except SystemExit as raised:
+                error = threads.with_cause(raised)
+            except Exception as raised:
                 error = raised
             _shut_down(threads, around)
             exited.set_result(error)
@@ -80,11 +84,12 @@ def _shut_down(threads: Threads, around: Surroundings) -> None:
 
     threads.strands[threading.main_thread()].is_exiting = True
     around.stop_executors()
-    threads.wait(have_ended, is_step=False)
+    with suppress(*ERRORS):  # from a signal's handler
+        threads.wait(have_ended, is_step=False)
     while around.exit_calls:
         try:
             around.exit_calls.pop()()
-        except Exception:
+        except ERRORS:
             traceback.print_exc()
     threads.files.flush()
 

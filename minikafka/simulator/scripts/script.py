@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import linecache
 import os
-import tokenize
 from collections.abc import Mapping
+from importlib.util import decode_source
 from pathlib import Path
 from typing import Any
 
@@ -32,17 +32,21 @@ def script(
         sim.process(mk.script("hello.py", "tea"))
         sim.run(61_000)
 
+    `mk.script("-m", "billing")` runs a module or a package, as `python -m billing` does.
     `address` is what the script calls Kafka, such as "kafka:9092"; separate several with commas.
     `env` adds environment variables. `modules` has stand-ins by the name that the script imports,
     such as `{"requests": fake}`. They survive a restart, and its own modules begin afresh.
 
     confluent-kafka cannot run in the simulator; docs/asyncio.md shows how to test it on a real
-    broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if
-    kafka-python is too old.
+    broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if the
+    module is missing or kafka-python is too old.
     """
     with needs("mk.script", "lab"):
         from minikafka.simulator.scripts import clients
         from minikafka.simulator.scripts.main import Main
+        from minikafka.simulator.scripts.packages import find_main
+        from minikafka.simulator.scripts.stand_ins import compile_with_steps
+        from minikafka.simulator.scripts.surroundings import Command
 
     env, modules = {**(env or {})}, {**(modules or {})}
     for text in (*arguments, address, *env, *env.values(), *modules):
@@ -51,11 +55,30 @@ def script(
     addresses = [each.strip() for each in address.split(",")]
     addresses = [each if ":" in each else f"{each}:9092" for each in addresses]
     addresses += [each.replace(*names) for each in addresses for names in (LOCAL, LOCAL[::-1])]
-    file = Path(path).resolve()
-    with tokenize.open(file) as source:  # it knows Python's encodings, and a byte-order mark
-        code = compile(source.read(), str(file), "exec", dont_inherit=True)
+    if path != "-m":
+        file, module = Path(path).resolve(), ""
+        folder, name = file.parent, file.stem
+    elif arguments:
+        folder, name = Path.cwd(), arguments[0].rpartition(".")[2]
+        file, module = find_main(arguments[0], folder)
+        arguments = arguments[1:]
+    else:
+        raise ValueError('-m needs the name of a module, as in mk.script("-m", "billing")')
+    source = _read(file)
+    compile_with_steps(source, str(file))  # a syntax error shows at once
     linecache.checkcache(str(file))
     clients.load()
-    main = Main(file, code, arguments, addresses, env, modules)
-    vars(main)["__name__"] = file.stem
+    main = Main(Command(file, source, module, folder, arguments, env, modules), addresses)
+    vars(main)["__name__"] = name
     return AsyncioProgram(main)
+
+
+def _read(file: Path) -> bytes:
+    if file.is_dir():
+        raise IsADirectoryError(f'{file} is a folder; try mk.script("-m", "{file.name}")')
+    source = file.read_bytes()
+    try:
+        decode_source(source)  # it knows Python's encodings, and a byte-order mark
+    except (UnicodeDecodeError, SyntaxError) as error:
+        raise SyntaxError(f"Python cannot read {file}: {error}. Save it as UTF-8") from None
+    return source

@@ -5,7 +5,7 @@
       atexit, logging         what it registers or sets up does not reach the user's process
       sys.stdout, warnings    the same, and its default timeout for sockets
 
-An installed package is imported once, and shared, as if it kept no state.
+Most installed packages are imported once, and shared (packages.py).
 """
 
 from __future__ import annotations
@@ -17,49 +17,62 @@ import os
 import queue
 import socket
 import sys
-import sysconfig
 import threading
 import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import thread as executors
-from contextlib import contextmanager, suppress
-from functools import cache, partial
+from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
 from importlib import import_module
+from importlib.machinery import ModuleSpec, SourceFileLoader
 from os import chdir
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from minikafka.simulator.scripts import files, loops, system, threads
+from minikafka.origins import SCRIPT_MARK, is_users, package_of
+from minikafka.simulator.aio.patches import MISSING, Patch, Patches
+from minikafka.simulator.scripts import files, loops, packages, system, threads
 from minikafka.simulator.scripts.clients import Clients
+from minikafka.simulator.scripts.stand_ins import StandIns, compile_with_steps
 
-MISSING = object()
-ALWAYS_SHARED = "minikafka", "kafka", "aiokafka"  # also after `pip install --target`
+IMPORT = SourceFileLoader.exec_module
+
+
+class Command(NamedTuple):
+    """How a script is started."""
+
+    file: Path
+    source: bytes
+    module: str  # its name with `-m`, and otherwise empty
+    folder: Path  # the first entry of `sys.path`
+    arguments: Sequence[str]
+    env: Mapping[str, str]
+    stand_ins: Mapping[str, Any]
 
 
 class Surroundings:
-    def __init__(
-        self,
-        path: Path,
-        arguments: Sequence[str],
-        env: Mapping[str, str],
-        stand_ins: Mapping[str, Any],
-    ) -> None:
-        self.main = ModuleType("__main__")
-        self.main.__file__ = str(path)
+    """It adds each shared package that the script imports to `libraries`."""
+
+    def __init__(self, command: Command, libraries: set[str]) -> None:
         self.clients = Clients()
         self.exit_calls: list[partial[Any]] = []
-        self._stand_ins = stand_ins
-        self._modules = {**stand_ins, "__main__": self.main}
-        self._hidden = [name for name, module in [*sys.modules.items()] if _is_users(name, module)]
+        self._command, self._libraries, self._stand_ins = command, libraries, command.stand_ins
+        self._steps = StandIns(self._stand_ins.values())
+        self._modules = {**self._stand_ins, "__main__": ModuleType("__main__")}
+        self._services: set[str] = set()  # the user's own installed packages
+        self._fresh_libraries = packages.fresh_libraries(self._stand_ins)
+        self._hidden = {*self._fresh_among([*sys.modules.items()])}
+        self._outside: dict[str, Any] = {}  # the hidden modules, while the script runs
+        self._shared_count = 0  # of the modules that were there when its turn began
         self._executor_queues: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
         self._loggers = [(each, _copy_state(each)) for each in _loggers()]
         self._timeout = socket.getdefaulttimeout()
         self._shared_streams = ["stdin", "stdout", "stderr"]  # until the script replaces one
         self._other_directory: str | None = None  # only after the script has changed its own
-        self._swapped = [
+        patches = [
             *threads.replacements(),
             *loops.replacements(),
             *files.replacements(),
@@ -68,12 +81,14 @@ class Surroundings:
             *_for_threads(),
             (executors, "_threads_queues", self._executor_queues),
             (executors, "_shutdown", False),
-            (sys, "argv", [str(path), *arguments]),
-            (sys, "path", [str(path.parent), *sys.path]),
+            (executors, "_global_shutdown_lock", nullcontext()),  # a thread may rest inside it
+            (SourceFileLoader, "exec_module", threads.in_script(IMPORT, self._import)),
+            (sys, "argv", [str(command.file), *command.arguments]),
+            (sys, "path", [str(command.folder), *sys.path]),
             (sys, "excepthook", sys.excepthook),
             (threading, "excepthook", threading.excepthook),
             (os, "chdir", threads.in_script(os.chdir, lambda _, path: self._move_to(path))),
-            (os, "environ", {**os.environ, **env}),
+            (os, "environ", {**os.environ, **command.env}),
             (atexit, "register", self._at_exit),
             (atexit, "unregister", self._not_at_exit),
             (warnings, "filters", [*warnings.filters]),
@@ -84,13 +99,63 @@ class Surroundings:
             (logging.root.manager, "_disable", logging.root.manager.disable),
             (logging.root.manager, "loggerDict", {**logging.root.manager.loggerDict}),
         ]
+        self._patches = Patches(patches)
 
-    def attach_stand_ins(self) -> None:
-        """Make a stand-in such as "mysql.connector" an attribute of its package."""
+    def run_main(self) -> None:
+        command, main = self._command, self._modules["__main__"]
+        main.__file__ = str(command.file)
+        first = command.module.partition(".")[0]
+        self._sort_imports({first} if first else packages.imported_by(command.source))
         for name, stand_in in self._stand_ins.items():
             self._attach(name, stand_in)
+        if command.module:
+            main.__spec__ = ModuleSpec(command.module, None, origin=main.__file__)
+            main.__package__ = main.__spec__.parent
+        if main.__package__:
+            import_module(main.__package__)
+        self._run(main, command.source, main.__file__)
+
+    def _import(self, _: threads.Strand, loader: SourceFileLoader, module: ModuleType) -> None:
+        if is_users(vars(module)) or package_of(vars(module)) in self._services:
+            self._run(module, loader.get_data(loader.path), loader.path)
+        else:
+            IMPORT(loader, module)
+
+    def _run(self, module: ModuleType, source: bytes, file: str) -> None:
+        self._sort_imports(packages.imported_by(source))
+        vars(module)[SCRIPT_MARK] = self._steps
+        exec(compile_with_steps(source, file), vars(module))
+
+    def _sort_imports(self, names: set[str]) -> None:
+        """Decide for each installed package whether it is a library, or the user's own."""
+        for name in names - {*self._stand_ins, *self._services, *self._libraries}:
+            place = packages.installed_place(name, self._command.folder)
+            if place and packages.is_service(place, self._command.file):
+                self._services.add(name)
+                self._hide(name)
+            elif place and not name.startswith(self._fresh_libraries):
+                self._libraries.add(name)
+
+    def _hide(self, package: str) -> None:
+        """The test may have imported the package too."""
+        for name in [*sys.modules]:
+            if name.partition(".")[0] == package and name not in self._modules:
+                self._hidden.add(name)
+                self._outside[name] = sys.modules.pop(name)
+                self._shared_count -= 1
+
+    def _fresh_among(self, modules: list[tuple[str, Any]]) -> dict[str, Any]:
+        """The modules that each start imports for itself."""
+        return {
+            name: module
+            for name, module in modules
+            if name.startswith(self._fresh_libraries)
+            or name.partition(".")[0] in self._services
+            or (type(module) is ModuleType and is_users(vars(module)))
+        }
 
     def _attach(self, name: str, module: object) -> None:
+        """Make a stand-in such as "mysql.connector" an attribute of its package."""
         parent, _, child = name.rpartition(".")
         if not parent or parent in self._stand_ins:
             return
@@ -102,7 +167,7 @@ class Surroundings:
             package = self._modules[parent] = sys.modules[parent] = ModuleType(parent)
             package.__path__ = []
             self._attach(parent, package)
-        self._swapped.append((package, child, vars(package).get(child, MISSING)))
+        self._patches.keep(package, child, vars(package).get(child, MISSING))
         setattr(package, child, module)
 
     def _move_to(self, directory: str) -> None:
@@ -127,7 +192,7 @@ class Surroundings:
         name = frame.f_globals.get("__name__", "")
         module = sys.modules.get(name)
         is_loaded = getattr(module, "__dict__", None) is frame.f_globals
-        return is_loaded and name not in self._stand_ins and _is_users(name, module)
+        return is_loaded and name not in self._stand_ins and is_users(frame.f_globals)
 
     def is_own_call(self) -> bool:
         """Whether the script has made this call, perhaps through a library.
@@ -142,36 +207,29 @@ class Surroundings:
     @contextmanager
     def entered(self) -> Iterator[None]:
         modules = sys.modules
-        outside = {
-            name: modules.pop(name) for name in (*self._hidden, *self._modules) if name in modules
-        }
-        count = len(modules)
+        names = {*self._hidden, *self._modules}
+        self._outside = {name: modules.pop(name) for name in names if name in modules}
+        self._shared_count = len(modules)
         modules.update(self._modules)
-        self._swap()
-        streams = {name: getattr(sys, name) for name in self._shared_streams}
-        try:
-            yield
-        finally:
-            for name, stream in streams.items():
-                if getattr(sys, name) is not stream:
-                    self._shared_streams.remove(name)
-                    self._swapped.append((sys, name, stream))
-            self._swap()
-            if len(modules) > count + len(self._modules):  # the new ones come last
-                added = [*modules.items()][count:]
-                self._modules |= {name: each for name, each in added if _is_users(name, each)}
-            for name in self._modules:
-                modules.pop(name, None)
-            modules.update(outside)
+        with self._patches:
+            self._swap_settings()
+            streams = {name: getattr(sys, name) for name in self._shared_streams}
+            try:
+                yield
+            finally:
+                for name, stream in streams.items():
+                    if getattr(sys, name) is not stream:
+                        self._shared_streams.remove(name)
+                        self._patches.keep(sys, name, stream)
+                self._swap_settings()
+                if len(modules) > self._shared_count + len(self._modules):  # new ones come last
+                    self._modules |= self._fresh_among([*modules.items()][self._shared_count :])
+                for name in self._modules:
+                    modules.pop(name, None)
+                modules.update(self._outside)
 
-    def _swap(self) -> None:
-        """Exchange the script's values with those of the user's process."""
-        for place, (owner, name, value) in enumerate(self._swapped):
-            self._swapped[place] = owner, name, vars(owner).get(name, MISSING)
-            if value is MISSING:
-                delattr(owner, name)
-            else:
-                setattr(owner, name, value)
+    def _swap_settings(self) -> None:
+        """Exchange the script's settings that are no attributes with those of the process."""
         if directory := self._other_directory:
             self._other_directory = os.getcwd()
             with suppress(FileNotFoundError):  # a temporary folder can go before the run is closed
@@ -196,7 +254,7 @@ def _copy_state(logger: logging.Logger) -> dict[str, Any]:
     }
 
 
-def _for_threads() -> Iterator[tuple[Any, str, Any]]:
+def _for_threads() -> Iterator[Patch]:
     """Modules that have taken a name from `time` or `threading`, or are written in C."""
     yield threading, "_time", time.monotonic
     yield threading, "local", _threading_local.local
@@ -208,25 +266,6 @@ def _for_threads() -> Iterator[tuple[Any, str, Any]]:
             yield module, "SimpleQueue", queue.Queue
 
 
-def _is_users(name: str, module: object) -> bool:
-    """Whether a module belongs neither to Python, nor to minikafka, nor to an installed package."""
-    if name == "__main__":
-        return True
-    if type(module) is not ModuleType or name.partition(".")[0] in ALWAYS_SHARED:
-        return False
-    place = vars(module).get("__file__") or next(iter(vars(module).get("__path__", ())), "")
-    return bool(place) and not _is_installed(place)
-
-
 def _is_library_function(frame: FrameType) -> bool:
-    package = frame.f_globals.get("__name__", "").partition(".")[0]
-    is_library = package in ALWAYS_SHARED or _is_installed(frame.f_globals.get("__file__") or "")
+    is_library = "__file__" in frame.f_globals and not is_users(frame.f_globals)
     return is_library and frame.f_code.co_name != "<module>"
-
-
-@cache
-def _is_installed(path: str) -> bool:
-    is_pythons = path.startswith(
-        (sysconfig.get_path("stdlib"), os.path.join(sys.base_prefix, "DLLs"))
-    )
-    return is_pythons or "site-packages" in path or "dist-packages" in path

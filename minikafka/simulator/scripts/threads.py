@@ -3,6 +3,8 @@
 Python builds `Event`, `Condition`, `Queue` and `ThreadPoolExecutor` on `Lock` and `Thread`. So only
 those two are replaced, and everything that blocks ends up in `Threads.wait`. Each wait has two
 *steps*, at which a kill can strike (simulator/process.py).
+
+As in Python, a signal's handler runs in the main thread, whose wait then continues.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ import threading
 from _thread import allocate_lock
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from functools import lru_cache
 from math import ceil
 from types import FrameType
@@ -23,14 +25,21 @@ from typing import Any, NamedTuple
 
 from greenlet import GreenletExit, getcurrent, greenlet  # type: ignore[import-untyped]
 
+from minikafka.engine.program import never
 from minikafka.node import NEVER
 from minikafka.simulator.aio.loop import Loop
+from minikafka.simulator.aio.patches import Patch
+from minikafka.simulator.databases import opener
+from minikafka.simulator.process import is_kafka_error
 
 SWITCHES_AT_ONCE, LONGEST_REST_S = 200, 0.25
 """After so many switches at one instant, the threads rest. So a busy loop cannot stop the clock."""
 
 LOCKS_AT_ONCE = 10_000
 """After so many locks without a wait, a thread rests. kafka-python can spin until a deadline."""
+
+GIVING_UP_US = 60_000_000
+"""An exit is the result of a KafkaError that the script has caught within this time."""
 
 _abandoned: list[Strand] = []
 """Threads that catch every exception, or must not run again. Freeing one would resume it."""
@@ -42,6 +51,7 @@ class Strand(greenlet):  # type: ignore[misc]
     threads: Threads
     thread: threading.Thread
     has_steps: bool
+    is_main: bool
     event_loop: Any = None  # what `asyncio.get_event_loop` returns in this thread
     is_exiting = False  # the main thread, once it only waits for the others
     lock_count = 0  # since its last wait
@@ -72,13 +82,18 @@ class Threads:
         self._next: asyncio.Handle | None = None
         self._is_due = self._is_ended = False
         self._rest_s = 0.0
+        self.signal_count = 0
+        self._handlers: list[Callable[[Any], object]] = []  # of the signals that have arrived
+        self._caught: tuple[int, BaseException | None] = 0, None
 
     def spawn(self, thread: threading.Thread, run: Callable[[], object], has_steps: bool) -> None:
         strand = self.strands[thread] = Strand(run)
         strand.threads, strand.thread, strand.has_steps = self, thread, has_steps
         vars(thread)["_ident"] = len(self.strands)
-        strand.gr_context = copy_context()  # it says which process opens a database
-        self._waiting[strand] = Wait(bool, self.loop.now)
+        strand.is_main = len(self.strands) == 1
+        strand.gr_context = copy_context() if strand.is_main else Context()
+        strand.gr_context.run(opener.set, opener.get())
+        self._waiting[strand] = Wait(never, self.loop.now)
         self.wake()
 
     def is_alive(self, thread: threading.Thread) -> bool:
@@ -119,8 +134,9 @@ class Threads:
         self._plan(loop.call_later(self._rest_s, self._run))
 
     def _ready(self) -> Iterator[Strand]:
-        now = self.loop.now
-        return (each for each, wait in self._waiting.items() if wait.end <= now or wait.done())
+        for strand, wait in self._waiting.items():
+            if wait.end <= self.loop.now or wait.done() or (self._handlers and strand.is_main):
+                yield strand
 
     def _plan_next_end(self) -> None:
         end = min((wait.end for wait in self._waiting.values()), default=NEVER)
@@ -142,29 +158,64 @@ class Threads:
         end = NEVER
         if timeout_s is not None:
             end = self.loop.now + ceil(min(max(timeout_s, 0) * 1e6, NEVER))
-        is_step = is_step and me.has_steps
-        with _without_loop():
-            if not is_step or self._survives_step():
-                self._waiting[me] = Wait(done, end)
-            me.parent.switch()
-            if is_step and not self._survives_step():
-                me.parent.switch()
+        if is_step:
+            self._count_step()
+        self._suspend(me, Wait(done, end))
+        if is_step:
+            self._count_step()
+        while self._handle_signal():
+            self._suspend(me, Wait(done, end))
         return bool(done())
 
-    def step(self) -> None:
-        """A step without a wait: a kill can strike, but no other thread runs."""
-        if getcurrent().has_steps and not self._is_ended and not self._survives_step():
-            self.wait(bool, is_step=False)
+    def _suspend(self, me: Strand, wait: Wait) -> None:
+        with _without_loop():
+            self._waiting[me] = wait
+            me.parent.switch()
+
+    def step(self, before_death: Callable[[], object] | None = None) -> None:
+        """A step without a wait: a kill or a signal can strike, but no other thread runs."""
+        if not self._is_ended:
+            self._count_step(before_death)
+            self._handle_signal()
+
+    def _count_step(self, before_death: Callable[[], object] | None = None) -> None:
+        if getcurrent().has_steps and not self._survives_step():
+            if before_death:
+                before_death()
+            self.wait(never, is_step=False)
+
+    def interrupt(self, handler: Callable[[Any], object]) -> None:
+        """Make the main thread call a signal's handler, with a frame."""
+        self._handlers.append(handler)
+        self.wake()
+
+    def _handle_signal(self) -> bool:
+        if not (self._handlers and getcurrent().is_main):
+            return False
+        self.signal_count += 1
+        self._handlers.pop(0)(self.gi_frame)
+        return True
+
+    def note_error(self, error: BaseException | None) -> None:
+        """The script has caught an error. Another kind could keep a file open, so it is dropped."""
+        self._caught = self.loop.now, error if is_kafka_error(error) else None
+
+    def with_cause(self, ending: SystemExit) -> SystemExit:
+        """Many scripts leave their `except KafkaError` before they call `sys.exit(1)`."""
+        caught_at, error = self._caught
+        if ending.__context__ is None and self.loop.now - caught_at <= GIVING_UP_US:
+            ending.__context__ = error
+        return ending
 
     def sleep(self, seconds: float) -> None:
-        self.wait(bool, seconds)
+        self.wait(never, seconds)
 
     def exit_at_once(self, status: object) -> None:
         """`os._exit`: no thread runs again, not even its `finally` blocks."""
-        self.loop.fatal = self.loop.fatal or SystemExit(status)
+        self.loop.fatal = self.loop.fatal or self.with_cause(SystemExit(status))
         _abandoned.extend(self.strands.values())
         self.strands.clear()
-        self.wait(bool, is_step=False)
+        self.wait(never, is_step=False)
 
     def _survives_step(self) -> bool:
         frame: FrameType | None = sys._getframe()
@@ -256,7 +307,7 @@ class Lock:
             return real.acquire(blocking, timeout)
         me.lock_count += 1
         if me.lock_count > LOCKS_AT_ONCE:
-            me.threads.wait(bool, 0.001, is_step=False)
+            me.threads.wait(never, 0.001, is_step=False)
         if real.locked() or self._waiter_count:  # or a loop that takes it again would starve them
             self._waiter_count += 1
             try:
@@ -334,6 +385,7 @@ def _start(me: Strand, thread: threading.Thread) -> None:
         except (Exception, SystemExit) as error:  # it ends this thread, and not the process
             details = type(error), error, error.__traceback__, thread
             if isinstance(error, Exception):
+                me.threads.loop.note_death("thread", error)
                 threading.excepthook(threading.ExceptHookArgs(details))
 
     code = getattr(thread, "_target", None) or thread.run
@@ -351,7 +403,7 @@ def _living(me: Strand) -> list[threading.Thread]:
     return [*filter(me.threads.is_alive, me.threads.strands)]
 
 
-def replacements() -> Iterator[tuple[Any, str, Any]]:
+def replacements() -> Iterator[Patch]:
     """What a script finds in `threading`."""
     yield from ((threading, "Lock", Lock), (threading, "RLock", RLock))
     yield threading, "_allocate_lock", Lock  # `Condition.wait` sleeps on one

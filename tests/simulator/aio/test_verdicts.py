@@ -123,7 +123,8 @@ def test_a_kill_after_a_commit_is_found_and_its_line_is_named():
     found = search(shop, {"commits_first": True}, seeds=[2], workers=1)
     line = billing.__code__.co_firstlineno + 7
     assert found.harm.kind == "lost work" and found.harm.details == (
-        f"The program billing was killed after its commit, at line {line}: `await orders.commit()`."
+        f"The program billing was killed after its commit, at line {line}: `await orders.commit()`"
+        " in aio/test_verdicts.py."
     )
 
 

@@ -84,6 +84,33 @@ while True:
 for record in consumer:
     ledger.add_once(record.value)
 """,
+    "stop_flag_auto": """
+import signal, threading
+stop = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stop.set())
+for record in consumer:
+    if stop.is_set():
+        break
+    ledger.add_once(record.value)
+consumer.close()
+""",
+    "stop_exit_auto": """
+import signal
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+
+try:
+    for record in consumer:
+        ledger.add_once(record.value)
+finally:
+    consumer.close()
+""",
+    "commit_each_partition": """
+while True:
+    for records in consumer.poll(1_000).values():
+        for record in records:
+            ledger.add_once(record.value)
+        consumer.commit()  # all partitions
+""",
     "two_transactions": """
 import sqlite3
 db = sqlite3.connect(ledger.path)

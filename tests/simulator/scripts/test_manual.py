@@ -8,11 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.lab.experiments.strikes import STRIKES, TURNS
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/asyncio.md").read_text(encoding="utf-8")
-NAMES = "consumer.py", "test_consumer.py", "app.py", "test_app.py", "test_worker.py"
+NAMES = "consumer.py", "test_consumer.py", "test_more.py", "app.py", "test_app.py", "test_worker.py"
 WORKER = """
 import sys
 from confluent_kafka import Consumer
@@ -56,6 +58,22 @@ def test_the_first_test_prints_what_the_page_shows(output_of):
     [shown] = re.findall(r"```text\n(.*?)```", PAGE, re.DOTALL)
     output = output_of("test_consumer.py")
     assert shown in re.sub(r"(?m)^E {7}", "", output), output
+
+
+def test_the_two_gaps_show_a_loss_and_clear_the_mended_script(output_of, tmp_path):
+    output = output_of("test_more.py")
+    assert "2 failed" in output and "never done" in output and "[b'7'] == []" in output, output
+    *head, commit, work = (tmp_path / "consumer.py").read_text().splitlines()
+    (tmp_path / "consumer.py").write_text("\n".join([*head, work, commit]))
+    test = tmp_path / "test_more.py"
+    test.write_text(test.read_text().replace("seeds=20", "seeds=4"))
+    assert "2 passed" in (output := output_of("test_more.py")), output
+
+
+def test_the_manual_has_each_strike():
+    page = (ROOT / "docs/experiments.md").read_text(encoding="utf-8")
+    assert "".join(f"| {each.name} | {each.sentence} |\n" for each in STRIKES) in page
+    assert {each.name for turn in TURNS.values() for each in turn} == {it.name for it in STRIKES}
 
 
 def test_the_readme_quotes_the_first_test():

@@ -295,7 +295,7 @@ def test_a_kill_strikes_before_and_after_sqlite_stores_a_row(run, tmp_path, stor
     notes.add("after")
     """
     outcomes = set()
-    for step in range(2, 5):
+    for step in range(3, 6):  # step 2 is the first note
         process = run(text, 500, path := str(tmp_path / f"{step}.db"))
         process.kill_at_step(step)
         process.sim.run(1_000)
@@ -331,12 +331,12 @@ def test_a_kill_strikes_at_each_blocking_call_of_any_thread(run):
     threading.Thread(target=work).start()
     """
     outcomes = []
-    for step in range(2, 6):
+    for step in range(2, 8):
         process = run(text, 500)
         process.kill_at_step(step)
         process.sim.run(5_000)
         outcomes.append(("".join(process.notes), process.killed_at[0].number))
-    assert outcomes == [("a", 5), ("a", 5), ("ab", 7), ("ab", 7)]
+    assert outcomes == [("", 4), ("a", 5), ("a", 5), ("a", 6), ("ab", 7), ("ab", 7)]
 
 
 def test_a_loop_that_only_takes_locks_sees_the_clock_move(run):
