@@ -7,14 +7,25 @@ PYTEST_DONT_REWRITE: with this word, pytest does not warn if the file was import
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import pytest
 
 if TYPE_CHECKING:
     from minikafka.testing import RunningBroker
+
+stderr_fd = 2
+
+
+def pytest_configure() -> None:
+    """Keep the terminal for simulator/aio/watchdog.py. A test that hangs shows no captured text."""
+    global stderr_fd
+    with suppress(OSError):
+        stderr_fd = os.dup(2) if stderr_fd == 2 else stderr_fd
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:

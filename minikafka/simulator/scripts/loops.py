@@ -18,7 +18,7 @@ from minikafka.simulator.scripts.threads import Strand, current_strand, in_scrip
 
 SHARED = (
     *("now", "random", "numbers", "fatal", "is_struck", "on_step", "may_run", "signal_handlers"),
-    *("_coroutines", "connect"),
+    *("_coroutines", "connect", "deaths"),
 )
 
 
@@ -43,6 +43,7 @@ class ThreadLoop(Loop):
         self._is_made = True
         self._is_running = self._must_stop = False
         self._executor: Any = None
+        self._awaited: Any = None  # by `run_until_complete`
 
     def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> asyncio.Handle:  # type: ignore[override]
         self._threads.wake()
@@ -72,9 +73,21 @@ class ThreadLoop(Loop):
 
     def run_until_complete(self, future: Any) -> Any:
         task = asyncio.ensure_future(future, loop=self)
-        task.add_done_callback(lambda _: self.stop())
-        self.run_forever()
+        self._awaited = task
+        task.add_done_callback(lambda _: self.stop() if self._awaited is task else None)
+        try:
+            self.run_forever()
+        finally:
+            self._awaited = None
+            if task.done() and not task.cancelled():
+                task.exception()  # or asyncio would log that nobody has seen its `sys.exit`
+        if not task.done():
+            raise RuntimeError("Event loop stopped before Future completed.")
         return task.result()
+
+    def exit(self, error: SystemExit) -> None:
+        """It leaves `run_forever`, and `asyncio.run` then cancels the other tasks."""
+        raise error
 
     def run_in_executor(self, executor: Any, func: Any, *arguments: Any) -> Any:  # type: ignore[override]
         self._executor = self._executor or ThreadPoolExecutor(8)

@@ -23,7 +23,6 @@ PRIVATE_NAMES = {
     "sys": "_getframe _current_frames",
     "threading": "_allocate_lock _time Thread._ident Thread._target",
     "aiokafka": "producer.message_accumulator.BatchBuilder.append",
-    "faststream._internal": "broker.registrator.Registrator._Registrator__persistent_subscribers",
     "kafka": "producer.kafka.PRODUCER_CLIENT_ID_SEQUENCE producer.kafka.AtomicInteger",
     "kafka.producer": "KafkaProducer._closed",
     "kafka.net.selector": "Task NetworkSelector._closed NetworkSelector._pending_tasks",  # 3.0

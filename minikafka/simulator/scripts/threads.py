@@ -29,6 +29,7 @@ from minikafka.engine.program import never
 from minikafka.node import NEVER
 from minikafka.simulator.aio.loop import Loop
 from minikafka.simulator.aio.patches import Patch
+from minikafka.simulator.aio.watchdog import is_in_debugger
 from minikafka.simulator.databases import opener
 from minikafka.simulator.process import is_kafka_error
 
@@ -303,7 +304,8 @@ class Lock:
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         real = self._real
-        if (me := current_strand()) is None or not blocking:
+        me = current_strand()
+        if me is None or not blocking or (real.locked() and is_in_debugger()):
             return real.acquire(blocking, timeout)
         me.lock_count += 1
         if me.lock_count > LOCKS_AT_ONCE:
