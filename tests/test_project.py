@@ -25,6 +25,7 @@ NOTEBOOKS = sorted(path for path in ROOT.glob("notebooks/*.ipynb") if "." not in
 WORLD = {"asyncio", "os", "random", "selectors", "socket", "subprocess", "threading", "time"}
 # ... and where they may be used. Everything else is a machine that is told what happens.
 MAY_USE_WORLD = (
+    "pytest_plugin.py",
     *(
         "engine/runtime/",
         "engine/launch/",

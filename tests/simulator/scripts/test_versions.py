@@ -40,8 +40,8 @@ def test_a_missing_private_name_is_named_with_the_version(load, monkeypatch, nam
 
 
 def test_a_missing_attribute_of_an_instance_is_named(load, monkeypatch):
-    monkeypatch.delattr("faststream._internal.broker.registrator.Registrator.__init__")
-    with pytest.raises(ImportError, match=f"subscribers, which faststream {version('faststream')}"):
+    monkeypatch.delattr("kafka.KafkaProducer.__init__")
+    with pytest.raises(ImportError, match=f"_closed, which kafka-python {version('kafka-python')}"):
         load()
 
 
