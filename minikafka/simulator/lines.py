@@ -8,7 +8,7 @@ from traceback import walk_tb
 from types import FrameType
 from typing import Any, NamedTuple
 
-from minikafka.origins import is_users, package_of
+from minikafka.origins import SCRIPT_MARK, is_users, package_of
 
 LIBRARIES = "minikafka", "asyncio", "contextlib", "aiokafka", "faststream", "fast_depends", "anyio"
 
@@ -34,16 +34,22 @@ def line_of_wait(coroutine: Any) -> Line | None:
         if package_of(frame.f_globals) not in LIBRARIES:
             places.append((frame, frame.f_lineno))
         coroutine = getattr(coroutine, "cr_await", None) or getattr(coroutine, "gi_yieldfrom", None)
-    return _line(*places[-1]) if places else None
+    return _innermost(places)
 
 
 def line_of_error(error: BaseException) -> Line | None:
     """The innermost line of the user's own code in a traceback."""
+    if isinstance(error, BaseExceptionGroup):
+        return line_of_error(error.exceptions[0])
     places = [each for each in walk_tb(error.__traceback__) if is_users(each[0].f_globals)]
-    return _line(*places[-1]) if places else None
+    return _innermost(places)
 
 
-def _line(frame: FrameType, number: int) -> Line | None:
+def _innermost(places: list[tuple[FrameType, int]]) -> Line | None:
+    """A script's own line is preferred to that of a stand-in."""
+    if not places:
+        return None
+    frame, number = ([each for each in places if SCRIPT_MARK in each[0].f_globals] or places)[-1]
     line = Line(number, linecache.getline(frame.f_code.co_filename, number).strip())
     if "__file__" in frame.f_globals:
         file, package = Path(frame.f_code.co_filename), frame.f_globals.get("__package__")
@@ -53,6 +59,8 @@ def _line(frame: FrameType, number: int) -> Line | None:
 
 def summary(error: BaseException) -> str:
     """An error's kind and its first line, such as "KeyError: 'id'"."""
+    if isinstance(error, BaseExceptionGroup):
+        return " and ".join(dict.fromkeys(map(summary, error.exceptions)))
     kind = type(error).__name__  # aiokafka's texts begin with it
     text = f"{kind}: {str(error).removeprefix(f'{kind}: ')}"
     return text.partition("\n")[0].rstrip(".: ")

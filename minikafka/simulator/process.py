@@ -508,10 +508,16 @@ class _Run:
 
 
 def is_kafka_error(error: BaseException | None) -> bool:
-    """Whether this is any client's KafkaError, or an exit after one. Faults can cause those."""
-    while isinstance(error, SystemExit):
-        error = error.__context__
-    return any(kind.__name__ == "KafkaError" for kind in type(error).__mro__)
+    """Whether this is any client's KafkaError, or the result of one. Faults can cause those."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_kafka_error, error.exceptions))
+    if any(kind.__name__ == "KafkaError" for kind in type(error).__mro__):
+        return True
+    if isinstance(error, SystemExit) and (handled := error.__context__):
+        return is_kafka_error(handled) or is_kafka_error(handled.__context__)
+    if error is None or isinstance(error, AssertionError) or error.__cause__ is error:
+        return False
+    return is_kafka_error(error.__cause__)
 
 
 def _has_ended(task: Any) -> bool:

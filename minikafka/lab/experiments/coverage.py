@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from minikafka.engine.broker.member import Member
+from minikafka.lab.experiments.feeding import fed_ends
 from minikafka.lab.experiments.plans import Plan, Run
 from minikafka.lab.experiments.strikes import (
     AFTER_A_COMMIT,
@@ -53,9 +54,11 @@ def describe(plan: Plan, sim: Simulator, reports: Sequence[Report], seeds: int, 
     """`sim` is the run without faults. `narrow` says why no run could have three partitions."""
     nodes, programs = _count(len(plan.trial.nodes), "node"), len(plan.trial.programs)
     where = f"{nodes} and {_count(programs, 'program')}" if programs else nodes
-    when = f"from {plan.first_ms / 1_000:.1f} to {plan.last_ms / 1_000:.1f} s"
+    when = f"with faults from {plan.first_ms / 1_000:.1f} to {plan.last_ms / 1_000:.1f} s"
     strikes = Counter(report.strike for report in reports)
     lines = [f"Tried {seeds} seeds on {where}, {when}."]
+    if programs:
+        lines.append("The runs, by their strike:")
     for name, sentence, _ in STRIKES:
         if programs and strikes[name]:
             lines.append(f"{strikes[name]:4} {name}: {sentence}")
@@ -90,7 +93,7 @@ def _faults(reports: Sequence[Report]) -> str:
         if act.what not in ("mend", "widen", *FOR_MESSAGES) and not act.step
     )
     listed = ", ".join(f"{words} ({count})" for words, count in counts.most_common())
-    return f"Faults: {listed or 'none'}."
+    return f"Faults at a set time: {listed or 'none'}."
 
 
 def _places(reports: Sequence[Report]) -> Iterator[str]:
@@ -133,13 +136,13 @@ def _checks(plan: Plan, sim: Simulator, strikes: Counter[str]) -> Iterator[str]:
 
 
 def _untried_with_scripts(plan: Plan, sim: Simulator, narrow: str) -> Iterator[str]:
-    assert sim.trace is not None
     scripts = [name for name, process in sim.processes.items() if process.script]
     for name in scripts:
         if name not in plan.stoppable:
             yield f"{name} has no handler for SIGTERM, so that signal ends it as a kill does."
-    fed = [each for each in sim.trace.of("batch_acknowledged") if each.node.startswith("feed")]
-    if narrow and len({each.what["partition"] for each in fed}) == 1:
+    if not narrow:
+        yield "A run with three partitions is judged only up to the end of the first feed."
+    elif len(fed_ends(sim)) == 1:
         yield f"All records were in one partition, because {narrow}."
 
 

@@ -114,6 +114,13 @@ def _chosen_width(sim: Simulator) -> int | None:
     return events[-1].what["partitions"] if events else None
 
 
+def fed_ends(sim: Simulator) -> dict[int, int]:
+    """The end offset of each partition to which `feed` has sent records."""
+    assert sim.trace is not None
+    fed = [each.what for each in sim.trace.of("batch_acknowledged") if each.node.startswith("feed")]
+    return {batch["partition"]: batch["base_offset"] + batch["records"] for batch in fed}
+
+
 def why_not_wider(sim: Simulator) -> str:
     """Why the story of this run cannot have three partitions. Empty if it can."""
     assert sim.trace is not None
@@ -137,9 +144,11 @@ def needs_one_partition(sim: Simulator) -> bool:
     """
     assert sim.trace is not None
     errors = [each.what["error"] for each in sim.trace.of("process_failed")]
-    errors += [error for each in sim.processes.values() for *_, error in each.deaths]
+    kinds = {kind for each in sim.processes.values() for _, kind, _ in each.deaths}
     counts = sim.trace.of("work_counted")
-    has_asserted = any(error.startswith("AssertionError") for error in errors)
+    has_asserted = "stand-in" in kinds or any(
+        error.startswith("AssertionError") for error in errors
+    )
     return has_asserted or not counts or counts[0].what["unexpected"] > 0
 
 

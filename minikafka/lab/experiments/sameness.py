@@ -26,7 +26,7 @@ from pickle import Pickler
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
-from minikafka.origins import is_users, variables_of
+from minikafka.origins import SCRIPT_MARK, is_users, variables_of
 
 Fingerprint = dict[str, str | None]
 """A digest for each variable of a module. None stands for a value that cannot be compared."""
@@ -261,6 +261,8 @@ class _Guard:
 
     def _compare(self, name: str, module: object) -> None:
         if (expected := self._expected.get(name)) is None:
+            return
+        if SCRIPT_MARK in variables_of(module):  # a script imports it afresh in any process
             return
         found = _fingerprint(name, module)
         for key in expected | found:

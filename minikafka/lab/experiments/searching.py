@@ -34,7 +34,12 @@ from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.chaos.invariants import Invariants, Violation
 from minikafka.lab.chaos.schedules import shrink
 from minikafka.lab.experiments.coverage import Report, describe
-from minikafka.lab.experiments.feeding import THREE_PARTITIONS, needs_one_partition, why_not_wider
+from minikafka.lab.experiments.feeding import (
+    THREE_PARTITIONS,
+    fed_ends,
+    needs_one_partition,
+    why_not_wider,
+)
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.pasting import Script
 from minikafka.lab.experiments.plans import Plan, period
@@ -244,7 +249,7 @@ class _Failures:
                 if isinstance(error, SystemExit) and error.__context__:
                     words += f", after {summary(error.__context__)}"
                 line = line_of_error(error)
-                yield Harm(event.time / MS, "failed", words, f"It was at {line}." if line else "")
+                yield Harm(event.time / MS, "failed", words, f"It fails at {line}." if line else "")
 
 
 @contextmanager
@@ -494,14 +499,12 @@ def _rehearse_wider(trial: Trial) -> str:
     counts_offsets = bool(counts) and _counts_offsets(sim, counts[0])
     if harm and (harm.kind == "failed" or counts_offsets or needs_one_partition(sim)):
         return f"the test relies on that. With three, even without faults, {harm.words}"
-    return ""
+    return "their keys lead to the same one of three" if len(fed_ends(sim)) == 1 else ""
 
 
 def _counts_offsets(sim: Simulator, count: Mapping[str, Any]) -> bool:
     """If a story's items are offsets, the first missing one is the longest partition's end."""
-    assert sim.trace is not None
-    fed = [each.what for each in sim.trace.of("batch_acknowledged") if each.node.startswith("feed")]
-    end = max(batch["base_offset"] + batch["records"] for batch in fed)
+    end = max(fed_ends(sim).values())
     is_prefix = count["wanted"] - count["lost"] == end
     return bool(is_prefix and (count["repeated"] or count["examples"].get("lost") == str(end)))
 
@@ -538,7 +541,8 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
         return found is not None and found.kind == harm.kind
 
     before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
-    if harm.kind != "stuck":  # without its repairs, any story is stuck
+    # Without its repairs, any story is stuck. And each run with a real wait takes many seconds.
+    if harm.kind != "stuck" and "wait inside the operating system" not in harm.words:
         on_programs = [act for act in before if act.program or act == THREE_PARTITIONS]
         if any(act.step for act in before) and still_harms(on_programs):
             before = on_programs  # if there are two causes, the aimed kill names a line

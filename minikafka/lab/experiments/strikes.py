@@ -151,7 +151,7 @@ STRIKES = (
     ),
     SIGTERM := Strike(
         "SIGTERM at a step",
-        "The script's handler runs at such a call, and a kill follows after 30 s.",
+        "The script's handler runs at such a call. If it has not ended 30 s later, it is killed.",
         with_sigterm,
     ),
     BEFORE_A_COMMIT := Strike(

@@ -130,19 +130,19 @@ def _stops(sim: Simulator) -> Iterator[str]:
             elif event.kind == "process_started":
                 is_stopping = False
             elif is_stopping and is_commit(event):
-                yield "It committed after that. With enable_auto_commit, `close` commits too."
+                yield "It then sent a commit. It must finish its work before it commits or closes."
             elif is_stopping and event.kind == "process_killed":
                 yield "It did not end by itself."
 
 
 def _deaths(sim: Simulator) -> Iterator[str]:
-    """The first thread of a program that an error has ended, and its last task."""
+    """The first error that has ended a thread of a script, or else the last of a task or a job."""
     for name, process in sim.processes.items():
         threads = [each for each in process.deaths if each[1] == "thread"]
-        tasks = [each for each in process.deaths if each[1] == "task"]
-        if events_of(sim, name, "process_failed"):  # that is the error of its main task
-            tasks = []
-        for time, kind, error in threads[:1] + tasks[-1:]:
+        others = [each for each in process.deaths if each[1] in ("task", "job")]
+        if not process.script or events_of(sim, name, "process_failed"):
+            others = []
+        for time, kind, error in threads[:1] or others[-1:]:
             yield f"A {kind} of {name} died at {time / 1e6:.1f} s with {error}."
 
 

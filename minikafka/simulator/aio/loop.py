@@ -20,7 +20,7 @@ from typing import Any, NoReturn
 from weakref import WeakSet
 
 from minikafka.node import NEVER
-from minikafka.simulator.lines import line_of_error, summary_with_line
+from minikafka.simulator.lines import line_of_error, summary, summary_with_line
 
 FAKE = "replace other services with objects in memory"
 MAX_CALLS = 10_000
@@ -149,7 +149,8 @@ class Loop(asyncio.AbstractEventLoop):
         self.sleep: Callable[[float], None] | None = None  # a script's `time.sleep`
         self.interrupt: Callable[[Any], None] | None = None  # runs a script's signal handler
         self.deaths: list[tuple[int, str, str]] = []
-        """The threads and tasks that an error has ended: the time, the kind, and the error."""
+        """Each thread, task, job or stand-in that has raised: the time, the kind, and the error."""
+        self.fetch_count = 0  # of the responses that have brought records
         self.may_run: Callable[[], bool] = bool  # false once the process is paused or killed
         self.outgoing: list[tuple[Pipe, bytes | None]] = []
         self.fatal: NotSimulated | SystemExit | None = None
@@ -201,9 +202,15 @@ class Loop(asyncio.AbstractEventLoop):
         elif callable(handler):
             self.call_soon(handler, number, None)
 
-    def note_death(self, kind: str, error: Exception) -> None:
+    def note_death(self, kind: str, error: BaseException) -> None:
         if not self._is_closed and line_of_error(error):
             self.deaths.append((self.now, kind, summary_with_line(error)))
+
+    def forget_death(self, error: BaseException) -> None:
+        """The script has got this error from its task or job, and has handled it."""
+        for death in self.deaths[-1:]:
+            if death[1] in ("task", "job") and death[2].startswith(summary(error)):
+                self.deaths.pop()
 
     def set_clocks(self, now: int) -> None:
         self.now = now

@@ -17,7 +17,7 @@ from minikafka.simulator.aio.loop import Loop, Pipe
 from minikafka.simulator.aio.world import World
 from minikafka.wire.connection import ServerConnection, encode_response
 from minikafka.wire.errors import MalformedFrame
-from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 from minikafka.wire.topics import partitions_of
 
@@ -120,6 +120,9 @@ class AsyncioNode(Node):
         return times.popleft()
 
     def _note_response(self, response: Response) -> None:
+        if isinstance(response.body, FetchResponse):
+            entries = (each for topic in response.body.responses for each in topic.partitions)
+            self._loop.fetch_count += any(each.records for each in entries)
         request = self._produced.pop((response.channel, response.correlation_id), None)
         results = partitions_of(response.body) if isinstance(response.body, ProduceResponse) else {}
         for (topic, index), entry in partitions_of(request.body).items() if request else ():

@@ -4,6 +4,7 @@ No list of blocking calls would be complete. So a real thread watches each turn 
 
       the process rests for 3 s   a signal interrupts the wait, and the program fails
       the turn lasts for 30 s     one message names the line, and the turn continues
+      many turns rest briefly     the same
 
 It counts its own ticks instead of reading a clock, so a suspended machine makes no difference.
 A turn that ends in time gets no signal, so a seed still repeats.
@@ -73,9 +74,12 @@ def is_in_debugger() -> bool:
 def _run() -> None:
     """The thread ends when it finds no turn, and the next turn starts another."""
     running = _running[os.getpid()]
+    idle_count = 0  # of turns, one after another
     while True:
-        sleep(TICK_S)
+        idle_count = 0 if _is_busy_for_a_tick() else idle_count + 1
         for turn in _turns[-1:]:
+            if idle_count == BLOCKED_TICKS:
+                _say(f"keeps waiting in real time, {_locate(turn)[0]}; {ADVICE}")
             _watch(turn)
         running.release()
         if not _turns or not running.acquire(blocking=False):
@@ -85,11 +89,9 @@ def _run() -> None:
 def _watch(turn: Turn) -> None:
     tick_count = idle_count = 0
     while True:
-        cpu_s = process_time()
-        sleep(TICK_S)
+        is_busy = _is_busy_for_a_tick()
         if turn.loop is None:
             return
-        is_busy = process_time() - cpu_s > TICK_S / 20 or _is_starved()
         tick_count += 1
         idle_count = 0 if is_busy else idle_count + 1
         if is_busy and tick_count != LONG_TICKS:
@@ -105,6 +107,12 @@ def _watch(turn: Turn) -> None:
             _say(f"cannot {WAIT}, as it does {place}; {ADVICE}")
         if tick_count == LONG_TICKS:
             _say(f"has stopped the simulator's clock for {LONG_TICKS * TICK_S:g} s, {place}")
+
+
+def _is_busy_for_a_tick() -> bool:
+    cpu_s = process_time()
+    sleep(TICK_S)
+    return process_time() - cpu_s > TICK_S / 20 or _is_starved()
 
 
 def _is_starved() -> bool:

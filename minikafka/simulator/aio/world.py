@@ -45,7 +45,7 @@ THREAD = "start a thread", "use aiokafka as the client, and asyncio.to_thread fo
 REFUSED = {
     **dict.fromkeys(
         [f"socket.{it}" for it in ("connect", "sendto", "sendmsg", "getaddrinfo", "gethostbyname")],
-        ("use the real network", f"use aiokafka or mk.script for Kafka, and {FAKE}"),
+        ("use the real network", f"use aiokafka or mk.script for Kafka, open no port, and {FAKE}"),
     ),
     **dict.fromkeys(
         ["subprocess.Popen", "os.system", "os.exec", "os.fork", "os.posix_spawn", "os.spawn"],
@@ -304,7 +304,8 @@ class World:
     def close(self) -> None:
         """End the tasks of a program whose run is over."""
         if not self.loop.is_closed():
-            with muted(), self.entered():
+            silence = Patches([(logging.Logger, "handle", lambda *_: None)])
+            with muted(), silence, self.entered():
                 self.loop.end_tasks()
 
     def _swap_random(self) -> None:

@@ -73,6 +73,7 @@ class Main:
             around.clients.mark_closed()
             threads.end()
             around.clients.close_tasks()
+            around.forget_finalizers()
             logging.disable(level)
 
 

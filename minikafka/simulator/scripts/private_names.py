@@ -22,6 +22,7 @@ PRIVATE_NAMES = {
     "selectors": "SelectSelector._fd_to_key",
     "sys": "_getframe _current_frames",
     "threading": "_allocate_lock _time Thread._ident Thread._target",
+    "weakref": "finalize._registry",
     "aiokafka": "producer.message_accumulator.BatchBuilder.append",
     "kafka": "producer.kafka.PRODUCER_CLIENT_ID_SEQUENCE producer.kafka.AtomicInteger",
     "kafka.producer": "KafkaProducer._closed",
@@ -31,7 +32,7 @@ PRIVATE_NAMES = {
 }
 """By module. A module that has not been imported is not installed, or is of another version."""
 
-NEWEST_TESTED = {"kafka": "3.0.13", "aiokafka": "0.14.0"}
+NEWEST_TESTED = {"kafka": "3.0.13", "aiokafka": "0.15.0"}
 
 
 def check() -> None:

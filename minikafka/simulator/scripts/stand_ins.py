@@ -3,7 +3,7 @@
       the script says            it is compiled as
       ledger.add(order)          __stand_ins__.call(ledger.add)(order)
       cache[order] = True        __stand_ins__.store(cache)[order] = True
-      with ledger.lock:          with __stand_ins__.enter(ledger.lock, first_line, last_line):
+      with ledger.lock:          with __stand_ins__.enter(ledger.lock):
       except KafkaError: …       except KafkaError: __stand_ins__.catch(); …
 
 A proxy around each stand-in would break `isinstance`, subclasses and `except ledger.Error`.
@@ -14,10 +14,10 @@ from __future__ import annotations
 import ast
 import sqlite3
 import sys
+from _thread import LockType
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache, partial
-from traceback import walk_stack
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
@@ -31,16 +31,18 @@ CONSTANTS = str, bytes, int, float, bool, tuple, type(None)
 @lru_cache(maxsize=1_000)
 def compile_with_steps(source: bytes, file: str) -> CodeType:
     tree = ast.parse(source, file)
-    for node in [*ast.walk(tree)]:
+    nodes = [*ast.walk(tree)]
+    managers = {node.context_expr for node in nodes if isinstance(node, ast.withitem)}
+    for node in nodes:
         match node:
-            case ast.Call():
-                node.func = _hook("call", node.func, node.func)
+            case ast.Call(func=function):
+                node.func = _hook("call_with" if node in managers else "call", function, function)
+                if isinstance(function, ast.Attribute) and function.end_lineno != node.lineno:
+                    node.lineno, node.col_offset = function.end_lineno or 0, 0  # as Python does
             case ast.Subscript(ctx=ast.Store()):
                 node.value = _hook("store", node.value, node.value)
-            case ast.With() | ast.AsyncWith():
-                lines = ast.Constant(node.lineno), ast.Constant(node.end_lineno)
-                for item in node.items:
-                    item.context_expr = _hook("enter", item.context_expr, item.context_expr, *lines)
+            case ast.withitem(context_expr=manager):
+                node.context_expr = _hook("enter", manager, manager)
             case ast.ExceptHandler():
                 node.body.insert(0, ast.Expr(_hook("catch", node.body[0])))
     return compile(ast.fix_missing_locations(tree), file, "exec", dont_inherit=True)
@@ -59,9 +61,7 @@ class StandIns:
     def __init__(self, stand_ins: Iterable[Any]) -> None:
         self._parts: dict[int, Any] = {}  # by their id
         self._packages = {"unittest", "mock"}  # and a library of fakes, such as fakeredis
-        self._last_manager: Any = None  # such as the result of `ledger.transaction()`
-        self._blocks: dict[tuple[int, CodeType, int], tuple[range, Any]] = {}
-        """By the frame and the place of a `with`: the lines of its block, and its manager."""
+        self._blocks: list[_Block] = []  # those that are open
         for stand_in in stand_ins:
             if type(stand_in) is ModuleType:
                 self._packages.add(stand_in.__name__)
@@ -93,26 +93,33 @@ class StandIns:
 
     def _call(self, function: Any, /, *arguments: Any, **named: Any) -> Any:
         self._step()
-        result = function(*arguments, **named)
-        if hasattr(type(result), "__exit__") or hasattr(type(result), "__aexit__"):
-            self._last_manager = result
-        return result
+        try:
+            return function(*arguments, **named)
+        except BaseException as error:
+            is_from_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
+            if (me := current_strand()) and (is_from_pytest or isinstance(error, AssertionError)):
+                me.threads.loop.note_death("stand-in", error)
+            if is_from_pytest:
+                raise AssertionError(str(error)) from None
+            raise
+
+    def call_with(self, function: Any) -> Any:
+        def block(*arguments: Any, **named: Any) -> _Block:
+            return _Block(self._call(function, *arguments, **named), self._blocks)
+
+        return block if self._has(function) else function
 
     def store(self, container: Any) -> Any:
         if self._has(container):
             self._step()
         return container
 
-    def enter(self, manager: Any, first_line: int, last_line: int) -> Any:
-        if manager is self._last_manager or self._has(manager):
-            frame = sys._getframe(1)
-            lines = range(first_line, last_line + 1)
-            self._blocks[id(frame), frame.f_code, frame.f_lasti] = lines, manager
-        return manager
+    def enter(self, manager: Any) -> Any:
+        return _Block(manager, self._blocks) if self._has(manager) else manager
 
     def catch(self) -> None:
-        if me := current_strand():
-            me.threads.note_error(sys.exception())
+        if (me := current_strand()) and (error := sys.exception()):
+            me.threads.note_error(error)
 
     def _step(self) -> None:
         """No kill ends a transaction of the story's own connection, so that has no steps."""
@@ -122,15 +129,46 @@ class StandIns:
     def _leave_blocks(self) -> None:
         """A server rolls back a dead client's transaction, and frees its locks."""
         error = ConnectionError, ConnectionError("the script was killed"), None
-        frames = {(id(frame), frame.f_code): frame for frame, _ in walk_stack(sys._getframe())}
-        for (frame_id, code, entry), (lines, manager) in reversed([*self._blocks.items()]):
-            frame = frames.get((frame_id, code))
-            if frame and frame.f_lasti > entry and frame.f_lineno in lines:
-                with suppress(Exception):
-                    if hasattr(manager, "__exit__"):
-                        manager.__exit__(*error)
-                    else:
-                        manager.__aexit__(*error).send(None)
+        for block in self._blocks[::-1]:
+            with suppress(Exception):
+                if block.is_async:
+                    block.__aexit__(*error).send(None)
+                else:
+                    block.__exit__(*error)
+        for part in self._parts.values():
+            if type(part) is LockType and part.locked():
+                part.release()
+
+
+class _Block:
+    """A stand-in's context manager. It is in the list `blocks` while the script is inside it."""
+
+    is_async = False
+
+    def __init__(self, manager: Any, blocks: list[_Block]) -> None:
+        self._manager, self._blocks = manager, blocks
+
+    def __enter__(self) -> Any:
+        result = self._manager.__enter__()
+        self._blocks.append(self)
+        return result
+
+    def __exit__(self, *error: Any) -> Any:
+        return self._leave() and self._manager.__exit__(*error)
+
+    async def __aenter__(self) -> Any:
+        result, self.is_async = await self._manager.__aenter__(), True
+        self._blocks.append(self)
+        return result
+
+    async def __aexit__(self, *error: Any) -> Any:
+        return self._leave() and await self._manager.__aexit__(*error)
+
+    def _leave(self) -> bool:
+        """False if a kill has already left the block."""
+        if is_open := self in self._blocks:
+            self._blocks.remove(self)
+        return is_open
 
 
 def _is_storys(value: Any) -> bool:

@@ -30,9 +30,9 @@ from os import chdir
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any, NamedTuple
-from weakref import WeakKeyDictionary, WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
-from minikafka.origins import SCRIPT_MARK, is_users, package_of
+from minikafka.origins import SCRIPT_MARK, is_users, package_of, variables_of
 from minikafka.simulator.aio.patches import MISSING, Patch, Patches
 from minikafka.simulator.scripts import files, loops, packages, system, threads
 from minikafka.simulator.scripts.clients import Clients
@@ -118,6 +118,8 @@ class Surroundings:
     def _import(self, _: threads.Strand, loader: SourceFileLoader, module: ModuleType) -> None:
         if is_users(vars(module)) or package_of(vars(module)) in self._services:
             self._run(module, loader.get_data(loader.path), loader.path)
+            if package_of(vars(module)) in self._services:
+                vars(module).update(_error_classes(self._outside.get(module.__name__)))
         else:
             IMPORT(loader, module)
 
@@ -187,6 +189,15 @@ class Surroundings:
         for work in [*self._executor_queues.values()]:
             work.put(None)
 
+    def forget_finalizers(self) -> None:
+        """Those of Django's signals would keep all of this start's modules in memory."""
+        fresh = self._modules.keys() - self._stand_ins.keys()
+        spaces = {id(variables_of(self._modules[name])) for name in fresh}
+        for finalizer in [*vars(finalize)["_registry"]]:
+            _, function, *_ = finalizer.peek() or (None, None)
+            if id(getattr(function, "__globals__", None)) in spaces:
+                finalizer.detach()
+
     def is_own(self, frame: FrameType) -> bool:
         """Whether a frame runs the code of the script, or of a module that it has imported."""
         name = frame.f_globals.get("__name__", "")
@@ -239,6 +250,12 @@ class Surroundings:
             logger.__dict__ = state
         timeout, self._timeout = self._timeout, socket.getdefaulttimeout()
         socket.setdefaulttimeout(timeout)
+
+
+def _error_classes(module: object) -> dict[str, type]:
+    """A stand-in raises the test's copy of such a class, so the script must catch that one."""
+    classes = {name: it for name, it in variables_of(module).items() if type(it) is type}
+    return {name: it for name, it in classes.items() if issubclass(it, Exception)}
 
 
 def _loggers() -> list[logging.Logger]:

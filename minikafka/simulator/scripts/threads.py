@@ -16,6 +16,7 @@ import sys
 import threading
 from _thread import allocate_lock
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import Context, copy_context
 from functools import lru_cache
@@ -85,7 +86,7 @@ class Threads:
         self._rest_s = 0.0
         self.signal_count = 0
         self._handlers: list[Callable[[Any], object]] = []  # of the signals that have arrived
-        self._caught: tuple[int, BaseException | None] = 0, None
+        self._caught: tuple[int, int, BaseException | None] = 0, 0, None
 
     def spawn(self, thread: threading.Thread, run: Callable[[], object], has_steps: bool) -> None:
         strand = self.strands[thread] = Strand(run)
@@ -197,14 +198,17 @@ class Threads:
         self._handlers.pop(0)(self.gi_frame)
         return True
 
-    def note_error(self, error: BaseException | None) -> None:
-        """The script has caught an error. Another kind could keep a file open, so it is dropped."""
-        self._caught = self.loop.now, error if is_kafka_error(error) else None
+    def note_error(self, error: BaseException) -> None:
+        """The script has caught an error."""
+        self.loop.forget_death(error)
+        if is_kafka_error(error):
+            self._caught = self.loop.now, self.loop.fetch_count, error
 
     def with_cause(self, ending: SystemExit) -> SystemExit:
         """Many scripts leave their `except KafkaError` before they call `sys.exit(1)`."""
-        caught_at, error = self._caught
-        if ending.__context__ is None and self.loop.now - caught_at <= GIVING_UP_US:
+        caught_at, fetch_count, error = self._caught
+        has_gone_on = self.loop.fetch_count > fetch_count + 1  # one may have been on its way
+        if not (ending.__context__ or has_gone_on or self.loop.now > caught_at + GIVING_UP_US):
             ending.__context__ = error
         return ending
 
@@ -401,6 +405,12 @@ def _join(me: Strand, thread: threading.Thread, timeout: float | None = None) ->
     me.threads.wait(lambda: not me.threads.is_alive(thread), timeout)
 
 
+def _fail(me: Strand, future: Any, exception: Any, real: Any = Future.set_exception) -> None:
+    """An executor keeps a job's error to itself, unless somebody asks for the result."""
+    me.threads.loop.note_death("job", exception)
+    real(future, exception)
+
+
 def _living(me: Strand) -> list[threading.Thread]:
     return [*filter(me.threads.is_alive, me.threads.strands)]
 
@@ -411,6 +421,7 @@ def replacements() -> Iterator[Patch]:
     yield threading, "_allocate_lock", Lock  # `Condition.wait` sleeps on one
     simulated: dict[tuple[Any, str], Callable[..., Any]] = {
         (threading.Thread, "start"): _start,
+        (Future, "set_exception"): _fail,
         (threading.Thread, "join"): _join,
         (threading.Thread, "is_alive"): lambda me, thread: me.threads.is_alive(thread),
         (threading, "current_thread"): lambda me: me.thread,

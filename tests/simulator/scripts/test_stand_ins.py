@@ -69,6 +69,21 @@ def test_a_kill_ends_the_transaction_and_the_lock_of_a_stand_in(run):
     assert killed(run, ledger, text, 3).killed_at == [(5, "ledger.add(2)")]
     assert rows == [1, "rollback"] and not ledger.lock.locked()
     assert killed(run, ledger, text, 1).state == "killed" and not ledger.lock.locked()
+    text = """ledger.lock.acquire()
+def unit():
+    with ledger.transaction(): yield
+for _ in unit(): ledger.add(3); ledger.add(4)"""
+    killed(run, ledger, text, 4)
+    assert rows[2:] == [3, "rollback"] and not ledger.lock.locked()
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def test_the_hooks_keep_no_result_and_change_no_line(run, tmp_path):
+    text = """ledger.path.open("w").write("tea"); notes.add(ledger.path.read_text())
+sys.modules[__name__].line = lambda: notes.add(sys._getframe(1).f_lineno)
+(sys.modules[__name__]
+    .line())"""
+    assert notes_of(killed(run, SimpleNamespace(path=tmp_path / "a"), text, 99)) == ["tea", 6]
 
 
 @pytest.mark.parametrize("step", [1, 2, 3])

@@ -1,7 +1,9 @@
 """A verdict about a script names its cause or its gaps, and does not blame it for our limits."""
 
+import gc
 import logging
 import sys
+import weakref
 from importlib import import_module
 from types import SimpleNamespace
 from unittest.mock import MagicMock
@@ -123,11 +125,12 @@ def test_a_failed_login_is_named(shop):
     [
         ("thread", "threading.Thread(target=lambda: {}['id']).start()"),
         ("task", "asyncio.run(main())"),
+        ("job", "concurrent.futures.ThreadPoolExecutor().submit(lambda: {}['id'])"),
     ],
 )
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_a_death_in_the_background_is_named(shop, kind, start):
-    text = f"""import asyncio, threading, time
+    text = f"""import asyncio, concurrent.futures, threading, time
 async def work(): {{}}['id']
 async def main(): task = asyncio.create_task(work()); await asyncio.sleep(9999)
 {start}; time.sleep(9999)"""
@@ -135,7 +138,46 @@ async def main(): task = asyncio.create_task(work()); await asyncio.sleep(9999)
     assert f"A {kind} of shop-1 died" in details and "KeyError: 'id', at line" in details
 
 
-@pytest.mark.parametrize("ending", ["sys.exit(1)", "os._exit(1)", "pass\n        sys.exit(1)"])
+def test_an_error_that_the_script_has_handled_is_no_cause(shop):
+    text = """import concurrent.futures, time
+try: concurrent.futures.ThreadPoolExecutor().submit(lambda: 1 / 0).result()
+except ZeroDivisionError: time.sleep(9999)"""
+    assert judge(billing, shop(text)).harm.details == ""
+    early = "from kafka.errors import KafkaError\ntry: raise KafkaError\nexcept KafkaError: pass"
+    found = judge(billing, shop(early + RIGHT + "    if record.offset == 9: sys.exit(1)"))
+    assert found.harm.words.endswith("fails with SystemExit: 1")
+
+
+@pytest.mark.parametrize(("key", "why"), [(None, "the test relies"), (b"ann", "their keys lead")])
+def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop, key, why):
+    [path] = shop(RIGHT)["command"]
+
+    def story(sim):
+        billed = {}
+
+        def add_once(order):
+            if int(order) > len(billed):
+                pytest.fail("another order")
+            billed[order] = True
+
+        program = mk.script(path, modules={"ledger": SimpleNamespace(add_once=add_once)})
+        feed(sim, program, "orders", [(key, each) for each in ORDERS], lambda: [*billed])
+
+    found = search(story, seeds=[4], workers=1)
+    assert not found and why in found.tried and "kill with three" not in found.tried, found
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "sys.exit(1)",
+        "os._exit(1)",
+        "pass\n        sys.exit(1)",
+        "pass\n        try: 1 / 0\n        except Exception: pass\n        sys.exit(1)",
+        "raise OSError from sys.exception()",
+        "raise ExceptionGroup('', [sys.exception()])",
+    ],
+)
 @pytest.mark.parametrize(("error", "is_harm"), [("KafkaError", False), ("KeyError", True)])
 def test_an_exit_is_judged_like_the_error_before_it(shop, ending, error, is_harm):
     text = f"""import os\nfrom kafka.errors import KafkaError{RIGHT}
@@ -180,6 +222,20 @@ def test_the_users_installed_package_begins_afresh(shop, install, how):
     assert sys.modules["acme"].starts == ["the test"]
 
 
+def test_a_stand_in_can_raise_an_error_of_the_installed_package_in_a_worker(shop, install):
+    install("acme.py", "import kafka\nclass Repeat(Exception): pass")
+    [path] = shop("import acme, ledger\ntry: ledger.add()\nexcept acme.Repeat: pass")["command"]
+
+    def story(sim):
+        ledger = SimpleNamespace(add=MagicMock(side_effect=import_module("acme").Repeat))
+        sim.broker()
+        sim.process(mk.script(path, modules={"ledger": ledger}))
+        sim.run(1_000)
+
+    found = search(story, seeds=1, workers=1)
+    assert not found and not found.doubt, found
+
+
 def test_a_missing_module_is_named():
     with pytest.raises(ModuleNotFoundError, match="no module 'acme'"):
         mk.script("-m", "acme")
@@ -196,6 +252,21 @@ def test_django_and_prometheus_begin_afresh(shop, start):
     verify(billing, shop(start + RIGHT), acts=RESTART)
 
 
+def test_the_django_of_an_earlier_run_is_freed(shop):
+    kept = weakref.WeakSet()
+    [path] = shop("import django.db, ledger\nledger.add(django.db.reset_queries)")["command"]
+
+    def story(sim):
+        sim.broker()
+        sim.process(mk.script(path, modules={"ledger": kept}))
+        sim.run(100)
+        assert kept
+
+    verify(story)
+    gc.collect()
+    assert not kept
+
+
 def test_another_library_with_state_is_named_in_each_test(shop, install):
     install("acme.py", "names = {'bills'}\ndef register(name): names.remove(name)")
     text = "import acme, click\nacme.register('bills')" + RIGHT
@@ -205,5 +276,5 @@ def test_another_library_with_state_is_named_in_each_test(shop, install):
         verify(billing, shop(text))
     verify(billing, shop(text, more=["acme"]), acts=RESTART)
     assert judge(billing, shop("import click\n1 / 0")).harm.details == (
-        "It was at line 2: `1 / 0` in shop.py."
+        "It fails at line 2: `1 / 0` in shop.py."
     )
