@@ -112,7 +112,9 @@ def with_three_partitions(strike: Strike, plan: Plan, _: object) -> Run | None:
         return None
     wide = replace(plan, trial=replace(plan.trial, acts=(THREE_PARTITIONS,)))
     run = strike.play(wide, None)
-    return None if run is None or needs_one_partition(run.sim) else run
+    if run is None or needs_one_partition(run.sim):
+        return None
+    return run if run.aimed_act or run.harm else None
 
 
 def _choose_commit(plan: Plan) -> Commit | None:

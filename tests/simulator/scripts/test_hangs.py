@@ -186,3 +186,9 @@ def test_a_real_uvloop_is_refused_and_works_afterwards(run, monkeypatch):
     monkeypatch.delitem(sys.modules, "uvloop")
     monkeypatch.delitem(sys.modules, "uvloop.loop")
     assert "real loop of uvloop" in str(run("import uvloop").error)
+
+
+@pytest.mark.slow
+def test_many_short_waits_get_a_message(run, impatient, capfd):
+    run("import select\nwhile True: select.poll().poll(150); time.sleep(1)", 40_000)
+    assert "keeps waiting in real time" in capfd.readouterr().err
