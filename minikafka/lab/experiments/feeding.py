@@ -117,7 +117,9 @@ def _chosen_width(sim: Simulator) -> int | None:
 def fed_ends(sim: Simulator) -> dict[int, int]:
     """The end offset of each partition to which `feed` has sent records."""
     assert sim.trace is not None
-    fed = [each.what for each in sim.trace.of("batch_acknowledged") if each.node.startswith("feed")]
+    batches = sim.trace.of("batch_acknowledged")
+    from_story = [each for each in batches if sim.network.place(each.node) not in sim.processes]
+    fed = [each.what for each in from_story if each.node.startswith("feed")]
     return {batch["partition"]: batch["base_offset"] + batch["records"] for batch in fed}
 
 

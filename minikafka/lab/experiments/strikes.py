@@ -19,6 +19,7 @@ from itertools import pairwise
 from random import Random
 from typing import Any, NamedTuple
 
+from minikafka.lab.experiments.catching_up import RESTART_MS
 from minikafka.lab.experiments.feeding import THREE_PARTITIONS, needs_one_partition
 from minikafka.lab.experiments.plans import Aim, Plan, Run
 from minikafka.lab.experiments.traffic import Commit, is_arrival, is_commit, is_write
@@ -30,7 +31,6 @@ STEPS = [*range(1, 11), *[None] * 10]
 LAST_STEP = 40
 TIMER_MS = 50
 """If a commit comes this long after its records, a timer may have sent it."""
-RESTART_MS = 1_000
 
 
 def at_a_step(plan: Plan, _: object) -> Run:

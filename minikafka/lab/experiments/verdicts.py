@@ -83,7 +83,7 @@ def failed_stops(sim: Simulator) -> Iterator[str]:
 def explained(sim: Simulator, harm: Harm) -> Harm:
     """The harm, with a sentence for each of its likely causes."""
     assert sim.trace is not None
-    sentences = [harm.details, *_stops(sim), *_kills(sim, harm), *failed_stops(sim)]
+    sentences = [harm.details, *_stops(sim, harm), *_kills(sim, harm), *failed_stops(sim)]
     if harm.kind in ("lost work", "unfinished work", "assertion"):
         sentences += [*skips(sim).values(), *_deaths(sim)]
     if harm.kind in ("repeated work", "unfinished work") and not skips(sim):
@@ -119,7 +119,7 @@ def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:
             has_committed = False
 
 
-def _stops(sim: Simulator) -> Iterator[str]:
+def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
     for name, process in sim.processes.items():
         lines, is_stopping = iter(process.stopped_at), False
         kinds = "sent", "process_started", "process_stopping", "process_killed"
@@ -129,7 +129,7 @@ def _stops(sim: Simulator) -> Iterator[str]:
                 yield f"The program {name} got SIGTERM" + (f" at {line}." if line else ".")
             elif event.kind == "process_started":
                 is_stopping = False
-            elif is_stopping and is_commit(event):
+            elif is_stopping and is_commit(event) and harm.kind == "lost work":
                 yield "It then sent a commit. It must finish its work before it commits or closes."
             elif is_stopping and event.kind == "process_killed":
                 yield "It did not end by itself."

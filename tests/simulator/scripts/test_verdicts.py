@@ -71,6 +71,28 @@ def test_the_default_test_finds_the_losses_of_production(tmp_path, name, words):
     assert all(str(act) in found.theatre().token for act in found.trial.acts[:1])
 
 
+def test_a_commit_after_sigterm_is_not_blamed_for_a_repeat(shop):
+    handler = "import signal\nsignal.signal(15, lambda *_: ledger.add(b'0'))"
+    acts = ["1.5 s: send SIGTERM to shop-1", "3 s: repair shop-1"]
+    harm = judge(billing, shop(handler + RIGHT), acts=acts).harm
+    assert harm.kind == "repeated work" and "got SIGTERM" in harm.details
+    assert "sent a commit" not in harm.details
+
+
+def test_a_program_whose_name_begins_with_feed_is_not_taken_for_it():
+    async def feedback(app):
+        await app.producer().send("stars", b"5")
+        await app.sleep(5_000)
+
+    def story(sim):
+        sim.broker(log_flush_interval_messages=1)
+        sim.process(feedback)
+        sim.run(2_000)
+
+    found = search(story, seeds=[2], workers=1)
+    assert not found and "one partition" not in found.tried, found
+
+
 def in_order(billed):
     if billed != ORDERS:
         pytest.fail("another order")
