@@ -185,7 +185,7 @@ class ConsumerGroup:
                 self.subscriptions.replace(member.metadata, value or NO_METADATA)
                 member.metadata = value or NO_METADATA
                 if value is None:
-                    self._set_current(member, Current())
+                    self._set_current(member, Current())  # if its CurrentKey tombstone is lost
                     self.stop_timers(member, SESSION, REBALANCE)
                     del self.members[member.member_id]
 

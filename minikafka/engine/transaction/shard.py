@@ -275,13 +275,13 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
     def _finish(self, prepared: Transaction, now: int) -> None:
         """Write the markers once the decision is committed, and then the Complete record."""
 
-        def is_current() -> bool:
+        def is_current() -> bool:  # only a replaced rule lets a request overwrite `prepared`
             return (
                 not self.is_closed and self.transactions.get(prepared.transactional_id) is prepared
             )
 
         def mark(now: int, error: KafkaError | None) -> None:
-            if error is None:
+            if error is None:  # else the shard is closed, which `is_current` also notices
                 self.coordinator.markers.write(
                     prepared, self.log.partition.leader_epoch, is_current, complete, now
                 )
