@@ -217,7 +217,7 @@ class Controller(Cluster):
                 raise KafkaError(ErrorCode.DUPLICATE_BROKER_REGISTRATION, why)
         records, epoch = brokers.register(self, body)
         if is_new:
-            self._sessions.pop(body.broker_id, None)
+            self._sessions.pop(body.broker_id, None)  # a second guard beside `session.epoch`
         return records, messages.broker_registration.BrokerRegistrationResponse(broker_epoch=epoch)
 
     def heartbeat(self, body: BrokerHeartbeatRequest, now: int) -> Decided:

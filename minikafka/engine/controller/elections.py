@@ -106,7 +106,7 @@ def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
     isr = tuple(each for each in partition.isr if each not in removing)
     replicas = tuple(each for each in partition.replicas if each not in removing)
     needed = replicas if len(adding) < len(removing) else adding
-    if not isr or not {*adding, *needed} <= {*isr}:
+    if not isr or not {*adding, *needed} <= {*isr}:  # `not isr` matters only for an empty target
         return partition
     return partition._replace(
         isr=isr,

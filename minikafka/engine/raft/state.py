@@ -259,6 +259,7 @@ class State(ABC):
         """
         latest, end_offset = self.log.snapshots.latest, self.delivery.offset
         is_new = end_offset > (latest.end_offset if latest else 0)
+        # `is_loading` is a second guard: a listener that loads is behind the latest snapshot.
         if self._is_writing_snapshot or self.delivery.is_loading or not is_new:
             return False
         self._is_writing_snapshot = True
