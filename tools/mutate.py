@@ -100,6 +100,8 @@ class Change(ast.NodeTransformer):
 
     def apply(self, functions: Sequence[FunctionType]) -> None:
         """Give the file's loaded functions their changed code."""
+        if "super()" in ast.unparse(self.old):  # a function must keep its free variable `__class__`
+            self.function.body += ast.parse("__class__").body
         ast.fix_missing_locations(self.visit(self.function))
         codes = [compile(self.module, self.path.resolve(), "exec")]
         for code in codes:
@@ -132,7 +134,7 @@ def pairs(node: ast.AST) -> Iterator[tuple[ast.stmt | ast.expr, ast.AST]]:
     if isinstance(node, ast.stmt | ast.expr):
         yield from ((node, new) for new in replacements(node))
     for child in ast.iter_child_nodes(node):
-        if child is not getattr(node, "annotation", None):
+        if child not in (getattr(node, "annotation", None), getattr(node, "returns", None)):
             yield from pairs(child)
 
 

@@ -1,11 +1,13 @@
 """A tiny log: reads, rolling, truncation, and what a crash leaves."""
 
+from contextlib import suppress
+
 import pytest
 
 import minikafka as mk
 from minikafka.record.builder import BatchBuilder
 from minikafka.record.records import records_in
-from minikafka.simulator.disk import MemoryFiles
+from minikafka.simulator.disk import Killed, MemoryFiles
 from minikafka.tiny.segments import Config, Log
 
 from .stories import flip
@@ -13,10 +15,10 @@ from .stories import flip
 FIRST = f"t-0/{0:020}.log"
 
 
-def opened(files, **configs):
+def opened(files, has_copies=False, **configs):
     node = mk.Node("n")
     node.files = files
-    return Log(node, "t", 0, Config(**configs))
+    return Log(node, "t", 0, Config(**configs), has_copies)
 
 
 def append(log, count=1, epoch=0):
@@ -116,3 +118,55 @@ def test_what_is_cut_off_gets_a_name_that_fits():
     log.truncate(0)
     (name,) = node.files.list("cut_off")
     assert len(f"{name}.tmp") <= 255
+
+
+@pytest.mark.parametrize(
+    ("position", "bits"), [(7, 1), (7, 4), (15, 1)], ids=["overlap", "gap", "older epoch"]
+)
+def test_a_log_ends_before_a_batch_that_does_not_follow_the_last(position, bits):
+    log = append(opened(files := MemoryFiles()), 2, epoch=1)
+    flip(files, FIRST, len(log.read(0, 3, 1)) + position, bits)
+    assert opened(files, has_copies=True).end_offset == 3
+
+
+def test_a_segment_behind_a_gap_is_set_aside_and_never_returns():
+    log = append(opened(files := MemoryFiles(), log_segment_bytes=1), 3)
+    behind = [log.read(offset, 9, 1) for offset in (3, 6)]
+    files.replace(FIRST, b"")
+    append(opened(files, has_copies=True))
+    assert files.list("t-0") == [f"{0:020}.log"]
+    assert [files.read(f"cut_off/{name}") for name in files.list("cut_off")] == behind
+
+
+def test_a_read_after_a_truncation_finds_the_new_batches():
+    log = append(opened(MemoryFiles(), log_segment_bytes=1), 8)
+    log.truncate(3)
+    log.config = Config()
+    assert offsets(append(log, 3).read(9, 12, 1_000)) == [9, 10, 11]
+
+
+def test_a_batch_that_a_restart_finds_survives_a_power_failure():
+    opened(files := MemoryFiles())
+    files.open(FIRST).append(append(opened(MemoryFiles())).read(0, 3, 1))
+    assert opened(files).end_offset == 3
+    files.crash(None)
+    assert opened(files).end_offset == 3
+
+
+def test_a_truncation_that_would_drop_more_than_was_asked_for_fails():
+    log = append(opened(files := MemoryFiles()), 3)
+    flip(files, FIRST, 70, 1)
+    with pytest.raises(OSError, match="is damaged"):
+        log.truncate(6)
+
+
+def test_a_power_failure_during_a_truncation_leaves_no_gap():
+    for operation_count in range(20):
+        log = append(opened(files := MemoryFiles(), log_segment_bytes=1), 4)
+        files.kill_after(operation_count)
+        with suppress(Killed):
+            log.truncate(3)
+        files.kill_after(None)
+        files.crash(None)
+        assert opened(files).end_offset in (3, 6, 9, 12)
+    assert opened(files).end_offset == 3
