@@ -90,16 +90,30 @@ class PostgresServer:
         return database
 
 
+def binaries(version, directory):
+    """The folder with `initdb`. A given version is installed from conda-forge into `directory`."""
+    if version is None:
+        found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+        if not found:
+            pytest.skip("this test needs PostgreSQL (Debian's package postgresql)")
+        return found[-1].parent
+    if not shutil.which("micromamba"):
+        pytest.skip(f"this test needs micromamba, to install PostgreSQL {version}")
+    command = ["micromamba", "create", "--yes", "--quiet", "--prefix", directory]
+    command += ["--override-channels", "--channel", "conda-forge", f"postgresql={version}"]
+    subprocess.run(command, check=True)
+    return directory / "bin"
+
+
 @contextmanager
-def postgres_server():
+def postgres_server(version=None):
+    """A server of this version, of the one in MINIKAFKA_POSTGRES, or else of the installed one."""
     pytest.importorskip("psycopg")
-    found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    if not found:
-        pytest.skip("this test needs PostgreSQL (Debian's package postgresql)")
+    version = version or os.environ.get("MINIKAFKA_POSTGRES")
     with tempfile.TemporaryDirectory() as name:  # others cannot enter pytest's directories
         if os.geteuid() == 0:
             shutil.chown(name, "nobody")
-        server = PostgresServer(Path(name), found[-1].parent)
+        server = PostgresServer(Path(name), binaries(version, Path(name, "programs")))
         server.run("initdb", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "-N")
         server.start()
         try:

@@ -140,6 +140,7 @@ def test_a_quiet_task_does_not_delay_a_shutdown(db, copy):
 def test_a_future_partition_can_be_updated(tables, db, copy):
     copy(f"CREATE TABLE other (id int PRIMARY KEY); {tables}")
     db("CREATE TABLE t1 PARTITION OF t DEFAULT; INSERT INTO t VALUES (5); UPDATE t SET id = 6")
+    assert db("SELECT id FROM t1") == [(6,)]
 
 
 def test_partitions_with_full_identity_share_their_tables_topic(db, copy):
@@ -167,7 +168,26 @@ def test_a_table_that_loses_its_identity_is_taken_out(tables, loss, db, copy):
     made = copy(tables)
     db(loss)
     fails(made, "needs a primary key")
-    db("UPDATE t SET n = 5")
+    assert db("UPDATE t SET n = 5 RETURNING n") == [(5,), (5,)]
+
+
+def test_a_table_without_an_identity_is_taken_out_even_if_the_slot_is_lost(db, copy):
+    made = copy(PLAIN, slot_name="lost")
+    made.restart()
+    db("SELECT pg_drop_replication_slot('lost'); ALTER TABLE t REPLICA IDENTITY NOTHING")
+    fails(made, "slot lost was dropped")
+    assert db("UPDATE t SET n = 5 RETURNING n") == [(5,), (5,)]
+
+
+def test_a_partition_that_loses_its_identity_leaves_a_named_publication(db):
+    db(PARTITIONED.replace(" PRIMARY KEY", ""))
+    db("ALTER TABLE t0 REPLICA IDENTITY FULL; ALTER TABLE t1 REPLICA IDENTITY FULL")
+    with Driver(PostgresSource, db.capture | NAMED) as task:
+        task.poll()
+        db("ALTER TABLE t0 REPLICA IDENTITY NOTHING")
+        with pytest.raises(ConfigError, match="t0 needs a primary key"):
+            task.poll()
+    assert db("UPDATE t SET n = 5 RETURNING n") == [(5,), (5,)]
 
 
 # --- values that the log lacks ---

@@ -7,6 +7,7 @@ import pytest
 from minikafka.connect import Worker, plugins
 from minikafka.connect.connectors.files import FileSource
 from minikafka.connect.passwords import Passwords
+from minikafka.connect.settings import Setup
 from minikafka.engine.config import ConfigError
 
 SOURCE = {"connector.class": "FileStreamSource", "file": "a", "topic": "t"}
@@ -55,18 +56,25 @@ def test_a_wrong_connector_setting_is_named(config, message):
         Worker({"c": config})
 
 
-@pytest.mark.parametrize(
-    "config",
-    [
-        JDBC | {"insert.mode": "UPSERT", "pk.mode": "Record_Key", "table.types": "TABLE"},
-        JDBC | {"connection.url": "jdbc:postgresql://127.0.0.1/a?reWriteBatchedInserts=true"},
-        CAPTURE | {"publication.autocreate.mode": "all_tables", "slot.drop.on.stop": "false"},
-        MIRROR | {"source.cluster.security.protocol": "PLAINTEXT"},
-        MIRROR | {"replication.policy.class": IDENTITY, "replication.policy.separator": ""},
-    ],
-)
-def test_settings_as_people_have_them_are_accepted(config):
-    Worker({"c": config})
+def parsed(config):
+    worker = Worker({"c": config})
+    return Setup(config, worker.plugins, worker.settings)
+
+
+def test_settings_as_people_have_them_are_accepted():
+    sink = parsed(JDBC | {"insert.mode": "UPSERT", "pk.mode": "Record_Key", "table.types": "TABLE"})
+    assert (sink.config.insert_mode, sink.config.pk_mode) == ("upsert", "record_key")
+    url = "jdbc:postgresql://127.0.0.1/a?reWriteBatchedInserts=true"
+    assert parsed(JDBC | {"connection.url": url}).config.connection_url == url
+    debezium = {"publication.autocreate.mode": "all_tables", "slot.drop.on.stop": "false"}
+    capture = parsed(CAPTURE | debezium)
+    assert (capture.ignored, capture.config.publication_autocreate_mode) == (
+        [*debezium],
+        "filtered",
+    )
+    assert parsed(MIRROR | {"source.cluster.security.protocol": "PLAINTEXT"}).ignored == []
+    policy = {"replication.policy.class": IDENTITY, "replication.policy.separator": ""}
+    assert parsed(MIRROR | policy).config.replication_policy_class == IDENTITY
 
 
 def test_kafkas_sample_worker_settings_are_accepted():

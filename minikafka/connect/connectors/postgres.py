@@ -37,7 +37,7 @@ Differs: All times have microseconds, unless `time.precision.mode` is set.
 Differs: A decimal NaN, `infinity` and `24:00` are sent as text. Debezium sends null or a number.
 Differs: A decimal without a scale stays `1.50`, and a zoned time `…:05Z`. Debezium sends `1.5` and
 `…:05.000Z`.
-Differs: Generated columns are left out. Debezium sends them.
+Differs: Generated columns are left out, unless the publication has them. Debezium sends them.
 Differs: A partitioned table has one topic. Debezium sends its changes to each partition's topic.
 Differs: In a topic's name, `주` becomes `_uc8fc`. Debezium writes `_`.
 Differs: Records lack the `__debezium.context.*` headers.
@@ -141,6 +141,9 @@ class Capture:
         self._options = [*OPTIONS, f"wal_sender_timeout={60_000 + 2 * config.poll_interval_ms}"]
         with ExitStack() as stack:
             self.control = stack.enter_context(self._connect())
+            if self.control.info.server_version < 14_00_00:
+                version = self._one("SHOW server_version")
+                raise ConfigError(f"change capture needs PostgreSQL 14 or newer, not {version}")
             if self._one("SHOW IntervalStyle") == "sql_standard":  # others misread its signs
                 self._options.append("IntervalStyle=postgres")
                 self.control.execute("SET IntervalStyle = postgres")
@@ -155,7 +158,7 @@ class Capture:
         names = {"host": "hostname", **{each: each for each in ("port", "user", "password")}}
         names |= {"dbname": "dbname", "sslmode": "sslmode"}
         login = {key: getattr(self.config, f"database_{name}") for key, name in names.items()}
-        session = SESSION | {"options": " -c ".join([SESSION["options"], *self._options])}
+        session: Any = SESSION | {"options": " -c ".join([SESSION["options"], *self._options])}
         return psycopg.connect(autocommit=True, **session, **login, **more)
 
     def close(self) -> None:
@@ -239,6 +242,8 @@ class Capture:
             if note.pop("sum_lsn", 0) > self.sums.start(title):
                 self.sums.sent.pop(title, None)
             self.notes[title] = note if note.get("oid") in (0, int(oid)) else {"oid": int(oid)}
+        self.catalog.read()
+        self.catalog.withdraw(self._is_known)  # even if the slot is lost, as after pg_upgrade
         are_valid = self.is_copy and lsn == self.offset["lsn"]
         self.sums.sent = {k: v for k, v in self.sums.sent.items() if are_valid and k in self.notes}
         if not self.is_copy:  # a table is new if this transaction or a later one has created it

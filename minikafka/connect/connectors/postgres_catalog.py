@@ -3,7 +3,8 @@
 PostgreSQL refuses to update a published table that has no replica identity. Such a table is
 therefore never added, and is taken out when it loses its identity. A new partition inherits a
 primary key, but not REPLICA IDENTITY FULL. A partitioned table without a key is therefore published
-one partition at a time, each when it has an identity.
+one partition at a time, each when it has an identity. Since PostgreSQL 18, an identity does not
+count if it has a generated column that the publication leaves out.
 
 A publication that lacks `publish_via_partition_root` names a partition in each change. If the
 settings choose that partition, it counts as a table of its own, as in Debezium.
@@ -90,11 +91,11 @@ LEFT JOIN LATERAL (
         AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END LIMIT 1) k ON true,
 LATERAL (
     SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum)
-            FILTER (WHERE attgenerated = ''), '{}') AS columns,
+            FILTER (WHERE attgenerated IN ('', %(generated)s)), '{}') AS columns,
         coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
         coalesce(max(attnum) FILTER (WHERE NOT atthasmissing
             AND (atthasdef OR attidentity <> '' OR typtype = 'd')), 0) AS last_computed,
-        bool_or(attgenerated <> '') AS generated,
+        array_agg(attname) FILTER (WHERE attgenerated NOT IN ('', %(generated)s)) AS generated,
         bool_or(typcategory = 'D' AND typname NOT IN ('date', 'timestamptz')) AS has_times,
         bool_or(typcategory NOT IN ('B', 'D', 'N', 'S') AND typname <> 'bytea'
             OR typname IN ('money', 'oid', 'timetz')) AS has_texts,
@@ -132,7 +133,7 @@ class Catalog:
         self.publication = found = self.cursor.execute(PUBLICATION, (self.name,)).fetchone()
         published = self.cursor.execute(TERMS, (self.name,))
         terms = {(each.schemaname, each.tablename): each.terms for each in published}
-        values = {"oid": found.oid if found else 0}
+        values = {"oid": found.oid if found else 0, "generated": getattr(found, "pubgencols", "n")}
         self.relations = {each.oid: each for each in self.cursor.execute(RELATIONS, values)}
         writers = {each.file: each.writer for each in self.cursor.execute(FILES)}
         for each in self.relations.values():
@@ -142,8 +143,20 @@ class Catalog:
         for each in self.relations.values():
             if parent := self.relations.get(each.parent):
                 parent.children.append(each)
+            each.unpublished_identity = self._unpublished_identity(each)
+            each.has_identity &= not each.unpublished_identity
         roots = [each for each in self.relations.values() if not each.parent]
         self.tables = {each.oid: each for root in roots for each in self._choose(root)}
+
+    def _unpublished_identity(self, table: Relation) -> set[str]:
+        """The generated columns for which the server would refuse updates of a published table."""
+        if not table.generated or self.cursor.connection.info.server_version < 18_00_00:
+            return set()
+        identity = table.generated if table.is_full and not table.is_partitioned else table.keys
+        listed = {
+            name for up in self.line(table) if up.terms for name in up.terms["attnames"] or ()
+        }
+        return {*identity} & {*table.generated} - listed
 
     def _choose(self, table: Relation) -> list[Relation]:
         """The table, or those of its partitions that count as tables of their own."""
@@ -182,6 +195,12 @@ class Catalog:
         for part in table.parts:
             if not part.is_logged:
                 return f"{part.title} is unlogged or foreign, so its changes are not in the log"
+            if part.unpublished_identity and not self.is_published(table):
+                column = min(part.unpublished_identity)
+                return (
+                    f"PostgreSQL would refuse to update {part.title} if it were published, because "
+                    f"its replica identity has the generated column {column}"
+                )
             if not part.has_identity and not self.is_published(table):
                 return f"{part.title} needs a primary key or REPLICA IDENTITY FULL"
             if part.has_identity and not part.is_full and not {*table.keys} <= {*part.keys}:
@@ -196,9 +215,9 @@ class Catalog:
         harmed = [each for each in self.relations.values() if each.entry and self.adds and blocks]
         harmed = [each for each in harmed if not all(part.has_identity for part in each.parts)]
         for each in harmed:
-            if not self.config.publication_name or had_identity(each):
+            if not self.config.publication_name or any(map(had_identity, self.line(each))):
                 self._alter("DROP", each)
-                self.warn(f"{each.title} has lost its replica identity, and is not published now")
+                self.warn(f"{each.title} has no usable replica identity, and is not published now")
         if harmed:
             self.read()
 
@@ -259,7 +278,7 @@ def _wants(config: PostgresConfig, schema: str, table: str) -> bool:
 
 def _passes_on_identity(table: Relation) -> bool:
     """Whether each future partition will have a replica identity."""
-    return bool(table.constraint and not table.is_deferrable)
+    return bool(table.constraint and not table.is_deferrable and not table.unpublished_identity)
 
 
 def lost(reason: str) -> ConfigError:

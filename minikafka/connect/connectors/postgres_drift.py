@@ -126,11 +126,11 @@ def limits(table: Relation, catalog: Catalog) -> list[str]:
         "detached or dropped, so the task compares the catalog": table.is_partitioned,
         "has a deferrable key: two rows can share it within a transaction, so a row that has the "
         "key of a deleted one is read from the table and sent again": table.is_deferrable,
-        "has no replica identity, so PostgreSQL refuses the updates that are published": not all(
-            each.has_identity for each in table.parts
-        ),
+        "has no replica identity, or an unpublished generated column in it, so PostgreSQL refuses "
+        "the updates that are published": not all(each.has_identity for each in table.parts),
         "is in a publication without truncate": not catalog.publication.pubtruncate,
         f"has generated columns, which are left out, {unlike}": table.generated,
+        "has a generated key column, which its records lack": {*table.keys} - {*table.columns},
         f"has types that are sent as PostgreSQL's plain text, {unlike}": table.has_texts,
         f"has times, which are all sent in microseconds, {unlike}; time.precision.mode gives "
         "Debezium's units": has_microseconds,
