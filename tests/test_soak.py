@@ -231,6 +231,13 @@ def test_a_file_that_is_skipped_whole_has_a_row_and_is_no_success(project):
     assert soak() == (1, {"tests/soak/test_long.py": "1 skipped", "all": "1 skipped"})
 
 
+def test_one_skipped_test_among_passed_ones_is_no_success(project):
+    tests = "import pytest\ndef test_a(): pass\ndef test_b(): pytest.skip('a tool is missing')"
+    project({"tests/soak/test_long.py": tests})
+    code, rows = soak()
+    assert (code, rows["all"]) == (1, "1 passed, 1 skipped")
+
+
 def test_results_do_not_count_for_other_packages_or_settings(pytester, project, monkeypatch):
     monkeypatch.syspath_prepend(pytester.path)
     names = [fingerprint()]

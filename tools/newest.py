@@ -27,11 +27,14 @@ def main(tests: list[str]) -> int:
     subprocess.run(["tools/setup.sh", str(NEWEST), "newest"], check=True)
     python = str(NEWEST / "bin" / "python")
     failed = failing(python, tests)
-    if failed:
-        failed -= failing(sys.executable, again(failed))
     if not failed:
         print("the newest versions break nothing")
         return 0
+    if always := failing(sys.executable, again(failed)):
+        print("these fail with the locked versions too:", *sorted(always), sep="\n    ")
+    failed -= always
+    if not failed:
+        return 1
     for name, old, new in changed(python):
         install(python, f"{name}=={old}")
         fixed = failed - failing(python, again(failed))
@@ -50,9 +53,11 @@ def failing(python: str, tests: list[str]) -> set[str]:
     """Run these tests, or those of `make test-all`. Returns those that fail."""
     last = CACHE / "v" / "cache" / "lastfailed"  # where pytest keeps them
     last.unlink(missing_ok=True)
-    options = ["--nbval", "-n2", "--dist=loadfile", "-m", "not soak", "-q", "--tb=no"]
-    options += ["-o", f"cache_dir={CACHE}"]
-    subprocess.run([python, "-m", "pytest", *options, *tests], stdout=sys.stderr)
+    options = ["--nbval", "-n3", "--dist=loadfile", "--no-loadscope-reorder", "-m", "not soak"]
+    options += ["-q", "--tb=short", "-o", f"cache_dir={CACHE}"]
+    code = subprocess.call([python, "-m", "pytest", *options, *tests], stdout=sys.stderr)
+    if code and not last.exists():
+        sys.exit(f"pytest has ended with the exit code {code}, and has named no failed test")
     return set(json.loads(last.read_text())) if last.exists() else set()
 
 

@@ -9,7 +9,7 @@ A *part* is a test file: one in tests/soak, or any other that has tests marked `
 runs, and soak_lane.py shares the time between them. Each result is stored in build/soak at once, so
 the next run continues with the cases that have not passed, and with new seeds. A search that has
 failed repeats the failure's seeds instead. A change of a source file, an installed package or a
-MINIKAFKA_ variable starts the soak again.
+MINIKAFKA_ variable starts the soak again. A test that skips, as for a missing tool, fails the run.
 """
 
 from __future__ import annotations
@@ -29,7 +29,17 @@ from importlib.metadata import distributions
 from pathlib import Path
 
 from pytest import ExitCode
-from soak_results import LEFT_OUT, failures, lines_of, minutes, seed_ranges, stored_results, table
+from soak_results import (
+    LEFT_OUT,
+    failures,
+    lines_of,
+    minutes,
+    output_of,
+    part_of,
+    seed_ranges,
+    stored_results,
+    table,
+)
 
 FOLDERS = "minikafka", "tests", "tools", "notebooks", "docs", "figures"
 SOURCES = *FOLDERS, "conftest.py", "README.md", "pyproject.toml"
@@ -73,6 +83,10 @@ class Soak:
             print(
                 "Some cases did not fit into the budget. Another `make soak` continues with them."
             )
+        for part in sorted({part_of(each.test) for each in found if each.outcome == "skipped"}):
+            print(
+                f"The soak is incomplete: {output_of(self.folder, part)} says why a test skipped."
+            )
         # Python also exits with TESTS_FAILED's code when it crashes.
         usual = {*USUAL} if "failed" in outcomes else {*USUAL} - {ExitCode.TESTS_FAILED}
         unusual = [lane for lane, code in codes.items() if code not in usual]
@@ -80,7 +94,7 @@ class Soak:
             log = lines_of(self.folder / f"{lane}.log")
             print(f"The lane {lane!r} ended early:", *log[-10:], sep="\n")
         is_complete = len(found) == len(tests) and not unusual
-        return is_complete and "passed" in outcomes and "failed" not in outcomes
+        return is_complete and "passed" in outcomes and outcomes <= {"passed", LEFT_OUT}
 
     def selected(self, lane: str) -> list[str]:
         return lines_of(self.folder / f"{lane}.selected")

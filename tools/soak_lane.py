@@ -24,7 +24,7 @@ from typing import Any
 
 import pytest
 from searches import DEADLINE, REPLAY, seed_range
-from soak_results import LEFT_OUT, Result, lines_of, part_of, row, stored_results
+from soak_results import LEFT_OUT, Result, lines_of, output_of, part_of, row, stored_results
 
 USED_SHARE = 0.97
 """The last cases begin within this share of the budget."""
@@ -208,7 +208,7 @@ class Lane:
         append(self._path.with_suffix(".results"), [json.dumps(result)])
         if outcome == LEFT_OUT:
             return
-        output = self._path.with_name(part_of(test).replace("/", "-") + ".txt")
+        output = output_of(self._path.parent, test)
         texts = [reports[-1].capstdout, *(each.longreprtext for each in reports if not each.passed)]
         append(output, [f"== {test}: {outcome}", *filter(None, texts)])
         if outcome == "failed":

@@ -46,6 +46,11 @@ def part_of(test: str) -> str:
     return test.partition("::")[0]
 
 
+def output_of(folder: Path, test: str) -> Path:
+    """The file with what the test's part has printed, and with its failures and skips."""
+    return folder / (part_of(test).replace("/", "-") + ".txt")
+
+
 def minutes(seconds: float) -> str:
     return f"{round(seconds) // 60}:{round(seconds) % 60:02} min"
 

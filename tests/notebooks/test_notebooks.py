@@ -25,6 +25,8 @@ from minikafka.lab.course.chapters import CHAPTERS, IN_READING_ORDER, LESSONS, C
 from minikafka.lab.course.copies import CONTENTS
 from minikafka.lab.course.exercises import EXERCISES, RULES
 from minikafka.lab.course.predictions import DIFFERS, QUESTIONS, question_of
+from minikafka.viz import Failover
+from minikafka.viz.course.widget import ProgressView
 
 ROOT = Path(__file__).parent.parent.parent
 NOTEBOOKS = sorted(path for path in ROOT.glob("notebooks/*.ipynb") if "." not in path.stem)
@@ -229,9 +231,15 @@ def test_the_workshop_fits_90_minutes_and_25_screens() -> None:
 
 @pytest.mark.slow
 def test_each_cell_of_the_contents_page_runs_alone() -> None:
+    shown = []
     for cell in cells(NOTEBOOKS[0].parent / CONTENTS):
         if cell["cell_type"] == "code":
-            exec(source(cell), {})
+            statements, _, expression = source(cell).rpartition("\n\n")
+            exec(statements, names := {})
+            shown.append(eval(expression, names))
+    opening, table, progress = shown
+    assert isinstance(opening, Failover) and isinstance(progress, ProgressView)
+    assert "09_groups.ipynb" in table._repr_markdown_()
 
 
 def text_of(cell: dict[str, Any]) -> str:
