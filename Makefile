@@ -18,7 +18,7 @@
 # make lock        write requirements.lock again, with today's newest versions
 # make newest      which package's newest version breaks which tests
 # make test-lowest test-all with the lowest versions that pyproject.toml allows
-# make test-3.13   test-all with another Python (3.12 to 3.14)
+# make test-3.15   test-all with another Python (tested up to 3.15)
 # make test-wine   chapters, broker, cluster and fixture with Windows's Python under Wine
 #
 # ARGS="…" is handed to the command behind the target: make lab ARGS=--no-browser,

@@ -22,6 +22,20 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
 CHAPTERS = sorted((ROOT / "notebooks" / "src").glob("[0-9]*.py"))
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+PYTHONS = [each.rpartition(" ")[2] for each in PROJECT["classifiers"] if ":: Python :: 3." in each]
+
+
+def test_every_file_states_the_same_pythons() -> None:
+    oldest, *_, newest = PYTHONS
+    assert PROJECT["requires-python"] == f">={oldest}"
+    for name in "README.md", "CONTRIBUTING.md", "Makefile", "docs/teaching.md", "tools/setup.sh":
+        text = (ROOT / name).read_text(encoding="utf-8")
+        assert {*re.findall(r"Python (3\.\d+) (?:or newer|to)", text)} == {oldest}, name
+        assert {*re.findall(r" to (3\.1\d)\b", text)} == {newest}, name
+    setup = (ROOT / "tools/setup.sh").read_text(encoding="utf-8")
+    assert " ".join(f"python{each}" for each in PYTHONS) in setup
+    assert f"minor > {newest.removeprefix('3.')}" in setup
 
 
 @pytest.fixture(scope="module")

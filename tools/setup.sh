@@ -24,7 +24,7 @@ new_enough='import sys; sys.exit(sys.version_info < (3, 11))'
 
 find_python() {
     local name
-    for name in ${PYTHON:-python3.11 python3.12 python3.13 python3.14 python3 python}; do
+    for name in ${PYTHON:-python3.11 python3.12 python3.13 python3.14 python3.15 python3 python}; do
         # Run the interpreter to check it, because a version manager's shim may be broken.
         if "$name" -c "$new_enough" 2>/dev/null; then
             echo "$name"
@@ -43,6 +43,10 @@ find_python() {
 if ! "$venv/bin/python" -c "$new_enough" 2>/dev/null; then
     python=$(find_python)
     echo "creating $venv with $("$python" --version)"
+    if ! "$python" -c 'import sys; sys.exit(sys.version_info.minor > 15)'; then
+        echo "minikafka is tested up to 3.15. With this newer Python, some packages may need a" \
+             "compiler. To choose another, remove $venv and run: make setup PYTHON=python3.15" >&2
+    fi
     rm -rf "$venv"
     "$python" -m venv "$venv" || {
         echo "$python cannot create virtual environments;" \

@@ -37,6 +37,9 @@ jobs:
         with:
           fetch-depth: 0 # a test builds the latest release from its commit
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24 # Debian 12's own is too old for ESLint
       - name: Let git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

@@ -99,10 +99,10 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
                 rounds[name] = [*rounds.get(name, ()), *more]
             for name, cluster in clusters.items():
                 once[name]["rss_loaded_mb"] = rss_mb(cluster)
-    results = broker.summary(plan, rounds, once, MEASURES) | {"not_sustained": behind}
+    results = broker.summary(plan, rounds, once, MEASURES)
     for measure in ("ack_p50_ms", "ack_p99_ms") if behind else ():
         results["times_better"].pop(measure, None)
-    return results
+    return results | {"not_sustained": behind}
 
 
 def latency_rounds(

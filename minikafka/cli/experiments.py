@@ -241,6 +241,8 @@ def bench_clients(rounds: int, alone: bool, file: IO[str] | None) -> None:
     from minikafka.bench.drivers import NEEDS
 
     missing = [name for name, module in NEEDS.items() if find_spec(module) is None]
+    if missing == ["lz4"]:  # the extra leaves it out where it has no wheel
+        raise click.ClickException("this benchmark needs lz4: pip install lz4")
     if missing:
         raise click.ClickException(
             f'this benchmark needs {", ".join(missing)}: pip install ".[test]" in the clone'

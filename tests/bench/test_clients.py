@@ -24,6 +24,8 @@ COUNT = 3_000
 @pytest.mark.parametrize("codec", ["none", "lz4"])
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_every_library_does_what_it_is_told(library: str, codec: str) -> None:
+    if (library, codec) == ("kafka-python", "lz4"):
+        pytest.importorskip("lz4")
     with local_broker() as broker, topic(broker, "there"):
         figures = measure(library, broker.address, "there", 100, COUNT, codec)
         assert figures.keys() == {"produce", "consume"} and min(figures.values()) > 0
@@ -130,6 +132,7 @@ def test_the_report_is_a_table() -> None:
 # --- the whole -----------------------------------------------------------------------
 @pytest.mark.soak
 def test_a_small_run_fills_every_row() -> None:
+    pytest.importorskip("lz4")
     plan = Plan(1, (100,), ("lz4",), beside_apache=False, most_records=300)
     steps: list[None] = []
     found = run(plan, lambda: steps.append(None))
@@ -159,6 +162,7 @@ def test_it_says_which_library_is_missing(
 def test_it_says_that_java_is_missing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    pytest.importorskip("lz4")
     monkeypatch.setenv("PATH", "")
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients", "--rounds", "2"])

@@ -30,6 +30,8 @@ def codecs_in(batches: bytes) -> set[int]:
 @pytest.mark.sample(where=lambda codec: codec in ("none", "zstd"))
 @pytest.mark.parametrize("codec", CODECS)
 def test_everybody_reads_what_everybody_has_sent(server: Server, codec: str) -> None:
+    if codec == "lz4":
+        pytest.importorskip("lz4")  # for kafka-python
     topic = f"codec-{codec}"
     clients = [kind(server.address) for kind in CLIENTS if kind.is_here()]
     clients[-1].create_topic(topic)

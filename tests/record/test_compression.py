@@ -10,7 +10,6 @@ import tracemalloc
 from random import Random
 
 import cramjam
-import lz4.frame
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -195,7 +194,7 @@ def test_a_missing_package_is_named(codec: Compression, monkeypatch: pytest.Monk
 @pytest.mark.parametrize("is_on", [False, True])
 def test_a_producer_may_send_one_lz4_frame_but_not_two(option: str, is_on: bool) -> None:
     data = bytes(100_000) + Random(1).randbytes(100_000)  # some blocks are stored as they are
-    frame = lz4.frame.compress(data, block_linked=False, **{option: is_on})
+    frame = pytest.importorskip("lz4.frame").compress(data, block_linked=False, **{option: is_on})
     check_frame(Compression.LZ4, frame)
     with pytest.raises(CorruptRecords, match=f"{len(frame)} bytes follow the frame"):
         check_frame(Compression.LZ4, frame + frame)

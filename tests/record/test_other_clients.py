@@ -7,6 +7,7 @@ builders must agree to the byte.
 from __future__ import annotations
 
 from collections.abc import Callable
+from importlib.util import find_spec
 from typing import Any
 
 import aiokafka.record.default_records as aiokafka_records
@@ -33,7 +34,14 @@ READERS: dict[str, Any] = {
 
 builders = pytest.mark.parametrize("builder", BUILDERS.values(), ids=BUILDERS)
 readers = pytest.mark.parametrize("reader", READERS.values(), ids=READERS)
-codecs = pytest.mark.parametrize("codec", list(Compression), ids=lambda codec: codec.name)
+needs_lz4 = pytest.mark.skipif(not find_spec("lz4"), reason="kafka-python needs the package lz4")
+codecs = pytest.mark.parametrize(
+    "codec",
+    [
+        pytest.param(codec, id=codec.name, marks=needs_lz4 if codec is Compression.LZ4 else ())
+        for codec in Compression
+    ],
+)
 
 RECORDS = [
     Record(

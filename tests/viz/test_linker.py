@@ -105,3 +105,15 @@ def test_checker_finds_nothing(command: str) -> None:
         [path, *options, *VIZ.rglob("*.js")], cwd=ROOT, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.slow
+def test_eslint_can_name_a_finding() -> None:
+    """With too old a Node.js, it passes clean code, and crashes at its first finding."""
+    needs("node", "npm")
+    command = [installed_for_node(TOOLS) / ".bin/eslint", "--config", TOOLS / "eslint.config.cjs"]
+    command += ["--stdin", "--stdin-filename", "minikafka/viz/widgets/new.js"]
+    done = subprocess.run(
+        command, cwd=ROOT, input="export const a = b;\n", capture_output=True, text=True
+    )
+    assert "no-undef" in done.stdout, f"ESLint needs a newer Node.js, such as 24:\n{done.stderr}"

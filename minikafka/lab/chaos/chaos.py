@@ -100,7 +100,7 @@ class Chaos(Workload):
         kind = SecuredSimulator if (setup or {}).get("security") == "true" else Simulator
         super().__init__(kind(seed, trace=False, rules=rules), setup or {})
         self.sim.warns_of_nesting = False  # the operator's steps may overlap
-        usual = {
+        usual: dict[str, Any] = {
             "min_insync_replicas": MIN_ISR,
             "offsets_topic_num_partitions": 2,
             "group_initial_rebalance_delay_ms": 0,

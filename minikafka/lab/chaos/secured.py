@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from minikafka.engine.program import App
 
 NODE = jaas_text("PLAIN", {"username": "node", "password": "node", "user_node": "node"})
-CLUSTER = {
+CLUSTER: dict[str, Any] = {
     "listeners": "CLIENTS://:9092",
     "listener_security_protocol_map": "CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
     "sasl_enabled_mechanisms": "PLAIN,SCRAM-SHA-256",

@@ -60,7 +60,7 @@ class Workload:
 
     # --- producers ---
     def producer(self) -> Producer:
-        usual = {"linger_ms": self.random.choice((0, 5)), "request_timeout_ms": 3_000}
+        usual: Any = {"linger_ms": self.random.choice((0, 5)), "request_timeout_ms": 3_000}
         return self.sim.producer(**usual | self.keywords("producer"))
 
     def write(self, producer: Producer, number: int) -> None:

@@ -72,7 +72,7 @@ class Surroundings:
         self._timeout = socket.getdefaulttimeout()
         self._shared_streams = ["stdin", "stdout", "stderr"]  # until the script replaces one
         self._other_directory: str | None = None  # only after the script has changed its own
-        patches = [
+        patches: list[Patch] = [
             *threads.replacements(),
             *loops.replacements(),
             *files.replacements(),

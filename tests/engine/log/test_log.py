@@ -846,11 +846,10 @@ def test_a_few_kilobytes_do_not_become_a_hundred_megabytes() -> None:
 
 
 def test_an_lz4_frame_that_java_cannot_read_is_refused() -> None:
-    import lz4.frame
-
+    lz4 = pytest.importorskip("lz4.frame")
     records = bytes(batch([b"x" * 100_000]))[HEADER_BYTES:]
     for linked in (True, False):
-        section = lz4.frame.compress(records, block_linked=linked, block_size=4)
+        section = lz4.compress(records, block_linked=linked, block_size=4)
         data = rewritten(batch(1, codec=Compression.LZ4), section)
         place = Place(LogConfig())
         if linked:
