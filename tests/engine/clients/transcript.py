@@ -11,7 +11,7 @@
       5 ms  t-0 closes: linger, 3 records, 385 bytes
 
 A test runs the commands and compares the whole file, so a failure is a readable diff.
-`MINIKAFKA_REWRITE=1 pytest tests/engine/clients` writes the actual output to the files instead;
+`MINIKAFKA_REWRITE=1 pytest tests/engine/producer` writes the actual output to the files instead;
 review it with `git diff`.
 """
 

@@ -110,3 +110,30 @@ def test_who_decides_no_longer_says_so_to_all_who_wait(decider: Decider) -> None
     ]
     assert decider.commit(1) == []
     assert len(decider.timers) == 0
+
+
+def test_an_answer_waits_for_the_uncommitted_records_of_an_earlier_leader(decider: Decider) -> None:
+    decider.log.records.append("inherited")
+    assert not decider.decisions.is_settled
+    decider.propose()
+    assert decider.story == []
+    assert decider.commit(1) == ["question answered: ok"]
+    assert decider.decisions.is_settled
+
+
+def test_an_answer_does_not_overtake_a_decision_that_was_just_committed(decider: Decider) -> None:
+    decider.propose("a")
+    decider.log.high_watermark = 1
+    assert not decider.decisions.is_settled
+    decider.propose()
+    assert decider.story[1:] == [
+        "('a',) followed from 0",
+        "a answered: ok",
+        "question answered: ok",
+    ]
+
+
+def test_a_decision_that_commits_at_once_is_followed_before_its_answer(decider: Decider) -> None:
+    decider.log.high_watermark = 1  # as the append leaves it, with one replica
+    decider.propose("a")
+    assert decider.story == ["a applied at 0", "('a',) followed from 0", "a answered: ok"]

@@ -19,8 +19,8 @@ from minikafka.engine.producer.partitioner import (
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.produce import ProduceRequest
+from tests.engine.clients.scripted import Cluster
 
-from .scripted import Cluster
 from .test_producer import ProducerBench, produced
 
 # From Apache Kafka's own test of Utils.murmur2 (signed there).

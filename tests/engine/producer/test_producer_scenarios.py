@@ -12,10 +12,10 @@ from minikafka.record.batch import read_header
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.produce import ProduceRequest
+from tests.engine.clients.scripted import Cluster
+from tests.engine.clients.transcript import SCENARIOS, check
 
-from .scripted import Cluster
 from .test_producer import ProducerBench, produced
-from .transcript import SCENARIOS, check
 
 STORIES = sorted((SCENARIOS / "producer").glob("*.txt"))
 REASONS = {"full", "linger", "request", "memory", "flush", "close", "split"}

@@ -12,8 +12,8 @@ from random import Random
 import pytest
 
 from minikafka.wire.errors import ErrorCode, KafkaError
+from tests.engine.clients.scripted import Cluster
 
-from .scripted import Cluster
 from .test_producer import RECORD, ProducerBench, produced
 
 RECORD_BYTES = 109  # with a value of 100 bytes

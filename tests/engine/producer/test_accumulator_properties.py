@@ -36,8 +36,8 @@ from minikafka.wire.messages.produce import (
     ProduceResponse,
     TopicProduceResponse,
 )
+from tests.engine.clients.scripted import Cluster
 
-from .scripted import Cluster
 from .test_producer import BATCH_BYTES, ProducerBench
 
 pytestmark = pytest.mark.slow

@@ -26,8 +26,7 @@ from minikafka.wire.messages.produce import (
     ProduceResponse,
     TopicProduceResponse,
 )
-
-from .scripted import START, Bench, Cluster
+from tests.engine.clients.scripted import START, Bench, Cluster
 
 BATCH_BYTES = 1_000
 RECORD = b"x" * 100
