@@ -6,6 +6,7 @@
 
 Each change is made in memory, in a forked process, so this needs Linux or macOS. It meets only the
 tests that reach its line, the quickest first. A survivor needs a test, unless it means the same.
+A survivor meets all those tests, so name few. `--seconds 1` saves time, but can list too many.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ import time
 import traceback
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from math import inf
 from pathlib import Path
 from types import CodeType, FrameType, FunctionType
 from typing import Any
@@ -231,7 +233,7 @@ def main() -> int:
     parser.add_argument("--tests", nargs="+", required=True, help="files or folders of tests")
     parser.add_argument("--functions", nargs="+", help="change only the functions with these names")
     parser.add_argument("--again", type=Path, help="try only the survivors in this earlier output")
-    parser.add_argument("--seconds", type=float, default=1, help="the tests' time for each change")
+    parser.add_argument("--seconds", type=float, default=inf, help="limit the tests of each change")
     options = parser.parse_args()
     wanted = [change for path in options.files for change in changes(path)]
     if options.functions:

@@ -28,6 +28,12 @@ VALUES = """INSERT INTO t VALUES (1, 12345678901234567890.0123456789, 1.50,
     0, NULL, 'null', '{}', 0); INSERT INTO t (id, name) VALUES (3, NULL)"""
 
 
+def types(postgres):
+    """PostgreSQL 14 has no negative scales."""
+    is_old = postgres("SHOW server_version_num")[0][0].startswith("14")
+    return TYPES.replace("(5,-2)", "(5,0)") if is_old else TYPES
+
+
 @pytest.fixture(scope="module")
 def server():
     with postgres_server() as running:
@@ -92,7 +98,7 @@ def rows(*values):
 # --- values ---
 @pytest.mark.parametrize("way", ["poll", "copy", "log"])
 def test_every_value_survives(way, postgres, source, sink, capture):
-    postgres(TYPES + ("" if way == "log" else ";" + VALUES))
+    postgres(types(postgres) + ("" if way == "log" else ";" + VALUES))
     with source(postgres, "bulk") if way == "poll" else capture() as reader:
         if way == "log":
             assert reader.poll() == []
@@ -107,7 +113,7 @@ def test_every_value_survives(way, postgres, source, sink, capture):
 
 
 def test_values_survive_a_stay_in_sqlite(postgres, sqlite, source, sink):
-    postgres(f"{TYPES}; {VALUES}; CREATE TABLE back (LIKE t)")
+    postgres(f"{types(postgres)}; {VALUES}; CREATE TABLE back (LIKE t)")
     with source(postgres, "bulk", table_whitelist="t") as reader, sink(sqlite) as writer:
         assert writer.put(reader.poll()) == []
     assert sqlite("SELECT price, at, zoned FROM copy")[0] == (

@@ -173,6 +173,7 @@ def test_the_real_function_is_never_called(service, tmp_path, monkeypatch, caplo
         ("json.dump", lambda *_: None),
     ],
 )
+@pytest.mark.slow
 def test_a_substitute_in_a_library_is_found(service, monkeypatch, target, substitute):
     monkeypatch.setattr(target, substitute)
     with pytest.raises(Differs, match=".".join(target.split(".")[:2])):
@@ -196,6 +197,7 @@ def test_a_folder_may_have_packages_in_its_name(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(("name", "fake"), [("Client", io.StringIO), ("write", json.dumps)])
+@pytest.mark.slow
 def test_a_fake_from_another_library_is_found(service, name, fake):
     setattr(service.the_driver, name, fake)  # as in `redis.Redis = fakeredis.FakeRedis`
     expected = {"the_driver": fingerprints(())["the_driver"]}
@@ -232,6 +234,7 @@ def test_any_active_patch_is_found():
         "import sqlite3; COUNT = sqlite3.connect(':memory:'); COUNT.close()",
     ],
 )
+@pytest.mark.slow
 def test_a_change_deep_in_a_module_is_found(service, change):
     exec(change, vars(service))
     expected = {"the_service": fingerprints(())["the_service"]}

@@ -27,7 +27,7 @@ SAME = [
 @pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 def test_each_change_that_survives_means_the_same():
-    command = [sys.executable, "-X", "utf8", "tools/mutate.py", "--seconds", "60"]
+    command = [sys.executable, "-X", "utf8", "tools/mutate.py"]
     command += [path.relative_to(ROOT) for path in ROOT.glob("minikafka/rules/*.py")]
     command += ["--tests", "tests/rules/test_answers.py", "tests/rules/test_ruleset.py"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, encoding="utf-8")

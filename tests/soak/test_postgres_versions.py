@@ -32,12 +32,17 @@ WITH_COLUMNS = (
     "CREATE PUBLICATION p WITH (publish_via_partition_root, publish_generated_columns = stored)"
 )
 CAUSE = "its replica identity has the generated column twice"
+SINCE_15 = (
+    "(narrow_publication_gets_a_warning and not inserts) or narrowed_later"
+    " or (first_partition_later and SCHEMA) or (keeps_a_value and (-1234-None or -1200-1200))"
+)
+"""These cases need row filters, column lists, a published schema, or a negative scale."""
 
 
-def run_the_connectors_tests(version):
+def run_the_connectors_tests(version, *options):
     files = [f"test_{name}.py" for name in ("capture", "databases", "polling", "sink_values")]
     return subprocess.call(
-        [sys.executable, "-m", "pytest", "-q", "-m", "not soak", *files],
+        [sys.executable, "-m", "pytest", "-q", "-m", "not soak", *options, *files],
         cwd=Path(__file__).parents[1] / "connect",
         env=os.environ | {"MINIKAFKA_POSTGRES": str(version), "MINIKAFKA_NO_SKIP": "1"},
     )
@@ -45,7 +50,7 @@ def run_the_connectors_tests(version):
 
 # These are no cases of one test, because the soak may leave out all cases but one.
 def test_the_oldest_version_passes_the_connectors_tests():
-    assert run_the_connectors_tests(OLDEST) == 0
+    assert run_the_connectors_tests(OLDEST, "-k", f"not ({SINCE_15})") == 0
 
 
 def test_the_newest_version_passes_the_connectors_tests():

@@ -44,6 +44,7 @@ def test_a_wrong_rule_does_harm(name):
     assert found and found.harm.kind == kind, found
 
 
+@pytest.mark.slow
 def test_acks_1_loses_records_with_an_isolated_leader():
     rows = sweep(stories.shop, {"acks": [1, "all"]}, seeds=1, acts=["3 s: isolate broker-1"])
     assert [row["lost"] > 0 for row in rows] == [True, False]

@@ -163,6 +163,7 @@ def test_a_reset():
     assert "auto.offset.reset" not in Fetching(billing(3, seek=1)).settings
 
 
+@pytest.mark.slow
 def test_aborted_records_do_not_wait_for_poll():
     sim = mk.Simulator()
     sim.cluster(3)

@@ -143,6 +143,7 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
 
 
 @each_protocol
+@pytest.mark.slow
 def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
     view = Groups(kitchen("join", name, 6))
     paused = 6 if name == "eager" else 2
@@ -155,6 +156,7 @@ def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
     ("what", "words"),
     [("kill", "was killed"), ("slow", "did not poll"), ("leave", "left, and told")],
 )
+@pytest.mark.slow
 def test_the_records_after_a_commit_are_read_again(name, what, words):
     view = Groups(kitchen(what, name, 2))
     assert view.text().startswith(f"Bob {words}")
