@@ -190,7 +190,20 @@ def test_a_partition_that_loses_its_identity_leaves_a_named_publication(db):
     assert db("UPDATE t SET n = 5 RETURNING n") == [(5,), (5,)]
 
 
+def test_a_table_that_somebody_else_has_published_stays_and_gets_a_warning(db, copy, caplog):
+    copy(f"{PLAIN}; CREATE TABLE notes (n int); CREATE PUBLICATION p FOR TABLE notes", **NAMED)
+    assert "refuses to update public.notes while p has it" in caplog.text
+    assert ("notes",) in db("SELECT tablename FROM pg_publication_tables")
+
+
 # --- values that the log lacks ---
+def test_rows_do_not_share_a_key_for_lack_of_a_generated_column(db, copy):
+    table = "CREATE TABLE t (n int, g int GENERATED ALWAYS AS (n) STORED, PRIMARY KEY (n, g))"
+    with pytest.raises(ConfigError, match=r"g, a generated part of the key|generated column g"):
+        copy(table, **NAMED)
+    assert db("SELECT * FROM pg_publication") == []
+
+
 @pytest.mark.parametrize(
     "change",
     [

@@ -5,13 +5,14 @@ import subprocess
 import sys
 from contextlib import contextmanager
 from itertools import product
+from math import inf
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
+from minikafka.connect.connectors import postgres_catalog
 from minikafka.connect.connectors.databases import PostgresSource
-from minikafka.connect.connectors.postgres_catalog import Catalog
 from minikafka.engine.config import ConfigError
 from tests.connect.databases import Driver, Postgres, postgres_server
 from tests.connect.test_capture import FULL, NAMED, PARTITIONED, PLAIN, THEIRS, Copy, fails
@@ -100,17 +101,18 @@ def test_the_other_tables_are_captured(server, caplog):
     other = "CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (7)"
     with capture(server, f"{VIRTUAL}; {other}", {}) as made:
         assert made.ops() == [("r", 7)]
-        assert f"{CAUSE}, so it is left out" in caplog.text
+        assert CAUSE in caplog.text and "so it is left out" in caplog.text
         assert can_write(made.db)
 
 
 def test_a_future_partition_with_a_generated_key_stays_writable(server):
     tables = f"""CREATE TABLE t (id int, n int) PARTITION BY RANGE (id); {ADD("STORED")};
         ALTER TABLE t ADD PRIMARY KEY (id, twice); CREATE TABLE other (id int PRIMARY KEY)"""
-    with capture(server, tables, {}) as made:
-        made.poll()
-        made.db("CREATE TABLE t0 PARTITION OF t DEFAULT; INSERT INTO t VALUES (1), (2)")
-        assert can_write(made.db)
+    for earlier in "", "CREATE PUBLICATION own FOR TABLE t WITH (publish_via_partition_root)":
+        with capture(server, f"{tables}; {earlier}", {"slot_name": "own"}) as made:
+            made.poll()
+            made.db("CREATE TABLE t0 PARTITION OF t DEFAULT; INSERT INTO t VALUES (1), (2)")
+            assert can_write(made.db)
 
 
 def test_a_table_that_gets_a_generated_column_is_taken_out(server):
@@ -123,7 +125,7 @@ def test_a_table_that_gets_a_generated_column_is_taken_out(server):
 
 def publish_regardless(made):
     """Do what releases before 0.3.0 did, and what any release does before PostgreSQL 18."""
-    with patch.object(Catalog, "_unpublished_identity", return_value=set()):
+    with patch.object(postgres_catalog, "GENERATED_SINCE", inf):
         made.task.poll()
     with pytest.raises(Exception, match="must not contain unpublished generated columns"):
         can_write(made.db)
@@ -138,14 +140,27 @@ def test_a_table_that_an_earlier_release_has_published_is_taken_out(server):
             assert can_write(made.db)
 
 
+def test_such_a_table_is_also_taken_out_if_the_settings_exclude_it_now(server):
+    tables = f"{VIRTUAL}; CREATE TABLE other (id int PRIMARY KEY)"
+    with capture(server, tables, {"publication_name": "p"}) as made:
+        made.settings["table_exclude_list"] = "public.t"  # from its restart on
+        publish_regardless(made)
+        assert made.poll() == [] and can_write(made.db)
+
+
 def test_the_upgrade_step_keeps_the_table(server):
-    for tables in STORED:
-        with capture(server, tables, NAMED) as made:
-            publish_regardless(made)
-            made.db("ALTER PUBLICATION p SET (publish_generated_columns = stored)")
-            made.db("UPDATE t SET n = 7")
-            made.check()
-            assert can_write(made.db)
+    with capture(server, VIRTUAL, NAMED) as made:
+        publish_regardless(made)
+        made.db("ALTER TABLE t REPLICA IDENTITY DEFAULT")
+        assert can_write(made.db)
+        assert made.ops() == [("u", 1), ("u", 12), ("d", 1), ("d", 12)]
+
+
+def test_a_copy_has_a_generated_column_that_a_column_list_names(server):
+    tables = f"{STORED[1]}; CREATE PUBLICATION p FOR TABLE t (id, n, twice)"
+    with capture(server, tables, NAMED) as made:
+        made.check()
+        assert sorted(made.rows) == [2, 24] and can_write(made.db)
 
 
 def test_a_publication_with_generated_columns_gives_a_whole_copy(server):

@@ -243,7 +243,7 @@ class Capture:
                 self.sums.sent.pop(title, None)
             self.notes[title] = note if note.get("oid") in (0, int(oid)) else {"oid": int(oid)}
         self.catalog.read()
-        self.catalog.withdraw(self._is_known)  # even if the slot is lost, as after pg_upgrade
+        self.catalog.withdraw(self._was_captured)  # even if the slot is lost, as after pg_upgrade
         are_valid = self.is_copy and lsn == self.offset["lsn"]
         self.sums.sent = {k: v for k, v in self.sums.sent.items() if are_valid and k in self.notes}
         if not self.is_copy:  # a table is new if this transaction or a later one has created it
@@ -261,6 +261,12 @@ class Capture:
 
     def _is_known(self, table: Relation) -> bool:
         return bool(self.notes.get(table.title, {}).get("oid") == table.oid)
+
+    def _was_captured(self, table: Relation) -> bool:
+        """Whether the stored offsets have the table, even if the settings exclude it now."""
+        note = self.context.offset(self.partition | {"table": table.title}) or {}
+        labels = [*self.offset["copied"], *self.offset.get("begun", ())]
+        return note.get("oid") == table.oid or table.label in labels
 
     def _refuse(self, reason: str | None, is_removal: bool = False) -> None:
         """Fail, unless the settings say that the topic is not a copy in this respect."""

@@ -42,6 +42,8 @@ from minikafka.engine.config import ConfigError
 Relation = Any
 """A row of RELATIONS. A chosen table also has `parts`: its partitions with rows, or else itself."""
 
+GENERATED_SINCE = 18_00_00
+"""The first version of PostgreSQL that can publish generated columns."""
 VERSION = """SELECT count(*) || ' ' || sum(xmin::text::int8) FROM (
     SELECT xmin FROM pg_class WHERE relpersistence <> 't'
     UNION ALL SELECT xmin FROM pg_attribute WHERE attnum > 0
@@ -90,8 +92,8 @@ LEFT JOIN LATERAL (
     FROM pg_index WHERE indrelid = c.oid
         AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END LIMIT 1) k ON true,
 LATERAL (
-    SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum)
-            FILTER (WHERE attgenerated IN ('', %(generated)s)), '{}') AS columns,
+    SELECT coalesce(json_object_agg(attname, ARRAY[attnum, f.xmin::text::int8] ORDER BY attnum),
+            '{}') AS columns,
         coalesce(array_agg(attname) FILTER (WHERE atthasmissing), '{}') AS filled,
         coalesce(max(attnum) FILTER (WHERE NOT atthasmissing
             AND (atthasdef OR attidentity <> '' OR typtype = 'd')), 0) AS last_computed,
@@ -143,20 +145,21 @@ class Catalog:
         for each in self.relations.values():
             if parent := self.relations.get(each.parent):
                 parent.children.append(each)
-            each.unpublished_identity = self._unpublished_identity(each)
-            each.has_identity &= not each.unpublished_identity
+            self._omit_generated(each)
         roots = [each for each in self.relations.values() if not each.parent]
         self.tables = {each.oid: each for root in roots for each in self._choose(root)}
 
-    def _unpublished_identity(self, table: Relation) -> set[str]:
-        """The generated columns for which the server would refuse updates of a published table."""
-        if not table.generated or self.cursor.connection.info.server_version < 18_00_00:
-            return set()
-        identity = table.generated if table.is_full and not table.is_partitioned else table.keys
-        listed = {
-            name for up in self.line(table) if up.terms for name in up.terms["attnames"] or ()
-        }
-        return {*identity} & {*table.generated} - listed
+    def _omit_generated(self, table: Relation) -> None:
+        """Leave out the generated columns that the log lacks, and note those of the identity."""
+        table.generated, table.unpublished_identity = set(table.generated or ()), set()
+        if table.generated and self.cursor.connection.info.server_version >= GENERATED_SINCE:
+            for each in self.line(table):  # a column list can name them
+                table.generated -= set((each.terms or {}).get("attnames") or ())
+            identity = table.columns if table.is_full and not table.is_partitioned else table.keys
+            table.unpublished_identity = table.generated & set(identity)
+            table.has_identity &= not table.unpublished_identity
+        for name in table.generated:
+            del table.columns[name]
 
     def _choose(self, table: Relation) -> list[Relation]:
         """The table, or those of its partitions that count as tables of their own."""
@@ -199,12 +202,15 @@ class Catalog:
                 column = min(part.unpublished_identity)
                 return (
                     f"PostgreSQL would refuse to update {part.title} if it were published, because "
-                    f"its replica identity has the generated column {column}"
+                    f"its replica identity has the generated column {column} "
+                    "(docs/connect.md#generated-columns shows how to capture it)"
                 )
             if not part.has_identity and not self.is_published(table):
                 return f"{part.title} needs a primary key or REPLICA IDENTITY FULL"
             if part.has_identity and not part.is_full and not {*table.keys} <= {*part.keys}:
                 return f"the replica identity of {part.title} lacks the key of {table.title}"
+        if (lacking := table.generated & {*table.keys}) and lacking != {*table.keys}:
+            return f"the log lacks {min(lacking)}, a generated part of the key of {table.title}"
         if not (self.is_published(table) or table.parts or _passes_on_identity(table)):
             return f"{table.title} needs a primary key, or partitions with REPLICA IDENTITY FULL"
         return None
@@ -213,11 +219,13 @@ class Catalog:
         """Take out each table whose updates the publication would block, if it is ours to take."""
         blocks = self.publication and (self.publication.pubupdate or self.publication.pubdelete)
         harmed = [each for each in self.relations.values() if each.entry and self.adds and blocks]
-        harmed = [each for each in harmed if not all(part.has_identity for part in each.parts)]
+        harmed = [each for each in harmed if _refuses_updates(each)]
         for each in harmed:
             if not self.config.publication_name or any(map(had_identity, self.line(each))):
                 self._alter("DROP", each)
                 self.warn(f"{each.title} has no usable replica identity, and is not published now")
+            else:
+                self.warn(f"PostgreSQL refuses to update {each.title} while {self.name} has it")
         if harmed:
             self.read()
 
@@ -274,6 +282,11 @@ def _wants(config: PostgresConfig, schema: str, table: str) -> bool:
         and matches(config.table_include_list or (".*",), name)
         and not matches(config.table_exclude_list, name)
     )
+
+
+def _refuses_updates(table: Relation) -> bool:
+    """Whether the server would refuse them, in a present or a future partition."""
+    return bool(table.unpublished_identity) or not all(part.has_identity for part in table.parts)
 
 
 def _passes_on_identity(table: Relation) -> bool:
