@@ -9,6 +9,7 @@ import pytest
 
 from minikafka.cli.chaos import play
 from minikafka.lab.chaos.schedules import (
+    HANDOVER_SEED,
     SHORTAGE_SEED,
     TRANSACTION_SEED,
     invent_swarm,
@@ -23,7 +24,7 @@ COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80
 PLAY = "from minikafka.cli.chaos import play\nfor seed in {seeds}: play(seed, True)"
 
 
-@pytest.mark.search("seed", range(5_000, 5_600), weight=16)
+@pytest.mark.search("seed", range(5_000, 5_700), weight=16)
 def test_a_swarm_seed_passes(seed):
     assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
@@ -81,12 +82,16 @@ def play_with(name, seed):
         ("forgotten_marker", " kill-committing "),
         ("epoch_not_raised", "-clerk "),
         ("lost_index_entry", " kill @transactions "),
+        ("forgotten_vote", " @controller "),
+        ("late_truncation", " 4700 cut-one-way "),
+        ("stale_eligible", "orders min.insync.replicas=1"),
     ],
 )
 def test_the_search_finds(name, step):
     """To save time, this skips the seeds that lack the step that the bug needs."""
     is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
-    first = SHORTAGE_SEED if name == "frozen_isr" else TRANSACTION_SEED if is_for_clerks else 0
+    firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
+    first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [
         seed
         for seed in range(first, first + 2_000)

@@ -87,6 +87,26 @@ def roaming_reader(sim):
     assert mk.ErrorCode.OFFSET_OUT_OF_RANGE not in codes, "a committed offset is out of range"
 
 
+def unanswered_proposal(sim):
+    """A follower rejoins the ISR unknown to its leader, falls behind again, and is elected."""
+    hosts = start(sim, 3, 2, broker_session_timeout_ms=8_000)
+    controller = next(host for host in hosts if host.node.metadata.is_leader)
+    states = controller.node.topics["orders"].values()
+    state = next(each for each in states if controller.node_id not in each.replicas)
+    leader, follower = (hosts[node_id - 1] for node_id in state.replicas)
+    till = sim.producer(request_timeout_ms=1_000)
+    sim.arrivals(0.01, lambda: till.send("orders", b"tea", partition=state.index))
+    sim.cut(leader.name, follower.name)
+    sim.run(3_000)  # the follower leaves the ISR
+    sim.cut(controller.name, leader.name, both_ways=False)
+    sim.heal(leader.name, follower.name)
+    sim.run(600)
+    sim.cut(leader.name, follower.name)
+    sim.run(600)
+    sim.cut(leader.name, controller.name)
+    sim.run(10_000)
+
+
 class Seen:
     """What the readers have seen at each offset. No two of them may differ."""
 

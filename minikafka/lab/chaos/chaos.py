@@ -27,7 +27,7 @@ from minikafka.engine.group.coordinator import TOPIC as GROUP_TOPIC
 from minikafka.engine.producer.producer import DeliveryFuture
 from minikafka.lab.chaos.clerks import Clerks
 from minikafka.lab.chaos.faults import CHECK_MS, MIN_ISR, Machines
-from minikafka.lab.chaos.invariants import Invariants, Violation, read_batches
+from minikafka.lab.chaos.invariants import Promises, Violation, read_batches
 from minikafka.lab.chaos.operations import Operator
 from minikafka.lab.chaos.schedules import (
     CLERK_STEPS,
@@ -114,7 +114,7 @@ class Chaos(Workload):
             controllers=int(self.setup.get("controllers", controllers)),
             **usual | self.keywords("cluster"),
         )
-        self.invariants = Invariants(hosts)
+        self.invariants = Promises(hosts)
         self.machines = Machines(self.sim, hosts, self.invariants)
         self.hosts = self.machines.hosts
         self.operator = Operator(self, self.machines)

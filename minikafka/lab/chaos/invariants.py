@@ -9,6 +9,8 @@
       LeaderInIsr              the leader of a partition is in its ISR
       WeakIsr                  a leader's ISR has all records that this leader has committed
       StrongIsr                the controller's ISR has all records that any leader has committed
+      StrongElr                so have the eligible leader replicas
+      SingleVote               a vote never changes within its epoch, even after a restart
       LossIsReported           a broker that has lost committed records does not claim to be intact
       LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
@@ -34,8 +36,9 @@ from minikafka.engine.group.classic_states import State
 from minikafka.engine.group.shard import Shard
 from minikafka.engine.log.checkpoint import META_PROPERTIES
 from minikafka.engine.log.log import Log
-from minikafka.engine.metadata.cluster import Cluster
+from minikafka.engine.metadata.cluster import ELR_VERSION, Cluster
 from minikafka.engine.metadata.image import MetadataImage, PartitionImage, is_active
+from minikafka.engine.raft.quorum_state import NOBODY
 from minikafka.engine.raft.raft import Raft, Role
 from minikafka.engine.raft.voters import VoterSet
 from minikafka.engine.replica.partition import Partition
@@ -285,8 +288,9 @@ class Invariants:
                 continue  # the controller or the leader does not know about the loss yet
             partition = member.replicas.find(key[2], key[1])
             if partition is not None and partition.log.log_end_offset < offset:
+                kind = "ELR" if name == "StrongElr" else "ISR"
                 raise Violation(
-                    f"{name}: {member.name} is in the ISR {tuple(isr)} of {_text(key)}, and has "
+                    f"{name}: {member.name} is in the {kind} {tuple(isr)} of {_text(key)}, and has "
                     f"{partition.log.log_end_offset} of {offset} committed records"
                 )
 
@@ -329,6 +333,27 @@ class Invariants:
             return True
         registered = self.image.brokers.get(node_id)
         return is_in_service(member) and registered is not None and is_active(registered)
+
+
+class Promises(Invariants):
+    """Adds SingleVote and StrongElr. To break them does harm only after further, rare faults."""
+
+    def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
+        super().__init__(hosts)
+        self._votes: dict[tuple[bytes, int], int] = {}  # by directory id and epoch
+
+    def _check_quorum(self, name: str, quorum: Raft) -> None:
+        super()._check_quorum(name, quorum)
+        ballot, vote = (quorum.me.directory_id, quorum.epoch), quorum.election.voted_id
+        if self._votes.get(ballot, NOBODY) not in (NOBODY, vote):
+            raise Violation(f"SingleVote: {name} took back its vote of epoch {quorum.epoch}")
+        self._votes[ballot] = vote
+
+    def _check_isr(self, key: Key, image: PartitionImage) -> None:
+        super()._check_isr(key, image)
+        eligible = image.eligible_leader_replicas  # may be stale while the feature is off
+        if eligible and self.image.features.get(ELR_VERSION) and key not in self.unprotected:
+            self._check_has("StrongElr", key, eligible, self.committed.get(key, 0))
 
 
 def _stored(shard: Shard, name: str) -> object:

@@ -169,11 +169,14 @@ SECURITY_SEED = 5_000
 """From this seed on, the cluster has logins and ACLs (secured.py)."""
 SHORTAGE_SEED = 5_500
 """From this seed on, some schedules end with the steps of `_shortage`."""
+HANDOVER_SEED = 5_600
+"""From this seed on, every tenth schedule is `_handover` alone, which other steps would upset."""
 DEFAULT_SWARM_SEEDS = (
     *range(20),
     *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
     *range(TRANSACTION_SEED, TRANSACTION_SEED + 20),
-    *range(SHORTAGE_SEED, SHORTAGE_SEED + 40),
+    *range(SHORTAGE_SEED, SHORTAGE_SEED + 15),
+    *range(HANDOVER_SEED, HANDOVER_SEED + 25),
 )
 """A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
@@ -296,6 +299,10 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
             setup |= _draw(random, line)
     if setup.get("orders.internal.segment.bytes") == "400":
         setup.setdefault("producer.batch.size", "250")  # a batch must fit into a segment
+    if seed >= HANDOVER_SEED and seed % 10 == 0:
+        setup |= {"topics": TOPIC, "cluster.auto.leader.rebalance.enable": "false"}
+        setup["cluster.replica.lag.time.max.ms"] = "30000"
+        return setup, sorted(_handover(*random.sample("123", 3)))
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
@@ -331,6 +338,15 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
     if seed >= SHORTAGE_SEED and random.random() < SHORTAGE_SHARE:
         faults += _shortage(random, setup, max(each.at_ms for each in faults))
     return setup, sorted(faults)
+
+
+def _handover(a: str, b: str, c: str) -> Iterator[Fault]:
+    """Leader `a` tells `b` to truncate, but that arrives only when `a` leads the next time."""
+    yield Fault(500, "stop", f"broker-{a}", "", 100)  # so that it leads nothing else
+    yield Fault(4_700, "cut-one-way", f"broker-{a}", f"broker-{b}", 6_000)
+    for turn, replicas in enumerate([(a, b, c), (b, a, c), (a, b, c), (c, a, b), (a, b, c)], 1):
+        yield Fault(turn * 2_000, "move", f"{TOPIC}-0", ",".join(replicas))
+        yield Fault(turn * 2_000 + 100, "elect", f"{TOPIC}-0")
 
 
 def _shortage(random: Random, setup: Setup, at_ms: int) -> Iterator[Fault]:

@@ -1,4 +1,4 @@
-"""Bugs that minikafka once had. Each function puts one back, so that the search can find it."""
+"""Bugs that minikafka once had, or that the search once missed. Each function puts one in."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from minikafka.engine.log.end_offsets import EndOffsets
 from minikafka.engine.log.transactions import Transactions
 from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.raft.follower import Follower
+from minikafka.engine.raft.raft import Raft
+from minikafka.engine.replica.fetcher import Fetcher
 from minikafka.engine.transaction.shard import Shard
 from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -124,7 +126,34 @@ def forgotten_leader(patch):
     patch.setattr(elections, "_last_leader", last_leader)
 
 
+def forgotten_vote(patch):
+    """A voter forgets its vote when it follows a leader, or looks for one, in the same epoch."""
+
+    def follow(self, epoch, leader_id, now, voted=(), follow=Raft._follow):
+        follow(self, epoch, leader_id, now, voted)
+
+    patch.setattr(Raft, "_follow", follow)
+
+
+def late_truncation(patch):
+    """A follower accepts a response that its leader has sent in an earlier epoch."""
+
+    def handle_results(self, results, now, handle=Fetcher._handle_results):
+        self.partitions = {each: each.leader_epoch for each in self.partitions}
+        handle(self, results, now)
+
+    patch.setattr(Fetcher, "_handle_results", handle_results)
+
+
+def stale_eligible(patch):
+    """Replicas stay eligible when a lower min.insync.replicas lets the leader commit alone."""
+    patch.setattr(Controller, "plan_after_configs", lambda self, records, planned=None: [])
+
+
 FOUND_AS = {
+    "forgotten_vote": "SingleVote",
+    "late_truncation": "MonotonicHighWatermark",
+    "stale_eligible": "StrongElr",
     "forgotten_leader": "Recovery",
     "unchecked_indexes": "wrong-index",
     "unnoticed_gap": "lost-write",
