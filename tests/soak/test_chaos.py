@@ -83,6 +83,8 @@ def play_with(name, seed):
         ("epoch_not_raised", "-clerk "),
         ("lost_index_entry", " kill @transactions "),
         ("forgotten_vote", " @controller "),
+        ("hasty_coordinator", " @coordinator "),
+        ("shared_partition", " join "),
         ("late_truncation", " 4700 cut-one-way "),
         ("stale_eligible", "orders min.insync.replicas=1"),
     ],

@@ -19,6 +19,14 @@ def test_faults_do_no_harm(story):
     assert not search(story, seeds=6, workers=1)
 
 
+@pytest.mark.slow
+def test_a_leader_that_forgets_who_is_joining_loses_records(monkeypatch):
+    assert not search(stories.unanswered_proposal, seeds=2, workers=1)
+    nobody = property(lambda replica: set(), lambda replica, followers: None)
+    monkeypatch.setattr(tiny.partitions.Replica, "joining", nobody, raising=False)
+    assert search(stories.unanswered_proposal, seeds=2, workers=1).harm.kind == "lost"
+
+
 def commit_alone(high_watermark, log_end_offset, *others):
     return log_end_offset
 

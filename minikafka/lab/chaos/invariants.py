@@ -11,6 +11,8 @@
       StrongIsr                the controller's ISR has all records that any leader has committed
       StrongElr                so have the eligible leader replicas
       SingleVote               a vote never changes within its epoch, even after a restart
+      SingleOwner              a coordinator gives a partition to one member at a time (KIP-848)
+      CurrentOffsets           a new coordinator tells offsets only when it knows of every commit
       LossIsReported           a broker that has lost committed records does not claim to be intact
       LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
@@ -33,6 +35,7 @@ from typing import Any, NamedTuple, cast
 from minikafka.engine.broker.member import Member
 from minikafka.engine.group.classic import ClassicGroup
 from minikafka.engine.group.classic_states import State
+from minikafka.engine.group.coordinator import TOPIC as GROUPS
 from minikafka.engine.group.shard import Shard
 from minikafka.engine.log.checkpoint import META_PROPERTIES
 from minikafka.engine.log.log import Log
@@ -336,7 +339,7 @@ class Invariants:
 
 
 class Promises(Invariants):
-    """Adds SingleVote and StrongElr. To break them does harm only after further, rare faults."""
+    """Adds the four invariants whose violation a client notices only after further, rare faults."""
 
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
         super().__init__(hosts)
@@ -354,6 +357,23 @@ class Promises(Invariants):
         eligible = image.eligible_leader_replicas  # may be stale while the feature is off
         if eligible and self.image.features.get(ELR_VERSION) and key not in self.unprotected:
             self._check_has("StrongElr", key, eligible, self.committed.get(key, 0))
+
+    def _check_partition(
+        self, member: Member, partition: Partition, view: View, before: View | None
+    ) -> None:
+        super()._check_partition(member, partition, view, before)
+        shard = member.groups.shards.get(partition.index) if partition.topic == GROUPS else None
+        if shard is None or partition.leadership is None:
+            return
+        key = partition.topic, partition.index, member.replicas.topic_id(partition)
+        inherited = min(self.committed.get(key, 0), partition.leadership.epoch_start_offset)
+        if shard.knows_committed and view.high_watermark < inherited:
+            raise Violation(f"CurrentOffsets: {member.name} would tell old offsets of {partition}")
+        for name, group in shard.groups.items():
+            if shard.is_loaded and not isinstance(group, ClassicGroup):
+                owned = [tp for each in group.members.values() for tp in each.current.owned]
+                if len(set(owned)) < len(owned):
+                    raise Violation(f"SingleOwner: two members of {name} own the same partition")
 
 
 def _stored(shard: Shard, name: str) -> object:

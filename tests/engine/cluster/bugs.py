@@ -6,6 +6,7 @@ from minikafka.engine.broker.member import Member
 from minikafka.engine.broker.registration import Registration
 from minikafka.engine.controller import elections
 from minikafka.engine.controller.controller import Controller
+from minikafka.engine.group import consumer
 from minikafka.engine.group.classic import ClassicGroup
 from minikafka.engine.log import checkpoint, gaps, recovery, retries
 from minikafka.engine.log.end_offsets import EndOffsets
@@ -150,7 +151,23 @@ def stale_eligible(patch):
     patch.setattr(Controller, "plan_after_configs", lambda self, records, planned=None: [])
 
 
+def hasty_coordinator(patch):
+    """A new coordinator tells offsets before it knows what its predecessor has committed."""
+    patch.setattr("minikafka.engine.group.shard.Shard.knows_committed", True)
+
+
+def shared_partition(patch):
+    """A member gets a partition that its last owner has not given up yet."""
+
+    def reconcile(current, target, epoch, reported, taken, reconcile=consumer.reconcile):
+        return reconcile(current, target, epoch, reported, taken=())
+
+    patch.setattr(consumer, "reconcile", reconcile)
+
+
 FOUND_AS = {
+    "hasty_coordinator": "CurrentOffsets",
+    "shared_partition": "SingleOwner",
     "forgotten_vote": "SingleVote",
     "late_truncation": "MonotonicHighWatermark",
     "stale_eligible": "StrongElr",
