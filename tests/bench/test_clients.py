@@ -162,7 +162,7 @@ def test_it_says_which_library_is_missing(
 def test_it_says_that_java_is_missing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    pytest.importorskip("lz4")
+    monkeypatch.setattr("minikafka.bench.drivers.NEEDS", {})
     monkeypatch.setenv("PATH", "")
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients", "--rounds", "2"])

@@ -127,6 +127,7 @@ def test_a_measurement_that_fails_is_told_in_a_line(
     def fail(*_: object) -> None:
         raise RuntimeError("12 of 50 records failed")
 
+    monkeypatch.setattr("minikafka.bench.drivers.NEEDS", {})
     monkeypatch.setattr(f"minikafka.bench.{name}.run", fail)
     with pytest.raises(SystemExit) as ended:
         main(["bench", name, "--alone"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from importlib.util import find_spec
 from itertools import islice
 from pathlib import Path
 
@@ -82,7 +83,8 @@ def test_each_serves_the_compacted_log_of_the_other(
         shutil.copy(compacted[writer] / (FIRST + suffix), directory)
     with Admin(server.address) as admin:
         admin.create_topics([NewTopic(topic, configs=CONFIGS)])
-    for client in (Ours, Confluent, KafkaPython):
+    # Without the package lz4, kafka-python cannot read all of these batches.
+    for client in (Ours, Confluent, KafkaPython) if find_spec("lz4") else (Ours, Confluent):
         assert client(server.address).consume(topic, len(EXPECTED)) == EXPECTED
 
 

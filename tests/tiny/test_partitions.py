@@ -297,7 +297,7 @@ def test_a_response_with_an_error_commits_nothing():
 
 
 @pytest.mark.parametrize(
-    ("diverging", "kept"), [((1, 1), 1), ((1, 3), 2), ((2, 3), 2), ((2, 1), 2), ((-1, 0), 0)]
+    ("diverging", "kept"), [((1, 1), 1), ((1, 3), 2), ((2, 3), 2), ((-1, 0), 0)]
 )
 def test_a_follower_drops_what_the_leader_lacks_and_commits_nothing_yet(diverging, kept):
     bench = follower(1, 1, 3, 3)

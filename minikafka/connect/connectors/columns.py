@@ -39,6 +39,12 @@ def instant(value: str | datetime, zone: tzinfo) -> datetime:
     return moment.replace(tzinfo=moment.tzinfo or zone).astimezone(UTC)
 
 
+def _time_of_day(text: str) -> time:
+    if text[:2] == "24":  # since 3.14, Python would turn the day's end into its beginning
+        raise ValueError(f"{text} is the end of a day")
+    return time.fromisoformat(text)
+
+
 def column(declared: str, zone: tzinfo = UTC, decimals: str = "precise") -> Column:
     """The schema and the parser for a type such as `numeric(10,2)`."""
     word, *sizes = re.findall(r"-?\w+|\[", declared.lower()) or [""]
@@ -60,7 +66,7 @@ def column(declared: str, zone: tzinfo = UTC, decimals: str = "precise") -> Colu
         case "date":
             return Schema("int32", name=names.DATE, version=1), date.fromisoformat
         case "time":
-            return Schema("int64", name=names.MICRO_TIME, version=1), time.fromisoformat
+            return Schema("int64", name=names.MICRO_TIME, version=1), _time_of_day
         case "timestamp" | "datetime":
             schema = Schema("int64", name=names.MICRO_TIMESTAMP, version=1)
             return schema, lambda raw: instant(raw, zone).replace(tzinfo=None)
