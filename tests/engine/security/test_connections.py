@@ -5,6 +5,7 @@ import ssl
 import struct
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from random import Random
 
@@ -136,9 +137,11 @@ def test_a_login_has_a_time_limit(pem, monkeypatch):
             known.ask(SaslHandshakeRequest("PLAIN"), 1)
             known.ask(SaslAuthenticateRequest(ALICE), 2)
             began = time.monotonic()
-            while chatty.ask(ApiVersionsRequest(), 0) is not None:
-                assert time.monotonic() < began + 20
-                time.sleep(0.05)
+            # Python 3.15 can report one TLS socket's broken pipe again for the thread's next one.
+            with ThreadPoolExecutor(1) as thread:
+                while thread.submit(chatty.ask, ApiVersionsRequest(), 0).result() is not None:
+                    assert time.monotonic() < began + 20
+                    time.sleep(0.05)
             assert silent.response() is None
             assert known.ask(MetadataRequest([]), 1) and encrypted.ask(MetadataRequest([]), 1)
 
