@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 
 os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
+# Plotly 5 would add its whole script to a chart, which the stored notebooks lack.
+os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
 
 QUICK = "not slow and not soak"
 """The `-m` of `make test`."""

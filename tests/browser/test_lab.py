@@ -135,6 +135,8 @@ def log_strip(session: Session) -> Any:
     if not strip.count():  # JupyterLab draws only the cells near the screen
         session.page.evaluate(SHOW, "Offsets(")
         session.page.locator(".mk-first .mk-more").first.click(timeout=20_000)
+    elif not strip.is_visible():  # JupyterLab 4.2 hides the others
+        session.page.evaluate(SHOW, "Offsets(")
     strip.wait_for(timeout=20_000)
     strip.scroll_into_view_if_needed()
     strip.locator(".mk-picture text").first.wait_for(timeout=20_000)
@@ -249,6 +251,7 @@ def test_a_cell_is_run_and_left_from_its_widget(session: Session, strip: Any) ->
     session.page.keyboard.press("Escape")
     session.page.keyboard.press("b")
     assert session.page.evaluate(count) == cells + 1
+    session.page.wait_for_selector(".jp-Cell.jp-mod-active:focus")  # JupyterLab 4.2 moves it late
     session.page.keyboard.press("z")
     assert session.page.evaluate(count) == cells
 
@@ -301,7 +304,7 @@ def test_the_contents_page_sees_the_progress_of_other_notebooks(
     wait_until(lambda: not in_sight(page, ".mk-progress"))
     progress_file.write_text(json.dumps({"exercises": ["00.1"]}))
     page.evaluate(SHOW, "Progress(")
-    page.get_by_title("exercise 00.1: accepted").wait_for(timeout=20_000)
+    page.get_by_title("exercise 1: accepted").wait_for(timeout=20_000)
     page.locator(".mk-progress").get_by_role("link", name="The whole game").click()
     page.get_by_role("heading", name="How do I write a record?").wait_for(timeout=60_000)
     tabs = page.locator(".lm-DockPanel-tabBar .lm-TabBar-tabLabel").all_text_contents()

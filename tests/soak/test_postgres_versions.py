@@ -42,11 +42,12 @@ SINCE_15 = (
 
 def run_the_connectors_tests(version, *options):
     files = [f"test_{name}.py" for name in ("capture", "databases", "polling", "sink_values")]
-    return subprocess.call(
+    run = subprocess.Popen(
         [sys.executable, "-m", "pytest", "-q", "-m", "not soak", *options, *files],
         cwd=Path(__file__).parents[1] / "connect",
         env=os.environ | {"MINIKAFKA_POSTGRES": str(version), "MINIKAFKA_NO_SKIP": "1"},
     )
+    return run.wait()  # at Ctrl-C, `subprocess.call` would kill it before it stops its server
 
 
 # These are no cases of one test, because the soak may leave out all cases but one.

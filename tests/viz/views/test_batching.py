@@ -95,9 +95,10 @@ def test_a_drag_changes_the_batches_while_it_lasts(show):
     expect(page.locator(".mk-picture").get_by_text("leaves: 10 ms are over")).to_have_count(2)
     says(page, "were sent in 3 batches")
     page.mouse.move(last["x"] + 7, last["y"] + 7, steps=20)
-    expect(page.locator("circle[r='3.5']").nth(10)).to_have_attribute(
-        "cx", page.locator("circle[r='3.5']").last.get_attribute("cx"), timeout=30_000
-    )
+    page.wait_for_function("""() => {
+      const dots = [...document.querySelectorAll("circle[r='3.5']")];
+      return dots[10].getAttribute("cx") === dots.at(-1).getAttribute("cx");
+    }""")
     assert view.times_ms == [1, 4, 9, 18, 20, 22, 24, 26, 49, 53, 57, 57]
     assert progress_of(page) == 1
 
