@@ -41,6 +41,12 @@ def is_slow_file(name: str) -> bool:
     return name not in QUICK_NOTEBOOKS and any(fnmatch(name, each) for each in SLOW_FILES)
 
 
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    """tests/notebooks/test_second_run.py compares the charts, without what Plotly 5 adds."""
+    if hasattr(collector, "skip_compare"):  # a notebook, for nbval
+        collector.skip_compare += ("application/vnd.plotly.v1+json",)
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
     fixtures = getattr(item, "fixturenames", ())
     if is_slow_file(item.nodeid.partition("::")[0]) or SLOW_FIXTURES.intersection(fixtures):

@@ -18,6 +18,8 @@ MUST_DIFFER = {
 
 def shown(cell):
     bundles = [output.get("data", {"text": output.get("text")}) for output in cell.outputs]
+    for bundle in bundles:
+        bundle.get("application/vnd.plotly.v1+json", {}).pop("config", None)  # Plotly 5 adds it
     return [{kind: it[kind] for kind in it.keys() - NOT_COMPARED} for it in bundles if it]
 
 
