@@ -140,6 +140,8 @@ def _locate(turn: Turn) -> tuple[str, list[str]]:
 def _maybe_interrupt(turn: Turn, place: str) -> bool:
     """One signal ends most waits. SQLite sleeps many times, and each signal ends one sleep."""
     is_main = turn.thread == main_thread().ident
+    if sys.platform == "win32":
+        return False
     if not (SIGNAL and is_main and signal.getsignal(SIGNAL) is _end_program):
         return False
     turn.blocked_at = place
