@@ -222,13 +222,15 @@ def test_nothing_is_lost_whoever_leads_or_stops(cluster: Cluster, tool: Tool) ->
         committed.restart()
         until(lambda: writer.again.is_over and committed.is_over)
 
+    def leads_all(node: int) -> bool:
+        every = [*partitions(cluster, TOPIC), *partitions(cluster, OFFSETS)]
+        return {each.leader for each in every} == {node}
+
     goes_on()
     for first in NODES:
         replicas = [first, *(each for each in NODES if each != first)]
         tool.reassign({TOPIC: [replicas] * PARTITIONS, OFFSETS: [replicas] * PARTITIONS})
-        assert {
-            each.leader for topic in (TOPIC, OFFSETS) for each in partitions(cluster, topic)
-        } == {first}
+        until(partial(leads_all, first))  # the brokers learn of an election after its response
         goes_on()
     others = [node for node in NODES if node not in cluster.controllers]
     for node, end in ((others[0], Server.stop), (others[-1], Server.kill)):
