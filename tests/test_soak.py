@@ -17,7 +17,7 @@ FILES = {
         pythonpath = [{str(ROOT / "tools")!r}]
         norecursedirs = ["example", "soak"]
         addopts = "-p xdist -p timeout -p searches"
-        markers = ["soak", "sample", "search", "simulated"]
+        markers = ["soak", "sample", "search", "simulated", "alone"]
     """,
     "tests/test_matrix.py": """
         import pytest
@@ -85,6 +85,26 @@ def test_a_soak_runs_the_rest_and_repeats_only_what_has_not_passed(pytester, pro
     (pytester.path / "tests/changed.py").touch()
     assert soak("--full")[0] == 0
     assert runs.read_text() == "0 1 2 3 4 2 3 4 "
+
+
+def test_nothing_runs_beside_a_test_that_must_be_alone(project):
+    tests = """
+        import os, pytest, time
+
+        def test_real():
+            assert os.path.exists("ended")
+
+        @pytest.mark.simulated
+        def test_simulated():
+            assert os.path.exists("ended")
+
+        @pytest.mark.alone
+        def test_timed():
+            time.sleep(2)
+            open("ended", "w").close()
+    """
+    project({"tests/soak/test_timed.py": tests})
+    assert soak("--full") == (0, {"tests/soak/test_timed.py": "3 passed", "all": "3 passed"})
 
 
 SEARCHES = """

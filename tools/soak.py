@@ -47,6 +47,7 @@ REAL_LANES = "long", "samples"
 SIMULATED_LANES = "simulated", "searches"
 """No real timeout matters in these, so they run at a lower priority."""
 LANES = *REAL_LANES, *SIMULATED_LANES
+"""These run at the same time, after the lane "alone"."""
 USUAL = ExitCode.OK, ExitCode.TESTS_FAILED, ExitCode.NO_TESTS_COLLECTED
 PATIENCE_S, FULL_PATIENCE_S = 1_200, 7_200
 """A test that takes longer fails. One at the lower priority gets the whole budget on top."""
@@ -65,15 +66,17 @@ class Soak:
         self.folder = Path("build", "soak", fingerprint()).resolve()
 
     def run(self) -> bool:
-        """Run all lanes at the same time, and print the results. Returns whether all is well."""
+        """Run the lanes, and print the results. Returns whether all is well."""
         self.folder.mkdir(parents=True, exist_ok=True)
         print(f"The tests' output goes to {self.folder}. Ctrl-C stops, and `make soak` continues.")
         if self.budget_s is not None:
             print(f"The budget is {minutes(self.budget_s)}. Searches begin at {self.first_seed}.")
         signal.signal(signal.SIGINT, lambda *_: None)  # the lanes get Ctrl-C too, and clean up
-        with ThreadPoolExecutor(len(LANES)) as pool:
-            codes = dict(zip(LANES, pool.map(self.run_lane, LANES), strict=True))
-        tests = [test for lane in LANES for test in self.selected(lane)]
+        codes = {"alone": self.run_lane("alone")}
+        if codes["alone"] in USUAL:  # not after Ctrl-C
+            with ThreadPoolExecutor(len(LANES)) as pool:
+                codes.update(zip(LANES, pool.map(self.run_lane, LANES), strict=True))
+        tests = [test for lane in codes for test in self.selected(lane)]
         results = stored_results(self.folder)
         found = [results[test] for test in sorted(tests) if test in results]
         print(*seed_ranges(found), "", *table(tests, results), *failures(found), sep="\n")

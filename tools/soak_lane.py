@@ -1,5 +1,6 @@
-"""The pytest plug-in of `make soak`. Four pytest processes, the *lanes*, share the tests:
+"""The pytest plug-in of `make soak`. Five pytest processes, the *lanes*, share the tests:
 
+    alone      the tests marked `alone`. The other lanes begin when this one has ended
     long       tests/soak's real brokers and clients, one test at a time
     samples    the rest of the matrices of which `make test-all` runs a sample
     simulated  the tests marked `simulated`
@@ -50,6 +51,8 @@ def is_search(item: pytest.Item) -> bool:
 
 
 def lane_of(item: pytest.Item) -> str:
+    if item.get_closest_marker("alone"):
+        return "alone"
     is_simulated = item.get_closest_marker("simulated") is not None
     if item.nodeid.startswith("tests/soak/") and not is_simulated:
         return "long"

@@ -16,6 +16,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pytest
+
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster, MinikafkaNode
 from minikafka.bench.watch import cpu_s
@@ -232,6 +234,7 @@ def measure(directory: Path, count: int) -> dict[str, Figures]:
     return run.figures
 
 
+@pytest.mark.alone
 def test_no_broker_stalls(tmp_path: Path) -> None:
     small, large = measure(tmp_path / "small", 300), measure(tmp_path / "large", 3_000)
     print(
