@@ -242,6 +242,7 @@ class ClassicMembership(Membership):
         self._last = self.generation, assigned
         self._added = [tp for tp in assigned if tp not in self.node.partitions]
         self._on("synced")
+        self._maybe_reassign()  # metadata may have arrived since the leader made this assignment
         if any(tp not in assigned for tp in self.node.partitions):
             self.rejoin_reason = "this member is releasing partitions to other members"
 
@@ -356,6 +357,9 @@ class ClassicMembership(Membership):
     def watch_topics(self) -> None:
         """The leader also starts a rebalance if a topic's partition count has changed."""
         super().watch_topics()
+        self._maybe_reassign()
+
+    def _maybe_reassign(self) -> None:
         leader = self._leader
         if self.state is State.STABLE and leader is not None and leader.topics_have_changed():
             self.rejoin_reason = "a topic's partition count has changed"

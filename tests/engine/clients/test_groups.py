@@ -245,6 +245,26 @@ def test_a_subscribed_topic_may_be_created_later(group: Group) -> None:
     group.poll(until=lambda: len(group.read) == 3)
 
 
+def test_a_topic_that_the_leader_discovers_during_its_sync_is_assigned_at_once() -> None:
+    """While a replica is cut off, the coordinator cannot store the assignment and respond."""
+    sim = Simulator(seed=7)
+    sim.cluster(3, controllers=1, offsets_topic_num_partitions=1, **PROMPT)
+    admin = sim.admin()
+    member = sim.consumer(group_id="g", allow_auto_create_topics=False)
+    member.subscribe("later")
+    member.poll(2_000)
+    for other in "broker-2", "broker-3":
+        sim.cut("broker-1", other)
+    member.enforce_rebalance()
+    member.poll(500)
+    admin.create_topics([NewTopic("later", replicas=[[1]])])
+    member.poll(2_000)
+    assert sim.trace.of("member_state")[-1].what["state"] == "SYNCING"
+    sim.heal()
+    member.poll(2_000)
+    assert member.assignment() == [("later", 0)]
+
+
 # --- time ----------------------------------------------------------------------------------
 
 
