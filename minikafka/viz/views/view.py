@@ -46,6 +46,7 @@ class FirstView(Widget):
     """After **more**: the "files" of the instrument, or the "error" that has prevented it."""
     greeting = traitlets.Unicode().tag(sync=True)
     greeted = traitlets.Unicode().tag(sync=True)
+    _is_view = True
     _made: Any = None  # the instrument
     _stop_sharing: Callable[[], None]
 
@@ -59,9 +60,10 @@ class FirstView(Widget):
                 setattr(cls, name, of_instrument(name, getattr(instrument, name)))
         super().__init_subclass__(**more)
 
-    def __init__(self, **traits: Any) -> None:
+    def __init__(self, *, is_built_in: bool = False, **traits: Any) -> None:
         with unopened():
-            super().__init__(**traits)
+            super().__init__(**traits)  # marimo calls `get_state` here, before there is a story
+        self.is_built_in = is_built_in
 
     def svg(self, width: int = 720) -> str:
         return still_svg(self.files, width=width, **self._shown)

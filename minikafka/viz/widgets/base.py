@@ -23,7 +23,7 @@ from typing import Any, ClassVar
 import anywidget
 import IPython
 import traitlets
-from ipywidgets import HBox, VBox
+from ipywidgets import DOMWidget, HBox, VBox
 
 from minikafka.numeric import plain_scalar, with_plain_arguments
 from minikafka.viz.engine import NoQuickJS, module, style_sheet
@@ -56,7 +56,23 @@ def unopened() -> Iterator[None]:
         _opens.reset(token)
 
 
-class Widget(anywidget.AnyWidget):
+class _Announced(DOMWidget):  # type: ignore[misc]
+    """ipywidgets announces each new widget to its host. This keeps an unopened instrument secret.
+
+    marimo connects a widget when it hears of it, and fails if no cell is running, as after a click.
+    """
+
+    _is_view = False
+
+    def __init__(self, **traits: Any) -> None:
+        if _opens.get() or self._is_view:
+            super().__init__(**traits)
+        else:
+            self._model_id = None
+            traitlets.HasTraits.__init__(self, **traits)
+
+
+class Widget(anywidget.AnyWidget, _Announced):
     """A widget with a title, a line of settings and a caption.
 
     A subclass names its files (`files="log_strip"`: a `.js`, and a `.css` where it needs one) and

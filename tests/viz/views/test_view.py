@@ -140,3 +140,21 @@ def test_it_fits_a_laptop_and_more_opens_the_instrument(show, view, is_own):
 def test_a_saved_view_of_your_own_run_keeps_its_title():
     saved, _ = viz.Offsets(shared_run(), title="Billing got <a, c>")._repr_mimebundle_()
     assert ">Billing got &lt;a, c&gt;</text>" in saved["image/svg+xml"]
+
+
+@pytest.mark.slow
+@each_view
+def test_a_host_that_reads_each_new_widget_hears_only_of_the_view(view, monkeypatch):
+    """marimo does so, and refuses a widget that is made after a click."""
+    heard = []
+
+    def connect(widget):
+        heard.append(widget)
+        widget.get_state()
+
+    monkeypatch.setattr("ipywidgets.Widget._widget_construction_callback", connect)
+    for arguments in (), (shared_run(),):
+        heard.clear()
+        widget = view(*arguments)
+        widget.more = True
+        assert "files" in widget.behind and heard == [widget, widget.layout]
