@@ -19,7 +19,7 @@ import os
 import signal
 import sys
 from importlib import import_module
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, cast
 
 import click
 
@@ -165,42 +165,52 @@ def in_one_line(error: Exception) -> str:
     return " ".join(text.split())
 
 
-_FILES = {
-    "broker": ["broker"],
-    "nodes": ["cluster"],
-    "steer": ["quorum", "elect", "reassign"],
-    "storage": ["storage"],
-    "cluster": ["topics", "offsets", "log-dirs", "configs", "quotas"],
-    "security": ["acls", "users"],
-    "groups": ["groups"],
-    "transactions": ["transactions"],
-    "produce": ["produce"],
-    "records": ["consume", "dump-log"],
-    "mirror": ["mirror"],
-    "rest": ["rest"],
-    "watch": ["watch"],
-    "connect": ["connect"],
-    "lab": ["lab"],
-    "chaos": ["chaos"],
-    "rehearse": ["rehearse"],
-    "experiments": ["sim", "fuzz", "bench"],
+_SECTIONS = {
+    "Learn and try": {
+        "lab": ["lab"],
+        "broker": ["broker"],
+        "nodes": ["cluster"],
+        "cluster": ["topics", "offsets"],
+        "produce": ["produce"],
+        "records": ["consume", "dump-log"],
+        "groups": ["groups"],
+        "watch": ["watch"],
+        "experiments": ["sim"],
+    },
+    "Manage a cluster": {
+        "storage": ["storage"],
+        "cluster": ["configs", "quotas", "log-dirs"],
+        "steer": ["quorum", "elect", "reassign"],
+        "security": ["acls", "users"],
+        "transactions": ["transactions"],
+        "rehearse": ["rehearse"],
+    },
+    "Move data": {"connect": ["connect"], "mirror": ["mirror"], "rest": ["rest"]},
+    "Work on minikafka itself": {"experiments": ["bench", "fuzz"], "chaos": ["chaos"]},
 }
-"""The commands that each file defines."""
+"""The headings of `--help`. Under each are files, with the commands that they define."""
+_FILE_OF = {name: file for files in _SECTIONS.values() for file in files for name in files[file]}
 
 
 class Commands(Group):
-    """The commands in `_FILES`; a file is imported when one of its commands is called."""
+    """The commands in `_SECTIONS`; a file is imported when one of its commands is called."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return [name for names in _FILES.values() for name in names]
+        return list(_FILE_OF)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        for file, names in _FILES.items():
-            if cmd_name in names:
-                found = vars(import_module(f"minikafka.cli.{file}"))[cmd_name.replace("-", "_")]
-                assert isinstance(found, click.Command)
-                return found
-        return None
+        return _load(cmd_name) if cmd_name in _FILE_OF else None
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for heading, files in _SECTIONS.items():
+            names = [name for file in files for name in files[file]]
+            with formatter.section(heading):
+                formatter.write_dl([(name, _load(name).get_short_help_str(80)) for name in names])
+
+
+def _load(name: str) -> click.Command:
+    module = import_module(f"minikafka.cli.{_FILE_OF[name]}")
+    return cast(click.Command, getattr(module, name.replace("-", "_")))
 
 
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})

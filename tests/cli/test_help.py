@@ -33,8 +33,17 @@ def test_a_group_without_a_command_prints_its_help(group: list[str], call: Call)
     bare, asked = call(*group), call(*group, "--help")
     assert bare == asked
     assert (bare.code, bare.errors) == (0, "")
-    assert bare.output.startswith("Usage: minikafka ") and "\nCommands:\n" in bare.output
-    assert "..." not in bare.output.partition("Commands:")[2], "a summary is cut off"
+    _, heading, listed = bare.output.partition("\nCommands:\n" if group else "\nLearn and try:\n")
+    assert bare.output.startswith("Usage: minikafka ") and heading
+    assert "..." not in listed, "a summary is cut off"
+
+
+def test_the_help_begins_with_the_course_and_ends_with_the_maintainers_commands(call: Call) -> None:
+    _, *sections = call("--help").output.partition("Options:")[2].split("\n\n")
+    names = [[line.split()[0] for line in each.splitlines()[1:]] for each in sections]
+    assert names[0][:2] == ["lab", "broker"]
+    assert sorted(names[-1]) == ["bench", "chaos", "fuzz"]
+    assert [it for each in names for it in each] == commands.list_commands(click.Context(commands))
 
 
 def test_every_option_is_explained() -> None:
@@ -107,8 +116,8 @@ def test_click_8_1_is_new_enough() -> None:
         import click
         click.ParamType.__class_getitem__ = None
         from importlib import import_module
-        from minikafka.cli.main import _FILES
-        for file in _FILES:
+        from minikafka.cli.main import _FILE_OF
+        for file in _FILE_OF.values():
             import_module(f"minikafka.cli.{file}")
     """
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
