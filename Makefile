@@ -8,9 +8,10 @@
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make format      format the widgets' JavaScript (needs npm)
 # make notebooks   execute the notebooks again and keep their outputs
-# make site        the course as web pages whose cells run in the browser, in build/site
+# make site        the course, whose cells run in the browser, and the manual, in build/site
 # make figures     draw figures/*.svg again
 # make fidelity    FIDELITY.md: what is as in Kafka, what is simpler, which tests show it
+# make configs     CONFIGS.md: every config with its default
 # make size        code lines per folder and per part, without comments and docstrings
 # make bench       this broker beside Apache Kafka on this machine
 # make sim         one simulated scenario: make sim SCENARIO=name SEED=7
@@ -31,7 +32,7 @@ VERSIONS := $(if $(NEWEST),newest)
 SEED ?= 7
 
 .PHONY: setup ready lock lab check test test-all soak newest test-lowest notebooks site figures fidelity size \
-	format bench sim apache-kafka test-wine
+	configs format bench sim apache-kafka test-wine
 
 setup:
 	@tools/setup.sh $(VENV) $(or $(VERSIONS),locked)
@@ -96,6 +97,9 @@ figures: ready
 
 fidelity: ready
 	$(BIN)/python tools/fidelity.py
+
+configs: ready
+	$(BIN)/python tools/configs.py
 
 size: ready
 	@$(BIN)/python tools/size.py $(ARGS)

@@ -16,10 +16,12 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
+import configs
 from pages import reference
 
 import minikafka as mk
 from minikafka import lab, viz
+from minikafka.engine.broker.settings import cluster_file
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.consumer.config import ConsumerConfig
@@ -231,4 +233,17 @@ def test_the_reference_links_to_a_list_wherever_help_lists_configs():
         for name, (module, text) in DOCSTRINGS.items()
         if reference.CONFIGS_HEADING in text
     }
-    assert listing == {name for _, names in reference.CONFIGS.values() for name in names}
+    assert listing == {name for names in reference.CONFIGS.values() for name in names}
+
+
+def test_the_page_of_configs_is_fresh():
+    assert configs.PAGE.read_text(encoding="utf-8") == configs.page(), "run `make configs`"
+
+
+def test_the_page_of_configs_has_every_config_with_its_default():
+    page, classes = configs.page(), [configs.Config]
+    for each in classes:
+        classes += [it for it in each.__subclasses__() if it.__module__.startswith("minikafka")]
+    assert not [key.name for each in classes for key in each.TABLE if f"`{key.name}`" not in page]
+    assert not [name for name in cluster_file.USED if f"**`{name}`**" not in page]
+    assert "**`linger.ms`** = `5`" in page and "**`retention.ms`** = `604800000`" in page

@@ -23,8 +23,8 @@ PAGES = {path.stem: path.read_text(encoding="utf-8") for path in sorted(ROOT.glo
 
 # The keys of these tables are a page, and words that occur in a block or in its opening fence.
 ELSEWHERE = {
-    ("asyncio", "```python"): "simulator/scripts/test_manual.py",
-    ("asyncio", "```text"): "simulator/scripts/test_manual.py",
+    ("test-your-service", "```python"): "simulator/scripts/test_manual.py",
+    ("test-your-service", "```text"): "simulator/scripts/test_manual.py",
     ("connect", "worker.properties"): "connect/test_originals.py",
     ("connect", "shop.properties"): "connect/test_originals.py",
     ("rest", "def read_all"): "cli/web/test_rest.py",
@@ -35,7 +35,6 @@ ELSEWHERE = {
 }
 NOT_RUN = {
     ("experiments", "# step 1"): "a fragment, which only numbers the steps",
-    ("experiments", "The runs stay in this process"): "the text of a warning",
     ("performance", "minikafka bench broker"): "it needs minutes on an idle machine",
     ("platforms", "pytest tests/platforms"): "CI runs these tests anyway",
     ("teaching", "-m http.server"): "Python's own server, for a site that takes minutes to build",

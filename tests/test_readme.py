@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 import size
+from drawings import readme
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.ruleset import NAMES
@@ -56,16 +57,25 @@ def save_and_run(code: str, program: str, folder: Path, *options: str) -> str:
     return output_of([*installed(line), *options], folder, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
 
 
-def test_the_cell_shows_the_first_picture() -> None:
-    *statements, last = block("Offsets()").splitlines()
-    names: dict[str, object] = {}
-    exec("\n".join(statements), names)
-    figure = (ROOT / "figures/course.svg").read_text(encoding="utf-8")
-    assert 0 < figure.index(eval(last, names).title) < figure.index("batch")
+@pytest.mark.parametrize(
+    ("acks", "result"), [("1", "“cake” is lost"), ('"all"', "“cake” is acknowledged after a retry")]
+)
+def test_the_first_picture_shows_the_code_and_the_result_of_its_run(acks: str, result: str) -> None:
+    code = readme.example("Failover(sim)").replace("acks=1", f"acks={acks}")
+    assert result in readme.view_of(code).text()
+    drawn = "".join(shape.text for shape in readme.listing(code).shapes)
+    assert drawn.replace(" ", "") == "".join(code.split())
+
+
+def test_each_figure_is_shown_on_a_page() -> None:
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *PACKAGE.rglob("*.md")]
+    text = "".join(page.read_text(encoding="utf-8") for page in pages)
+    shown = re.findall(r'(?:src|srcset)="[./]*figures/([^"]+)"', text)
+    assert set(shown) == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
 def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
-    assert save_and_run(block("mk.Simulator"), "python", tmp_path) == block("survived: [0")
+    assert save_and_run(block("torn=True"), "python", tmp_path) == block("survived: [0")
 
 
 def test_the_pytest_example_passes_with_the_plug_ins_that_are_installed_without_make(
@@ -113,7 +123,7 @@ def test_the_make_targets_exist() -> None:
 
 
 def test_the_picture_has_no_abbreviations() -> None:
-    assert not re.search(r"\b(LEO|HW|ISR)\b", (ROOT / "figures/course.svg").read_text("utf-8"))
+    assert not re.search(r"\b(LEO|HW|ISR)\b", (ROOT / "figures/failover.svg").read_text("utf-8"))
 
 
 def rules_called_by(folder: str) -> set[str]:
@@ -144,4 +154,5 @@ def test_the_sizes_are_right_within_five_percent(folder: str) -> None:
 
 def test_every_page_of_the_manual_is_linked() -> None:
     pages = [f"docs/{path.name}" for path in ROOT.glob("docs/*.md")]
-    assert [page for page in pages if f"]({page})" not in README] == []
+    assert [page for page in pages if f"]({page})" not in README] == ["docs/asyncio.md"]
+    assert "](test-your-service.md)" in (ROOT / "docs/asyncio.md").read_text(encoding="utf-8")

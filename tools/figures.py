@@ -1,9 +1,9 @@
 """The committed figures: `python tools/figures.py` redraws figures/*.svg.
 
-The README's picture, the theatre, the log strip and the space-time diagram show simulated runs. The
-charts show stored measurements (drawings/, bench/trade_chart.py). The visual language shows every
-symbol once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can draw
-them again and compare the bytes.
+The README's pictures, the theatre, the log strip and the space-time diagram show simulated runs.
+The charts show stored measurements (drawings/, bench/trade_chart.py). The visual language shows
+every symbol once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can
+draw them again and compare the bytes.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from pathlib import Path
 
-from drawings import course, libraries, speed, tuning
+from drawings import libraries, readme, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
@@ -209,6 +209,19 @@ def consumer_group_figures() -> dict[str, str]:
     }
 
 
+def readme_figures() -> dict[str, str]:
+    """The film of a failover, its still for reduced motion, and the power failure, by file name."""
+    losing = readme.failover("1", "With acks=1, kill the leader.")
+    surviving = readme.failover('"all"', 'Run it again with acks="all".')
+    crashed = readme.power_failure(WIDTH - 2 * MARGIN)
+    found = {}
+    for suffix, tokens in ("", LIGHT), ("-dark", DARK):
+        found[f"failover{suffix}.svg"] = moving_svg(losing + surviving, hold_ms=500, tokens=tokens)
+        found[f"failover-still{suffix}.svg"] = svg(losing[-1], tokens)
+        found[f"power-failure{suffix}.svg"] = svg(crashed, tokens)
+    return found
+
+
 def figures() -> dict[str, str]:
     """All figures, by file name."""
     lost = a_lost_acknowledgement()
@@ -223,13 +236,11 @@ def figures() -> dict[str, str]:
     traded = trade_chart.chart(stored(trade_chart.NAME), WIDTH - 2 * MARGIN)
     states = group_states()
     failover = a_failover()
-    first_views = course.first_views()
     return {
         "clients.svg": svg(clients, LIGHT),
         "clients-dark.svg": svg(clients, DARK),
         **consumer_group_figures(),
-        "course.svg": svg(first_views, LIGHT),
-        "course-dark.svg": svg(first_views, DARK),
+        **readme_figures(),
         "group-states.svg": svg(states, LIGHT),
         "group-states-dark.svg": svg(states, DARK),
         "lost-acknowledgement.svg": moving_svg(pictures, tokens=LIGHT),

@@ -5,6 +5,9 @@
 The pace is assumed, not measured: it is that of a reader in a second language. Lines of code
 include the source code that a chapter shows. A chapter states its minutes, rounded up to five.
 A cell that begins with "## Break" ends a sitting, and each sitting fits into an hour.
+
+It takes a minute for 120 words or 12 lines of code, 1 minute for a diagram, 2 for a view, 5 for an
+exercise, 10 for writing a function, and 4 for each further stage of it.
 """
 
 from __future__ import annotations

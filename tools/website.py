@@ -1,4 +1,4 @@
-"""The course as a website that loads nothing from other servers: `make site`.
+"""The course and the manual as a website that loads nothing from other servers: `make site`.
 
     python tools/website.py                  into build/site
     python tools/website.py --folder DIR     into another folder
@@ -20,8 +20,9 @@ from pathlib import Path
 import IPython  # noqa: F401  (the import can fail if two threads start it at the same time)
 from editions import Edition, TranslationError, editions
 from kernel.build import DownloadError, add_kernel
-from nbformat.v4 import new_markdown_cell, new_notebook
+from kernel.markup import markdown
 from pages import reference
+from pages.manual import Manual
 from pages.page import Place, start
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
@@ -39,6 +40,7 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
     try:
         pages = {page: at for page, at in places().items() if only is None or at.file in only}
         site = start(folder, NOTEBOOKS)
+        Manual(site, ROOT).write()
     except (OSError, TranslationError) as error:
         sys.exit(str(error))
     if not options.no_kernel:
@@ -50,10 +52,10 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
         for place, notebook in zip(pages.values(), pool.map(run, pages), strict=True):
             site.add(place, notebook)
     for file, title, write in reference.PAGES:
-        cell = new_markdown_cell(f"# {title}\n\n{write()}")  # type: ignore[no-untyped-call]
-        site.add(Place(file, title), new_notebook(cells=[cell]))  # type: ignore[no-untyped-call]
+        html = markdown(f"# {title}\n\n{write()}", link=lambda target: target)
+        site.add_prose(Place(file, title), html)
     size = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
-    print(f"{folder / 'index.html'}  {len(pages)} pages, {size / 1e6:.1f} MB")
+    print(f"{folder / 'index.html'}  {len(pages)} notebooks, {size / 1e6:.1f} MB")
     print(f"To serve it: python3 -m http.server -b 127.0.0.1 -d {folder}")
     return 0
 

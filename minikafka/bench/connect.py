@@ -5,6 +5,10 @@ first copies one line from a file. Then it mirrors a topic from a second broker 
 MirrorSourceConnector, which is the part of MirrorMaker 2 that copies records.
 
 Apache Kafka has no database connectors, so only our worker copies a small and a large table.
+
+The brokers have `group.initial.rebalance.delay.ms=0`; the default adds 3 s to either start.
+Apache's worker has its start script's JVM options and `plugin.discovery=service_load`, which starts
+faster than its default. The mirror's `batch.size` is 128 KiB. One round is discarded.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ records and changes them. "windows" counts each key in windows of 10 s, and writ
 
 A rate is input records per CPU second of the program, without the first fifth of its output. Java
 gets ten times the records, so that its compiler can warm up. Memory is the peak resident size.
+
+Both Python libraries use orjson. The records of "keys" also pass through a repartition topic.
 """
 
 from __future__ import annotations

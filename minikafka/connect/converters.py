@@ -8,7 +8,8 @@ builds one function for each schema, and recognizes a schema's text without pars
 
 Differs: A null stays null, unless `replace.null.with.default` is set. Kafka's default is true.
 Differs: With schemas enabled, plain JSON is read as a value without a schema. Kafka fails.
-Differs: `JsonConverter` reads zero bytes as null. Kafka fails.
+Differs: `JsonConverter` reads zero bytes as null. Kafka does so only with `schemas.enable=false`,
+and fails otherwise.
 Differs: Without schemas, decimals are written as numbers, because base64 needs the scale.
 Differs: A null value is always written as a tombstone, even if it has a schema.
 Differs: `StringConverter` writes a struct, a list, bytes or a time as JSON, not as Java prints it.

@@ -15,6 +15,10 @@ nine tenths of a session timeout. When it ends, the tasks drop their unsent reco
 connections, so that no old record follows the newer ones of a successor. That includes the records
 in TCP's buffers, and the database sink rolls back.
 
+The broker does not enforce a lease. Old data can still follow newer data if a worker is frozen
+while it sends a request, or is frozen and cut off at once, or if a proxy or the broker holds a
+request back for over a tenth of `session.timeout.ms`.
+
 **Switching.** A new config can move a partition or a table from one task to another, which runs on
 another worker. That worker may not have read the config yet. So each task's owner writes to the
 status topic when it has stopped the old task, and the new tasks start when all owners have done so.

@@ -288,7 +288,7 @@ def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
         sim.process(mk.asyncio_program(main))
         sim.run(61_000)
 
-    In the simulator, it gets a simulated event loop, clock and network (docs/asyncio.md).
+    In the simulator, it gets a simulated event loop, clock and network (docs/test-your-service.md).
     """
     return AsyncioProgram(main)
 

@@ -10,6 +10,8 @@ numbers from here.
 With acks=0, the producer reports success as soon as a request has left, so its records count as
 acknowledged. They can be lost before they reach any log: when their connection breaks, or when
 their broker no longer leads. A record that may still arrive at the end of the run is not lost.
+
+Markers, and records of open or aborted transactions, never count as lost or written twice.
 """
 
 from __future__ import annotations

@@ -12,6 +12,8 @@ reaches a join or a store:
 - If other programs wrote all sides, any rule works that they share. The program warns about a rule
   other than Kafka's, and stops when an instance has seen one key in two partitions.
 
+To find a key that is in two partitions, an instance remembers up to 50,000 keys.
+
 Differs: Kafka Streams checks only the partition counts.
 """
 

@@ -6,6 +6,8 @@
       ./shop/tests.py: from x import run   `run` belongs to x
 
 Importing a module runs it and its parent packages, so their paths are checked before any import.
+
+The subdirectories of the home directory count only if the user works inside them.
 """
 
 from __future__ import annotations

@@ -506,7 +506,7 @@ search(billing, seeds=20, workers=1)
 
 # %% [markdown]
 # It loses an order, as `commit_first` did. Swap the script's last two lines, and run both cells
-# again. The manual's page `docs/asyncio.md` makes a pytest test of this check.
+# again. The manual's page `docs/test-your-service.md` makes a pytest test of this check.
 #
 # ## Exercises
 #

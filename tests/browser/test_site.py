@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -37,6 +38,7 @@ ROOT = Path(__file__).parent.parent.parent
 SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS + LESSONS)]
 SAMPLE = PAGES[:2]
+MANUAL = ["manual.html", "manual-configs.html", "manual-widgets.html", "manual-teaching.html"]
 PLAYED = ".mk-widget[data-moment]:has(.mk-play)"
 STEPPED = ".mk-widget:not([data-moment]):has(.mk-step)"
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
@@ -45,7 +47,7 @@ TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnima
 @pytest.fixture(scope="module")
 def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The output folder of `make site`. For the sample, the other pages are empty files."""
-    folder = tmp_path_factory.mktemp("site")
+    folder = tmp_path_factory.mktemp("site") / "minikafka"
     selected = [item for item in request.session.items if item.path == request.path]
     is_soak = any(item.get_closest_marker("soak") for item in selected)
     only = None if is_soak else [*SAMPLE, "glossary.html"]  # the chapters link to its terms
@@ -67,10 +69,11 @@ class Quiet(SimpleHTTPRequestHandler):
 
 @pytest.fixture(scope="module")
 def server(folder: Path) -> Iterator[str]:
-    """The folder, served by a minimal file server."""
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=folder)) as running:
+    """The folder, served below /minikafka/, as GitHub Pages serves the site of a repository."""
+    handler = partial(Quiet, directory=folder.parent)
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as running:
         threading.Thread(target=running.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{running.server_address[1]}"
+        yield f"http://127.0.0.1:{running.server_address[1]}/{folder.name}"
         running.shutdown()
 
 
@@ -100,8 +103,8 @@ class Visit:
         assert self.wrong == []
 
 
-@pytest.mark.sample(where=lambda name: name in (*SAMPLE, "events.html"))
-@pytest.mark.parametrize("name", [*PAGES, "index.ko.html", "api.html", "events.html"])
+@pytest.mark.sample(where=lambda name: name in (*SAMPLE, "events.html", "manual-widgets.html"))
+@pytest.mark.parametrize("name", [*PAGES, "index.ko.html", "api.html", "events.html", *MANUAL])
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
     """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
 
@@ -174,12 +177,23 @@ def assert_linked(folder: Path, name: str, targets: list[str]) -> None:
     assert name != PAGES[0] or set(PAGES) <= set(targets)
 
 
+def test_the_site_has_the_whole_manual_and_all_that_it_links_to(folder: Path) -> None:
+    names = {path.name for path in folder.glob("manual*.html")}
+    missing = {f"manual-{path.stem}.html" for path in ROOT.glob("docs/*.md")} - names
+    assert missing == {"manual-asyncio.html"}, "that file only points to its new name"
+    for name in (*names, "api.html"):
+        text = (folder / name).read_text(encoding="utf-8")
+        targets = re.findall(r'<\w+ [^>]*\b(?:href|src|srcset)="([^"]+)"', text)
+        assert_linked(folder, name, targets)
+        assert not [each for each in targets if each.startswith((".", "/")) or "/." in each]
+
+
 def test_the_reference_has_every_public_name_and_event(folder: Path) -> None:
     api = (folder / "api.html").read_text(encoding="utf-8")
     for name in (*mk.__all__, *lab.__all__, *NAMES, "Finding", "Rows", "Exhibit"):
         assert f'<h3 id="{name}">' in api
     assert "Commit without waiting." in api
-    assert "<code>linger_ms</code>" in api
+    assert 'href="manual-configs.html#producer"' in api
     events = (folder / "events.html").read_text(encoding="utf-8")
     for kind in KINDS:
         assert f'<h2 id="{kind}">' in events

@@ -103,7 +103,7 @@ def test_the_sentences_are_those_of_the_run() -> None:
     assert all(text_width(words, 14, bold=True) < 832 for _, words in told)
 
 
-@pytest.mark.parametrize("name", [FIGURE.name, "theatre.svg"])
+@pytest.mark.parametrize("name", [FIGURE.name, "theatre.svg", "failover.svg"])
 def test_it_is_small_and_asks_for_nothing(name: str) -> None:
     text = FIGURE.with_name(name).read_text(encoding="utf-8")
     assert len(text) < 300_000
@@ -124,6 +124,25 @@ def test_it_plays_in_an_img(browser: Any, tmp_path: Path) -> None:
             break
     page.close()
     assert len(looks) > 3
+
+
+@pytest.mark.parametrize("scheme", ["light", "dark"])
+@pytest.mark.parametrize("motion", ["reduce", "no-preference"])
+def test_the_readme_chooses_its_picture(
+    browser: Any, tmp_path: Path, scheme: str, motion: str
+) -> None:
+    readme = FIGURE.parents[1] / "README.md"
+    top = readme.read_text(encoding="utf-8").partition("</picture>")[0]
+    path = tmp_path / "page.html"
+    path.write_text(f'<base href="{readme.as_uri()}">{top}</picture>', encoding="utf-8")
+    page = browser.new_page(color_scheme=scheme, reduced_motion=motion)
+    page.goto(path.as_uri())
+    address, width = page.locator("img").evaluate("img => [img.currentSrc, img.naturalWidth]")
+    page.close()
+    drawing = FIGURE.with_name(address.rpartition("/")[2]).read_text(encoding="utf-8")
+    assert width == 860
+    assert ("<animate" in drawing) == (motion != "reduce")
+    assert (DARK["surface"] in drawing) == (scheme == "dark")
 
 
 def test_with_less_motion_it_stands(browser: Any) -> None:

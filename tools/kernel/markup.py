@@ -20,10 +20,16 @@ from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
 
-def markdown(text: str, link: Callable[[str], str]) -> str:
-    """A cell's text as HTML. `link` rewrites the target of each link and picture."""
+def jupyter_anchor(heading: str) -> str:
+    return heading.replace(" ", "-")
+
+
+def markdown(
+    text: str, link: Callable[[str], str], anchor: Callable[[str], str] = jupyter_anchor
+) -> str:
+    """A text as HTML. `link` rewrites each target, and `anchor` gives each heading its id."""
     tokens = _MARKDOWN.parse(text)
-    _change(tokens, link)
+    _change(tokens, link, anchor)
     html = str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}))
     return html.replace("<pre>", '<pre tabindex="0">')  # the keyboard can then scroll wide code
 
@@ -47,14 +53,14 @@ _MARKDOWN = MarkdownIt("commonmark", {"html": True}).enable(["table", "strikethr
 _MARKDOWN.options["highlight"] = lambda text, language, _: code(text, language) if language else ""
 
 
-def _change(tokens: list[Token], link: Callable[[str], str]) -> None:
-    """Rewrite links, give headings JupyterLab's ids, and let the keyboard scroll tables."""
+def _change(tokens: list[Token], link: Callable[[str], str], anchor: Callable[[str], str]) -> None:
+    """Rewrite links, give headings their ids, and let the keyboard scroll tables."""
     for i, token in enumerate(tokens):
-        _change(token.children or [], link)
+        _change(token.children or [], link, anchor)
         for name in ("href", "src"):
             if isinstance(target := token.attrGet(name), str):
                 token.attrSet(name, link(target))
         if token.type == "table_open":
             token.attrSet("tabindex", "0")
         if token.type == "heading_open":
-            token.attrSet("id", tokens[i + 1].content.replace(" ", "-"))
+            token.attrSet("id", anchor(tokens[i + 1].content))

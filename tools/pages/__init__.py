@@ -1,6 +1,7 @@
 """The course as web pages, which `make site` builds from executed notebooks.
 
     page.py      a notebook as a page, and the files that all pages share
+    manual.py    the manual, and the files that it links to
     reference.py the API reference and the list of trace events, from the package's code
     site.js      starts the widgets and plots of a page
     live.js      "Run this chapter here", with editor.js and the kernel in tools/kernel

@@ -57,13 +57,13 @@ _PAGE = """<!doctype html>
 <body class="mk" data-settings="{settings}">
 <a class="skip" href="#text">{words[skip]}</a>
 <nav aria-label="Course"><a href="{home}">minikafka</a><span>{title}</span>
-<small id="status" role="status">{status}</small>{editions}
+<small id="status" role="status">{status}</small>{manual}{editions}
 <button id="projector">{words[projector]}</button>{run}</nav>
 <main id="text">
 {cells}
 </main>
 <nav class="turn" aria-label="Chapters">{turn}</nav>
-<footer><p><a href="api.html">{words[api]}</a> ·
+<footer><p><a href="manual.html">{words[manual]}</a> · <a href="api.html">{words[api]}</a> ·
 <a href="events.html">{words[events]}</a></p><button id="clear">{words[clear]}</button></footer>
 {scripts}
 </body>
@@ -122,11 +122,12 @@ class Site:
         style = (HERE / "site.css").read_text(encoding="utf-8")
         self._style = self.asset("course.css", theme.css() + style)
         for file in FILES:
-            self._add_source(file, Path(COPIES, file.name))
+            self.add_source(file, Path(COPIES, file.name))
 
-    def _add_source(self, file: Path, page: Path) -> None:
+    def add_source(self, file: Path, page: Path) -> None:
         """Write a source file as a page, with an anchor for each line."""
-        lines = enumerate(code(file.read_text(encoding="utf-8")).split("\n"), 1)
+        coloured = code(file.read_text(encoding="utf-8"), file.suffix.removeprefix("."))
+        lines = enumerate(coloured.split("\n"), 1)
         text = _SOURCE.format(
             title=file.relative_to(PACKAGE.parent).as_posix(),
             up="../" * len(page.parent.parts),
@@ -137,17 +138,27 @@ class Site:
         (self.folder / page).with_suffix(".html").write_text(text, encoding="utf-8")
 
     def add(self, place: Place, notebook: Notebook) -> None:
-        """Write a page."""
+        """Write a notebook as a page."""
+        page = _Page(self, notebook, place)
+        cells = "\n".join(page.cell(cell) for cell in notebook.cells)
+        has_code = any(cell.cell_type == "code" for cell in notebook.cells)
+        self._write(place, cells, page.styles, page.scripts, has_code=has_code)
+
+    def add_prose(self, place: Place, html: str) -> None:
+        """Write a page of the manual or of the reference."""
+        self._write(place, f'<div class="prose manual">{html}</div>', [], [], has_code=False)
+
+    def _write(
+        self, place: Place, cells: str, styles: list[str], scripts: list[str], *, has_code: bool
+    ) -> None:
         words = WORDS[place.language]
         settings = {"words": words}
-        has_code = any(cell.cell_type == "code" for cell in notebook.cells)
         can_run = self.worker and has_code
         if can_run:  # a reader may draw a plot on any page
             settings |= {"worker": self.worker, "plotly": self.plotly}
-        page = _Page(self, notebook, place)
-        cells = "\n".join(page.cell(cell) for cell in notebook.cells)
-        styles = [self._style, *page.styles]
-        scripts = [*page.scripts, self._script]
+        is_chapter = has_code and place.file != place.home
+        styles = [self._style, *styles]
+        scripts = [*scripts, self._script]
         text = _PAGE.format(
             title=escape(place.title),
             styles="\n".join(f'<link rel="stylesheet" href="{name}">' for name in styles),
@@ -156,6 +167,7 @@ class Site:
             language=place.language,
             home=place.home,
             words=words,
+            manual="" if is_chapter else f'<a href="manual.html">{words["manual"]}</a>',
             settings=escape(json.dumps(settings, ensure_ascii=False)),
             status=words["without_kernel"] if has_code and not can_run else "",
             run=f'<button id="run">{words["run"]}</button>' if can_run else "",
@@ -196,7 +208,7 @@ class Site:
         Raises FileNotFoundError if that file does not exist.
         """
         for path in linked_files(target):
-            self._add_source(PACKAGE / path, Path(SOURCES, path))
+            self.add_source(PACKAGE / path, Path(SOURCES, path))
         if (page := link_to_pages(target)) != target:
             return page.replace(".ipynb", ".html")
         parts = urlsplit(target)

@@ -20,20 +20,13 @@ import minikafka
 from minikafka import trace
 from minikafka.connect.api import Connectors
 from minikafka.connect.connector import Context
-from minikafka.connect.settings import WorkerConfig
-from minikafka.engine.broker.settings.config import BrokerConfig
-from minikafka.engine.client.config import AdminConfig
-from minikafka.engine.config import CONFIGS_HEADING, Config
-from minikafka.engine.consumer.config import ConsumerConfig
-from minikafka.engine.producer.config import ProducerConfig
-from minikafka.engine.raft.config import QuorumConfig
+from minikafka.engine.config import CONFIGS_HEADING
 from minikafka.lab.experiments import scenarios
 from minikafka.lab.experiments.museum import Exhibit
 from minikafka.lab.experiments.searching import Finding
 from minikafka.lab.experiments.sweeping import Rows
 from minikafka.loggers import EVENTS
 from minikafka.ruleset import NAMES, RuleSet
-from minikafka.streams.config import StreamsConfig
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.viz.replay import replay
@@ -48,16 +41,16 @@ RETURNED: dict[str, list[type]] = {
     "minikafka.connect": [Context, Connectors],
 }
 """Classes that users get from calls, and so never import."""
-CONFIGS: dict[str, tuple[type[Config], list[str]]] = {
-    "Producer configs": (ProducerConfig, ["Producer", "Simulator.producer"]),
-    "Consumer configs": (ConsumerConfig, ["Consumer", "Simulator.consumer"]),
-    "Admin configs": (AdminConfig, ["Admin", "Simulator.admin"]),
-    "Broker configs": (BrokerConfig, ["Simulator.broker", "Simulator.cluster", "local_broker"]),
-    "Quorum configs": (QuorumConfig, ["Simulator.cluster"]),
-    "Streams configs": (StreamsConfig, ["StreamsBuilder.program"]),
-    "Worker configs": (WorkerConfig, ["Worker"]),
+CONFIGS = {
+    "producer": ["Producer", "Simulator.producer"],
+    "consumer": ["Consumer", "Simulator.consumer"],
+    "admin": ["Admin", "Simulator.admin"],
+    "broker": ["Simulator.broker", "Simulator.cluster", "local_broker"],
+    "quorum": ["Simulator.cluster"],
+    "streams": ["StreamsBuilder.program"],
+    "worker": ["Worker"],
 }
-"""Each list of configs, and the names that link to it."""
+"""Headings of CONFIGS.md, and the names that link to each."""
 RECORDS = re.compile(r"_?emit.*|_log.*|log_event|record|add|_die|_write|_give_up")
 """The names of the methods that record an event."""
 INTERNAL = (
@@ -90,13 +83,13 @@ def public_names() -> dict[str, dict[str, Any]]:
 
 
 def api() -> str:
-    """The public names of each module, the rules, and the configs."""
+    """The public names of each module, and the rules."""
     sections = public_names()
     # The tiny Kafka has a Producer too, and each heading needs its own anchor.
     tiny = sections["minikafka.tiny"]
     sections["minikafka.tiny"] = {f"tiny.{name}": value for name, value in tiny.items()}
     parts = [f"**{name}**: {_links(members)}" for name, members in sections.items()]
-    parts.append(f"**Configs**: {_links(CONFIGS)}")
+    parts.append("[The configs and their defaults](manual-configs.html) have their own page.")
     for module, members in sections.items():
         parts.append(f"## {module}")
         if module != "minikafka.rules":
@@ -109,9 +102,6 @@ def api() -> str:
             parts += _described(name, value)
             if inspect.isclass(value):
                 parts += _members(name, value)
-    parts.append("## Configs")
-    for title, (config, _) in CONFIGS.items():
-        parts += [f"### {title}", _configs(config)]
     return "\n\n".join(parts)
 
 
@@ -150,8 +140,9 @@ def _described(name: str, value: Any, is_called: bool = True) -> Iterator[str]:
     yield f"```python\n{prefix}{_signature(name, value) if is_called else name}\n```"
     text = inspect.getdoc(value) or ""  # a method may inherit its docstring
     yield from _paragraphs(text.partition(CONFIGS_HEADING)[0])
-    if titles := [title for title, (_, users) in CONFIGS.items() if name in users]:
-        yield f"See {_links(titles)}."
+    for heading, users in CONFIGS.items():
+        if name in users:
+            yield f"See the [{heading} configs](manual-configs.html#{heading})."
 
 
 def _paragraphs(text: str) -> Iterator[str]:
@@ -161,10 +152,11 @@ def _paragraphs(text: str) -> Iterator[str]:
         if is_code:
             yield f"```\n{textwrap.dedent(joined)}\n```"
         else:
-            yield _escaped(joined)
+            yield escaped(joined)
 
 
-def _escaped(prose: str) -> str:
+def escaped(prose: str) -> str:
+    """Plain text as Markdown. Only its backticks keep their meaning."""
     return re.sub(r"(`[^`]*`)|[<*_]", lambda m: m[1] or f"\\{m[0]}", prose)
 
 
@@ -189,14 +181,6 @@ def _signature(name: str, value: Any) -> str:
     text = re.sub(r"<function <lambda> at \w+>|<factory>", "...", text)
     text = text.replace("=Ellipsis", "=...")
     return textwrap.fill(text, 80, subsequent_indent="    ", break_on_hyphens=False)
-
-
-def _configs(config: type[Config]) -> str:
-    """A list, because the long names would push a table's last column off the page."""
-    return "\n".join(
-        f"- `{key.snake}` = `{key.default!r}`  \n  {_escaped(key.documentation)}"
-        for key in sorted(config.TABLE, key=lambda key: key.snake)
-    )
 
 
 def events() -> str:

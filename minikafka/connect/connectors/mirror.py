@@ -9,6 +9,8 @@ markers and compacted records leave gaps in the source, and a crash repeats reco
 `Progress` notes where each run of consecutive offsets was stored. The runs are part of the source
 offset, so the two are stored together, and agree after any crash.
 
+The last 64 runs of each partition are kept. A group that is further behind may read records again.
+
 Differs: MirrorMaker 2 notes about one offset in a hundred, in a topic of the source cluster. These
 connectors translate exactly within the runs that they keep, and write nothing to the source.
 Differs: only committed records are copied. MirrorMaker 2 also copies aborted ones by default.

@@ -37,7 +37,8 @@ Differs: All times have microseconds, unless `time.precision.mode` is set.
 Differs: A decimal NaN, `infinity` and `24:00` are sent as text. Debezium sends null or a number.
 Differs: A decimal without a scale stays `1.50`, and a zoned time `…:05Z`. Debezium sends `1.5` and
 `…:05.000Z`.
-Differs: Generated columns are left out, unless the publication has them. Debezium sends them.
+Differs: Generated columns are left out, unless the publication has them. Debezium sends them in
+its snapshot, but not in the changes that it reads through pgoutput.
 Differs: A partitioned table has one topic. Debezium sends its changes to each partition's topic.
 Differs: In a topic's name, `주` becomes `_uc8fc`. Debezium writes `_`.
 Differs: Records lack the `__debezium.context.*` headers.

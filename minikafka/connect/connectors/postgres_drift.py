@@ -129,7 +129,7 @@ def limits(table: Relation, catalog: Catalog) -> list[str]:
         "has no replica identity, or an unpublished generated column in it, so PostgreSQL refuses "
         "the updates that are published": not all(each.has_identity for each in table.parts),
         "is in a publication without truncate": not catalog.publication.pubtruncate,
-        f"has generated columns, which are left out, {unlike}": table.generated,
+        f"has generated columns, which are left out, {unlike}'s snapshot": table.generated,
         "has a generated key column, which its records lack": {*table.keys} - {*table.columns},
         f"has types that are sent as PostgreSQL's plain text, {unlike}": table.has_texts,
         f"has times, which are all sent in microseconds, {unlike}; time.precision.mode gives "

@@ -8,6 +8,9 @@ node cannot recover from a half-finished turn, so while the main thread changes 
 Replacing and restoring a handler takes longer than a whole `Producer.send`. A record that fits in
 an open batch is therefore appended without this protection, in a step that a handler cannot divide
 (`BatchBuilder.append`).
+
+Deferring undoes `signal.siginterrupt(…, False)` and `faulthandler.register` for a signal that also
+has a Python handler.
 """
 
 from __future__ import annotations

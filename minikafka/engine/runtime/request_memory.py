@@ -2,6 +2,10 @@
 
 Large frames share `queued.max.request.bytes` (`Budget` in stream.py). A connection whose frame does
 not fit is *starved*: it is not read until another one has released memory.
+
+A frame is large if it has more than 64 KiB. While one is starved, the broker closes connections
+that hold memory and have received less than a 16th of it in 2 s, and logs `no_request_memory`. It
+keeps at most 2,048 connections with half-sent requests.
 """
 
 from __future__ import annotations

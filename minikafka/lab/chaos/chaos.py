@@ -14,6 +14,29 @@
       the verdict          history.py compares what the clients saw with every replica
 
 invariants.py has the checks that apply after every turn.
+
+Each stage may take 120 s of virtual time. With `security`, a guest without permission must be
+unable to write to a topic or to delete it, and is never locked out. With clerks, each request must
+have its two entries exactly once, and committed offsets do not expire.
+
+The search has these limits:
+
+- An operator can give up a partition's records: by allowing unclean elections, or by leaving it
+  with one complete replica, which then loses data. It may need an unclean election, and its
+  replicas must agree in the end. The same applies to `scratch`.
+- Retention by size must keep a minimum of the newest records of `orders`. Other retention may
+  delete any prefix.
+- Commits are not checked once they may have expired, or if the operator has given up
+  `__consumer_offsets`.
+- An operator's step may fail, and its answer is not checked. Latency is not checked either.
+- A producer's requests are duplicated only after it has written to each partition. As in Kafka, a
+  copy could otherwise overtake its first batch.
+- With `transaction.version` 1, no requests are duplicated. As in Kafka, a copy could end the next
+  transaction.
+- One broker is never replaced, because a client needs one of its `bootstrap.servers`.
+- A node that still runs and leads may block its partitions while it is cut off from others, as in
+  Kafka.
+- A voter loses its disk only at `kraft.version` 1, and only if two other voters have theirs.
 """
 
 from __future__ import annotations

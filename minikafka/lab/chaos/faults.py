@@ -3,6 +3,31 @@
 Any number of processes may die at any time. But the number of nodes that have lost data and not yet
 caught up stays below min.insync.replicas, because Kafka promises nothing beyond that. A fault that
 would break this rule is skipped.
+
+A schedule can name these faults:
+
+- `kill NODE`, `stop NODE`, `pause NODE`: SIGKILL, a clean shutdown, SIGSTOP.
+- `kill-writing NODE N`: SIGKILL after N more file operations, also during a start.
+- `power NODE`: a power failure: a random part of the unflushed data is lost.
+- `blackout NODE`: the same, but no connection is reset until the machine is back.
+- `slow-flush NODE MS`: each flush takes this long.
+- `fail-flush NODE`: the next flush fails, and the file's unflushed data is lost.
+- `lose-segment NODE PARTITION`, `lose-log NODE PARTITION`, `lose-disk NODE`: the node is killed,
+  and loses its newest segment, a directory, or everything.
+- `lose-old-segment NODE PARTITION`: the node ends, and a closed segment is removed or cut.
+- `lose-indexes NODE`: the node ends, and some indexes, snapshots and checkpoints are removed or
+  damaged.
+- `compete NODE`: a second machine has the same broker id, and waits. If a step `unregister NODE`
+  follows, both try to register at once, over slow links. Only one of them may win.
+- `stop-all controllers`, `stop-all brokers`: all nodes stop cleanly, these first, and return in any
+  order within the duration.
+- `replace NODE`: a broker hangs, a new machine takes its id, and then the old one wakes up.
+- `roll NODE`: a rolling restart that begins with this node, and waits for each at most the step's
+  duration.
+- `cut A B`, `cut-one-way A B`: a network partition between nodes or clients, such as `producer-1`
+  and `consumer-2`.
+- `loss A B`, `duplicate A B`, `reorder A B`: connections break, requests arrive twice, or delays
+  vary by 800 ms.
 """
 
 from __future__ import annotations

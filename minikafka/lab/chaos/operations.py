@@ -2,6 +2,26 @@
 
 A step may fail, for example because no controller is reachable. Some steps give up a guarantee, and
 the checks are told so: with min.insync.replicas = 1, one power failure may lose records.
+
+A schedule can name these steps:
+
+- `config TOPIC NAME=VALUE`, `config-cluster NAME=VALUE`, `feature NAME=LEVEL`: change a config or a
+  feature.
+- `move PARTITION 2,3`, `cancel PARTITION`: move or resize a partition; cancel all moves.
+- `elect PARTITION`, `elect-unclean scratch`: hold an election.
+- `create TOPIC`, `create-delete TOPIC`, `toggle-wide TOPIC`: create a topic; also delete it; create
+  one with 105 partitions, or delete it if it exists.
+- `recreate scratch`, `grow scratch`: delete and create the topic; add a partition.
+- `delete-records PARTITION PERCENT`: delete the oldest records.
+- `add-voter NODE`, `remove-voter NODE`, `unregister NODE`: change the cluster's members.
+- `inspect GROUP`, `edit-offsets GROUP`: describe a group; set and delete the offsets of a group
+  other than `readers`.
+- `join consumer-3 PROTOCOL`, `subscribe consumer-1 TOPICS`: add a member, with `classic` or
+  `consumer`; change a subscription.
+- `leave consumer-1`, `vanish consumer-1`: close a member; kill it.
+- `kill-clerk clerk-1`, `pause-clerk clerk-1`, `clone-clerk clerk-1`: kill or pause a program; start
+  a second instance with its transactional id.
+- `kill-committing NODE`: kill a node within 1 ms after a clerk's next commit begins.
 """
 
 from __future__ import annotations

@@ -11,8 +11,10 @@ of a schedule is also a schedule. Settings may come first:
 
 `invent` draws from twelve kinds of step, and always uses the same settings. `invent_swarm` draws
 only a few kinds for each seed, and its own settings. Rare combinations then happen often, because
-no other step gets in their way (Groce et al., *Swarm Testing*). docs/chaos.md lists the steps.
+no other step gets in their way (Groce et al., *Swarm Testing*).
 `invent_for` draws in the same way for a reader's own cluster (plans.py).
+
+faults.py and operations.py list the steps, and workload.py the settings.
 
 A new feature adds its steps and limits to the tables here. A bug that the search finds becomes a
 shrunk schedule in tests/scenarios/chaos/, and tests/engine/cluster/bugs.py can put the bug back.

@@ -1,6 +1,28 @@
 """The clients of a chaos schedule: producers, and a group whose members come and go.
 
 Everything that they see goes into a `History`.
+
+A schedule can begin with these settings:
+
+- `seed`: the seed, unless `--seeds` gives one.
+- `brokers`: the number of brokers (default: from the seed).
+- `controllers`: the number of dedicated controllers (default: 0).
+- `kraft.version`: 1 allows voter changes from the start (default: 0).
+- `topics`: some of `orders`, `prices` and `scratch` (default: `orders`).
+- `protocols`: the protocol of each initial member (default: `classic,classic`).
+- `subscription`: their topics or pattern (default: `orders`).
+- `static`: whether they have instance ids (default: `false`).
+- `careless`: whether a third producer writes with `acks=1` (default: `false`).
+- `clerks`: the number of transactional programs (default: none).
+- `transaction.version`: 1 selects the protocol before KIP-890 (default: 2).
+- `security`: whether nodes and clients log in, and ACLs apply (default: `false`).
+- `burst`: the records that a producer sends at a time (default: 1).
+- `tail.ms`: how long the load runs after the last step (default: 11,000).
+- `idle.ms`: how long the healed cluster idles (default: 0).
+- `cluster.NAME`, `orders.NAME`, `prices.NAME`, `scratch.NAME`, `ledger.NAME`: a config of all
+  nodes, or of a topic.
+- `producer.NAME`, `clerk.NAME`, `reader.NAME`, `classic.NAME`, `consumer.NAME`: a config of the
+  producers, the clerks' producers, all consumers, or those with one protocol.
 """
 
 from __future__ import annotations

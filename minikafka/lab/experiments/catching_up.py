@@ -4,6 +4,15 @@ An item that is missing has two explanations. Either the programs have passed it
 never see it again. Or they have not come to it yet, because they are down, slow or stuck, or do not
 know its partition. What their groups have committed decides between the two. For a program that has
 skipped to the end, the offset from which it fetches decides.
+
+`count_work` reads the commits if items are missing 90 s after the last fault and the last item:
+
+- If no record is left to read, or the consumer has skipped to the end, the work is lost.
+- If records are left, or the consumer commits nothing, it waits for 320 s in all. While a program
+  keeps asking a former leader, it waits for 620 s. Work that is done by then is only late.
+- If a member has not discovered a new partition or topic, it waits for up to 620 s for that
+  member's next metadata refresh (`metadata.max.age.ms`).
+- If a program or a broker is down, a link is cut, or a login fails, the work is unfinished.
 """
 
 from __future__ import annotations

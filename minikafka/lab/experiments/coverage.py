@@ -28,7 +28,7 @@ from minikafka.simulator.simulator import Simulator
 
 GAPS = (
     "The search tried nothing else. It starts no second copy of a consumer, and lets no database "
-    "fail; docs/asyncio.md shows how your story can."
+    "fail; docs/test-your-service.md shows how your story can."
 )
 
 

@@ -1,4 +1,10 @@
-"""The usual story of a consumer: it gets some records, and must do the work for each of them."""
+"""The usual story of a consumer: it gets some records, and must do the work for each of them.
+
+The late records of `feed` find a batch that is still in memory at an automatic commit. That assumes
+an interval of 5 s or less, and the result says so if no commit came in time. A batch that a timer
+stores may be empty at both commits, so the search also delays a fetch response until just before a
+commit.
+"""
 
 from __future__ import annotations
 

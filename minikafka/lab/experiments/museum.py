@@ -7,6 +7,8 @@
     exhibit.search()                 let the search find a schedule of its own
 
 A rule restores the old decision inside today's engine. It is not the code of that time.
+
+The last two exhibits have only their written schedule, so `search()` refuses them.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@ A spawned worker cannot import a function that was defined in a cell, so cloudpi
 The executor sees only bytes, and can therefore be of any kind. Ours is loky's, which does not run
 the reader's script again in each worker. Without these packages, as in a browser, the runs are
 serial. So are they if a worker might run other code than this process does (sameness.py).
+
+Each run raises the garbage collector's first threshold, and restores it afterwards.
 """
 
 from __future__ import annotations

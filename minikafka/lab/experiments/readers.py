@@ -5,6 +5,13 @@
       └──────────────── its time to the poll ───────────┘
 
 The members of a group count as one reader, and a consumer without a group is a group of its own.
+
+`no_reader_s` counts from the first `send` and the group's first assignment. A member that is dead,
+paused, isolated or removed is no reader. A member that is busy, or whose broker is down, still is
+one. A partition that all members have unsubscribed from does not count.
+
+The percentiles leave out the records that wait for a group's start, unless some were there before
+the consumer was created.
 """
 
 from __future__ import annotations

@@ -171,6 +171,9 @@ def rehearse(
         print(rehearse("127.0.0.1:9092", topics=["orders"]))
 
     The failures happen in a simulated copy. The real cluster is only read.
+
+    A partition that is being reassigned is copied with its target replicas. A broker that is down
+    runs in the copy; its rack is known only from Apache Kafka 4.0 on.
     """
     snapshot, cases = Snapshot.of(source, topics), []
     played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node

@@ -14,6 +14,12 @@ clients, and the judge needs none of them. It reads the trace for lost and dupli
 (simulator/losses.py), watches the brokers (chaos/invariants.py), notes what the story and its
 programs raise, and takes the count of their work (work.py). chaos/ does the same with a built-in
 workload, about which it knows more.
+
+Clients cannot see a broken invariant or an exception in a node. After such a harm, the search tries
+20 more seeds for one that they can see.
+
+A `KafkaError` counts as the cause of a program's failure if the program raises it, raises another
+error `from` it, or calls `sys.exit` soon after it.
 """
 
 from __future__ import annotations

@@ -8,6 +8,10 @@ there. So a strike counts the steps (simulator/process.py) after records arrive,
 commit.
 
 Each function plays one run. It gets the seed's first run, and returns None if it does not apply.
+
+A script with a handler for SIGTERM also gets that signal. An exit status or an exception after it
+is no harm. If three partitions make a script crash without any fault, fail a stand-in's `assert`,
+or yield items that are not wanted, the result only notes that.
 """
 
 from __future__ import annotations

@@ -65,6 +65,21 @@ def sweep(
     `workers` is a number of processes, or any `concurrent.futures.Executor`. The rows do not depend
     on it. `network` is "one rack", "one region", "two regions" or a `Link`; the default is the
     theatre's.
+
+    A story has one thread, and that has three consequences:
+
+    - A call of `sim.arrivals` that waits for `send(…).result()` holds back the next users. Inside a
+      late call, `sim.now` (in µs) and the record's timestamp are later than the arrival, so use the
+      table's latencies instead of your own.
+    - While a call blocks, no earlier blocking call can return, such as the story's own `poll`. A
+      note warns of this.
+    - A program's record is timed from its `send`. If it has waited in a queue of yours before,
+      measure that yourself.
+
+    A sweep sees only the requests of aiokafka and kafka-python. It counts a record once its request
+    has left, and has no `failed` or `waiting`. The latency begins when the record joins its batch
+    (aiokafka), or when its request leaves (kafka-python). Of the consumers' columns, these clients
+    and the tiny consumer get only `fetches`.
     """
     if not isinstance(settings, Mapping) or not settings:
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")

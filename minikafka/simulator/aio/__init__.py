@@ -1,4 +1,4 @@
-"""Runs ordinary asyncio code, such as aiokafka, as a simulated process (docs/asyncio.md).
+"""Runs ordinary asyncio code, such as aiokafka, as a simulated process (docs/test-your-service.md).
 
       main(bootstrap_servers) ── bytes ──► Pipe ── requests ──► the simulator's network
                │                            │

@@ -41,7 +41,7 @@ from minikafka.simulator.process import muted
 with needs("simulated asyncio code", "lab"):
     import time_machine
 
-THREAD = "start a thread", "use aiokafka as the client, and asyncio.to_thread for other work"
+THREAD = "start a thread", "run the service with mk.script, or use aiokafka and asyncio.to_thread"
 REFUSED = {
     **dict.fromkeys(
         [f"socket.{it}" for it in ("connect", "sendto", "sendmsg", "getaddrinfo", "gethostbyname")],
@@ -54,7 +54,7 @@ REFUSED = {
 }
 CONFLUENT = (
     "use confluent-kafka, which has its own threads and sockets",
-    "use aiokafka or kafka-python, or kill a real process as docs/asyncio.md shows",
+    "use aiokafka or kafka-python, or kill a real process as docs/test-your-service.md shows",
 )
 REGISTRATOR = "faststream._internal.broker.registrator"
 NATIVE_LOOPS = "uvloop", "winloop"

@@ -1,4 +1,4 @@
-"""Runs an unmodified Python script, with kafka-python, as a simulated process (docs/asyncio.md).
+"""Runs an unmodified Python script, with kafka-python, as a simulated process.
 
       script.py         `mk.script`, which reads the file
       main.py           each start runs it as `__main__`

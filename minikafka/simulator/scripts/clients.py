@@ -1,6 +1,13 @@
 """What kafka-python gets while a script runs: sockets that lead to the simulated brokers.
 
 The socket module itself stays as it is, so that any other use of the network is refused.
+
+kafka-python 2.0.6, 2.1.5, 2.2.15, 2.3.3, 3.0.0, 3.0.12 and 3.0.13 work. So does its main branch
+before 3.1 (a3b3836f), always with its selector backend. The import hook of 2.0.2 and older fails in
+a search's workers, and on Python 3.12 or newer.
+
+The consumer of 3.0.12 can raise `KafkaConnectionError` while its only broker is down. A script then
+restarts, although the search has killed only that broker.
 """
 
 from __future__ import annotations

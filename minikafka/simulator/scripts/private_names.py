@@ -42,7 +42,7 @@ def check() -> None:
             if sys.modules.get(module) and not _has(sys.modules[module], name):
                 raise ImportError(
                     f"mk.script needs {module}.{name}, which {_release(module)} does not have; "
-                    "upgrade minikafka, or use a version that docs/asyncio.md lists"
+                    "upgrade minikafka, or use a version that docs/test-your-service.md lists"
                 )
     for module, tested in NEWEST_TESTED.items():
         if sys.modules.get(module) and _numbers(_release(module)) > _numbers(tested):

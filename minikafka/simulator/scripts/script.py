@@ -37,9 +37,39 @@ def script(
     `env` adds environment variables. `modules` has stand-ins by the name that the script imports,
     such as `{"requests": fake}`. They survive a restart, and its own modules begin afresh.
 
-    confluent-kafka cannot run in the simulator; docs/asyncio.md shows how to test it on a real
-    broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if the
+    confluent-kafka cannot run in the simulator; docs/test-your-service.md shows how to test it on a
+    real broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if the
     module is missing or kafka-python is too old.
+
+    A script differs from a real process in these points:
+
+    - `socket.create_connection` to Kafka's address always succeeds, but carries no data. Other
+      checks of that port are refused.
+    - A wait inside the operating system ends after 3 s, in an error with its line: `input`, a pipe,
+      a queue of `multiprocessing`, `selectors`, or a real lock. On Windows and outside the main
+      thread, only a message names the line. You also get only a message for many shorter waits, or
+      if the wait is inside a library's import or another real thread is busy. A wait in C code that
+      holds the GIL is not seen. A stand-in must not hold a real lock while it sleeps.
+    - The calls in a script's own modules are compiled with a hook. It shows in postponed
+      annotations, as `__stand_ins__.call`.
+    - The line at a kill is that of the thread with the latest step, which may be an unrelated one.
+    - If a script signals itself, the handler runs in the sender's thread. If it exits there, the
+      script ends at once, as with `os._exit`. SIGINT raises no `KeyboardInterrupt`, and
+      `signal.alarm` never fires.
+    - An exit flushes what `open` has returned, but closes no wrapper such as a `GzipFile`. Close it
+      yourself.
+    - Other settings of the process, such as the locale and the umask, stay as the script leaves
+      them.
+    - At an exit, the `finally` blocks of daemon threads and of unfinished tasks begin, unlike in a
+      real process.
+    - A thread that ends inside a `try` with a bare `except` is never freed, so a long search of
+      such a script needs more memory.
+    - This is no sandbox. It does not see an earlier connection, or the sockets of a C library such
+      as a database driver.
+    - `from time import sleep` gets virtual time in your own modules, but not in an installed
+      package that was imported earlier.
+    - While the service runs, other threads of your process see the simulated wall clock and
+      `random` too.
     """
     with needs("mk.script", "lab"):
         from minikafka.simulator.scripts import clients

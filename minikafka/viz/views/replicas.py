@@ -27,7 +27,9 @@ FATES = ("lost", "regained", "twice", "recognised", "redirected", "abandoned")
 HARMS = ("killed", "crashed", "stopped", "paused", "cut")
 CUTTING = ("truncate", "recovered", "leads", "follows", "append")
 """The events at which the end of a log can go. A tiny broker does not report its recovery."""
-FAST_FAILOVER = "minikafka notices a dead process at once; Apache Kafka waits for a timeout."
+FAST_FAILOVER = (
+    "minikafka notices a dead process at once, unless it is cut off; Apache Kafka always waits."
+)
 
 
 class Replicas:

@@ -1,4 +1,4 @@
-"""The examples of docs/asyncio.md run as they are written."""
+"""The examples of docs/test-your-service.md run as they are written."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from minikafka.lab.experiments.strikes import STRIKES, TURNS
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/asyncio.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/test-your-service.md").read_text(encoding="utf-8")
 NAMES = "consumer.py", "test_consumer.py", "test_more.py", "app.py", "test_app.py", "test_worker.py"
 WORKER = """
 import sys

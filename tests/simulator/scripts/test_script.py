@@ -408,7 +408,7 @@ def test_a_thread_that_retries_does_nothing_after_the_exit(run, capsys, handler)
         ("import http.server as h; h.HTTPServer(('127.0.0.1', 0), None)", "start a server"),
         ("import multiprocessing as m; m.get_context('spawn').Process().start()", "a subprocess"),
         ("KafkaProducer(security_protocol='SSL')", "cannot use TLS"),
-        ("from confluent_kafka import Consumer; Consumer({})", "docs/asyncio.md"),
+        ("from confluent_kafka import Consumer; Consumer({})", "docs/test-your-service.md"),
     ],
 )
 def test_nothing_reaches_a_real_socket(run, line, words):

@@ -8,6 +8,8 @@ a promise is broken: something is lost, or something does not happen. It never l
 answers, so any rule that keeps the promises passes. The simplest stories come first, and the
 learner sees the first harm, with the story's docstring, the call that has caused it, and a widget
 at that moment.
+
+The stories have no lost vote, aborted transaction or record without a key.
 """
 
 from __future__ import annotations

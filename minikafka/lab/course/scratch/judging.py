@@ -11,6 +11,9 @@ right solution passes. The learner sees the first story that fails, and its pict
 
 A hard function is built in *stages*, each of which adds one promise. `stages` sorts its stories
 into them. A function that keeps the first two promises must pass the stories of those two stages.
+
+The stories have no transaction marker, and no fetch of 0 bytes. `make soak ARGS=tests/lab/scratch`
+counts the small changes of our answers that they notice.
 """
 
 from __future__ import annotations

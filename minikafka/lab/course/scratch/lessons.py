@@ -1,4 +1,8 @@
-"""The exercises of *Build Kafka*, and the Kafka that a learner has built so far."""
+"""The exercises of *Build Kafka*, and the Kafka that a learner has built so far.
+
+`check` takes a function's name, or its task's id in the progress file, such as "B1.1". An id does
+not give the task's place in its notebook; `TASKS` lists them.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,16 @@ def my_kafka() -> Kafka:
         kafka.cluster(sim, brokers=1)
 
     It has the names of `minikafka.tiny`. Call it again after another function is accepted.
+
+    A function is stored with the imports, functions, plain values, enums, named tuples and
+    exception classes that it uses. A class with methods, or a dataclass, must be defined inside the
+    function. A function cannot have a decorator.
+
+    A stored function is never deleted. If it fails a story of a later version, you get a warning,
+    and it is still used. If it needs something that a later `tiny/` lacks, ours is used. If your
+    `Log.append`, `Producer.seal` or `Raft.enter` emits a wrong event, that event is corrected, so
+    the pictures stay true. Pictures and searches show only the first 20 calls of `print` in your
+    functions.
     """
     own, stored = own_functions(), progress.done().functions
     others = len([name for name in REQUIRED.values() if name not in own])

@@ -52,6 +52,15 @@ class Theatre(Stage, files="theatre"):
     "two regions" or a `Link`; by default, messages are slow enough to see.
 
     The still picture shows `at_ms`. Without it, four small pictures summarise the first fault.
+
+    Forks have these limits:
+
+    - A theatre keeps 12 runs, and then removes the oldest side branches that undo does not need.
+    - Single clients and their links cannot be broken.
+    - A fork of `Theatre(sim)` ends at most 15 s after the original. It calls your serializers and
+      partitioners again, so they must have no side effects. A simulator cannot fork after 20,000
+      calls or 32 MiB of values, or if your code changes a node directly or sends from a delivery
+      callback. It then has no *Why* either.
     """
 
     partitions: traitlets.List[str] = traitlets.List().tag(sync=True)

@@ -1,0 +1,140 @@
+"""CONFIGS.md: every config with its default, from the classes that parse them.
+
+    python tools/configs.py            writes CONFIGS.md
+
+The website has the same page, and its API reference links to it.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from pages.reference import escaped
+
+from minikafka.connect import transforms
+from minikafka.connect.connectors.database_configs import SqlSinkConfig, SqlSourceConfig
+from minikafka.connect.connectors.files import FileConfig, FileSourceConfig
+from minikafka.connect.connectors.mirror import CheckpointConfig, MirrorConfig
+from minikafka.connect.connectors.postgres_config import PostgresConfig
+from minikafka.connect.converters import JsonConfig
+from minikafka.connect.settings import ConnectorConfig, WorkerConfig
+from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.client.config import AdminConfig, ClientConfig
+from minikafka.engine.config import Config, ConfigKey, ConfigType, text_of
+from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.group.config import GroupConfig
+from minikafka.engine.log.config import LogConfig
+from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.raft.config import QuorumConfig
+from minikafka.streams.config import StreamsConfig
+
+PAGE = Path(__file__).parent.parent / "CONFIGS.md"
+INTRODUCTION = """\
+# Configs
+
+This page lists each config with its default. Write a name with dots in a file or a command
+(`linger.ms=20`), and with underscores in a Python call (`linger_ms=20`). `null` means that the
+config is not set. `make configs` writes this page from the code."""
+TRANSFORMS = (
+    *("Cast", "ExtractField", "ExtractNewRecordState", "HoistField", "InsertField"),
+    *("RegexRouter", "ReplaceField", "TimestampConverter", "ValueToKey"),
+)
+SECTIONS: dict[str, dict[str, type[Config]]] = {
+    "Clients": {
+        "Producer": ProducerConfig,
+        "Consumer": ConsumerConfig,
+        "Admin": AdminConfig,
+        "All clients": ClientConfig,
+        "Streams": StreamsConfig,
+    },
+    "Cluster": {
+        "Topic": LogConfig,
+        "Group": GroupConfig,
+        "Broker": BrokerConfig,
+        "Quorum": QuorumConfig,
+    },
+    "Connect": {
+        "Worker": WorkerConfig,
+        "All connectors": ConnectorConfig,
+        "FileStreamSource": FileSourceConfig,
+        "FileStreamSink": FileConfig,
+        "JdbcSourceConnector": SqlSourceConfig,
+        "JdbcSinkConnector": SqlSinkConfig,
+        "PostgresConnector": PostgresConfig,
+        "MirrorSourceConnector": MirrorConfig,
+        "MirrorCheckpointConnector": CheckpointConfig,
+        "JsonConverter": JsonConfig,
+        "StringConverter": Config,
+    },
+    "Transforms": {name: getattr(transforms, name) for name in TRANSFORMS},
+}
+NOTES = {
+    "Producer": "Unless you set `enable.idempotence`, `acks=0`, `acks=1` and `retries=0` turn it "
+    "off, as in Kafka.",
+    "Consumer": "By default, a broker accepts a `session.timeout.ms` from 6000 to 1800000.",
+    "Streams": "It also takes the configs of producers and consumers, with these defaults: "
+    "`auto.offset.reset=earliest`, `linger.ms=100`, `max.poll.records=1000` and "
+    "`transaction.timeout.ms=10000`.",
+    "Broker": "Without `listeners`, `minikafka broker` listens only on 127.0.0.1:9092. The broker "
+    "of the pytest fixture has [a few other defaults](docs/testing.md#limits).",
+    "Worker": "The internal topics are `connect-configs`, `connect-offsets` and `connect-status`, "
+    "unless you name others. `minikafka connect` makes `group.instance.id` from the host's name "
+    "and `--listen`. [Workers](docs/connect.md#workers) explains the configs of its clients.",
+}
+WITHOUT_CLASS: dict[str, list[tuple[str, str | None, str]]] = {
+    "Quorum": [
+        ("process.roles", None, "What the node is in its cluster: broker, controller, or both."),
+        ("controller.quorum.voters", None, "A fixed list of the controllers, as ID@HOST:PORT."),
+        ("controller.quorum.bootstrap.servers", None, "Where to find controllers that can change."),
+        ("controller.listener.names", "CONTROLLER", "The listeners that the controllers use."),
+    ],
+    "Broker": [("inter.broker.listener.name", None, "The listener that other brokers connect to.")],
+    "Worker": [
+        ("bootstrap.servers", "127.0.0.1:9092", "The cluster. The option `-b` overrides it."),
+        ("key.converter", "JsonConverter", "The class that converts keys to and from bytes."),
+        ("value.converter", "JsonConverter", "The class that converts values to and from bytes."),
+    ],
+    "StringConverter": [("converter.encoding", "UTF-8", "The encoding of the text.")],
+}
+"""The name, default and meaning of each config that the code reads directly."""
+WITHOUT_EFFECT = r"(log\.)?(preallocate|local\.retention\.)|share\.|streams\.|remote\.log\."
+
+
+def page() -> str:
+    parts = [INTRODUCTION]
+    for section, configs in SECTIONS.items():
+        links = (f"[{title}](#{title.lower().replace(' ', '-')})" for title in configs)
+        parts.append(f"**{section}:** {', '.join(links)}")
+    for section, configs in SECTIONS.items():
+        parts.append(f"## {section}")
+        for title, config in configs.items():
+            parts += described(title, config)
+    return "\n\n".join(parts) + "\n"
+
+
+def described(title: str, config: type[Config]) -> list[str]:
+    """The heading and the paragraphs for one class of configs."""
+    parts, keys = [f"### {title}"], list(config.TABLE)
+    if ClientConfig in config.__bases__:
+        parts.append("It also takes the configs of [all clients](#all-clients).")
+        keys = [key for key in keys if key not in list(ClientConfig.TABLE)]
+    if title in NOTES:
+        parts.append(NOTES[title])
+    for name, default, meaning in WITHOUT_CLASS.get(title, ()):
+        keys.append(ConfigKey(name, ConfigType.STRING, default, meaning))
+    return [*parts, "\n".join(map(item, sorted(keys, key=lambda key: key.name)))]
+
+
+def item(key: ConfigKey) -> str:
+    """An item of a list, because the long names would push a table's last column off the page."""
+    default = text_of(key.default) or '""'
+    allowed = "" if key.allowed is None else f" ({escaped(str(key.allowed))})"
+    meaning = key.documentation
+    if re.match(WITHOUT_EFFECT, key.name):
+        meaning = "minikafka accepts this config, but it has no effect."
+    return f"- **`{key.name}`** = `{default}`{allowed}<br>{escaped(meaning)}"
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(), encoding="utf-8")

@@ -1,0 +1,107 @@
+"""The README's two pictures. Each runs an example of the README, and draws the view at its end.
+
+    the example's code │ Failover(sim)       played with acks=1, and again with acks="all"
+    Offsets(sim)                             a still picture
+
+The film has the steps and sentences of the view's own replay, at a faster pace.
+"""
+
+from __future__ import annotations
+
+import io
+import re
+from contextlib import redirect_stdout
+from pathlib import Path
+from typing import Any
+
+from pygments.lexers import PythonLexer
+from pygments.token import Comment, Keyword, Number, String
+
+from minikafka.viz.engine import run, still
+from minikafka.viz.shapes import Picture, Shape
+from minikafka.viz.theme import MONO
+from minikafka.viz.views.view import FirstView
+
+README = Path(__file__).parents[2] / "README.md"
+CODE_WIDTH, GAP, VIEW_WIDTH, TOP, HEIGHT = 402, 28, 402, 34, 444
+CODE_SIZE, LETTER_WIDTH, LINE_HEIGHT, PADDING = 13, 7.8, 23, 10
+COLOURS = {Comment: "ink-3", Keyword: "rule-text", Number: "read-text", String: "commit-text"}
+MOVING_FRAMES, FRAMES_PER_WORD = 5, 2
+LABEL = (
+    "Python code cuts off a leader and kills it. With acks=1, an acknowledged order is lost. "
+    'With acks="all", the producer sends it again, and it survives.'
+)
+
+
+def example(last_line: str) -> str:
+    """The README's block of Python that ends with this line."""
+    blocks = re.findall(r"```python\n(.*?)\n```", README.read_text(encoding="utf-8"), re.DOTALL)
+    [code] = [each for each in blocks if each.endswith(last_line)]
+    return str(code)
+
+
+def view_of(code: str) -> FirstView:
+    """Run the code as a notebook would, and return the value of its last line."""
+    statements, _, last = code.rpartition("\n")
+    names: dict[str, Any] = {}
+    with redirect_stdout(io.StringIO()):
+        exec(statements, names)
+    view: FirstView = eval(last, names)
+    return view
+
+
+def power_failure(width: int) -> Picture:
+    view = view_of(example("Offsets(sim)"))
+    return still(view.files, width=width, **view._shown)
+
+
+def failover(acks: str, heading: str) -> list[Picture]:
+    """The frames of one run. `acks` is Python's text for that setting."""
+    code = example("Failover(sim)").replace("acks=1", f"acks={acks}")
+    view = view_of(code)
+    background = listing(code)
+    background.text(0, 16, heading, size=17, bold=1)
+    background.text(CODE_WIDTH + GAP, 16, view.title, size=17, bold=1)
+    without_small_print = view._shown | {"settings": "", "note": ""}
+    frames = []
+    for position, count in positions(view):
+        drawn = still(view.files, width=VIEW_WIDTH, position=position, **without_small_print)
+        assert TOP + drawn.height <= HEIGHT, f"the view needs a height of {TOP + drawn.height}"
+        shapes = [*background.shapes, *map(beside_the_code, drawn.shapes)]
+        frames += [Picture(CODE_WIDTH + GAP + VIEW_WIDTH, HEIGHT, LABEL, shapes)] * count
+    return frames
+
+
+def positions(view: FirstView) -> list[tuple[float, int]]:
+    """Positions in the view's film, each with the number of frames for which it stays."""
+    found: list[tuple[float, int]] = []
+    for index, step in enumerate(run(view.files, "filmOf", **view._shown)["steps"]):
+        if index:
+            found += [(index - 1 + part / MOVING_FRAMES, 1) for part in range(1, MOVING_FRAMES)]
+        words = step.get("sentence", "").split()
+        found.append((index, 1 + FRAMES_PER_WORD * len(words)))
+    return found
+
+
+def beside_the_code(shape: Shape) -> Shape:
+    moved = f"translate({CODE_WIDTH + GAP} {TOP}) {shape.attributes.get('transform', '')}"
+    return Shape(shape.tag, {**shape.attributes, "transform": moved.strip()}, shape.text)
+
+
+def listing(code: str) -> Picture:
+    """The code in colours, with a mark behind the line that sets `acks`."""
+    picture = Picture(CODE_WIDTH)
+    picture.rect(0, TOP, CODE_WIDTH, HEIGHT - TOP, rx=8, fill="raised")
+    for number, line in enumerate(code.splitlines()):
+        assert len(line) * LETTER_WIDTH <= CODE_WIDTH - PADDING, f"too long for the picture: {line}"
+        top = TOP + PADDING + number * LINE_HEIGHT
+        if "acks=" in line:
+            picture.rect(0, top, CODE_WIDTH, LINE_HEIGHT, fill="write-soft")
+        for column, kind, text in PythonLexer().get_tokens_unprocessed(line):
+            colour = next((COLOURS[each] for each in COLOURS if kind in each), "ink")
+            # Monospaced fonts differ in width, so each token is fitted to its columns.
+            left, width = PADDING + column * LETTER_WIDTH, len(text) * LETTER_WIDTH
+            picture.text(
+                left, top + 15, text.strip(), colour, CODE_SIZE, font_family=MONO, textLength=width
+            )
+    return picture
