@@ -166,7 +166,7 @@ def in_one_line(error: Exception) -> str:
 
 
 _SECTIONS = {
-    "Learn and try": {
+    "Commands": {  # a learner's. Programs that read the help look for this heading
         "lab": ["lab"],
         "broker": ["broker"],
         "nodes": ["cluster"],
@@ -177,7 +177,7 @@ _SECTIONS = {
         "watch": ["watch"],
         "experiments": ["sim"],
     },
-    "Manage a cluster": {
+    "To manage a cluster": {
         "storage": ["storage"],
         "cluster": ["configs", "quotas", "log-dirs"],
         "steer": ["quorum", "elect", "reassign"],
@@ -185,8 +185,8 @@ _SECTIONS = {
         "transactions": ["transactions"],
         "rehearse": ["rehearse"],
     },
-    "Move data": {"connect": ["connect"], "mirror": ["mirror"], "rest": ["rest"]},
-    "Work on minikafka itself": {"experiments": ["bench", "fuzz"], "chaos": ["chaos"]},
+    "To move data": {"connect": ["connect"], "mirror": ["mirror"], "rest": ["rest"]},
+    "To work on minikafka itself": {"experiments": ["bench", "fuzz"], "chaos": ["chaos"]},
 }
 """The headings of `--help`. Under each are files, with the commands that they define."""
 _FILE_OF = {name: file for files in _SECTIONS.values() for file in files for name in files[file]}

@@ -33,9 +33,8 @@ def test_a_group_without_a_command_prints_its_help(group: list[str], call: Call)
     bare, asked = call(*group), call(*group, "--help")
     assert bare == asked
     assert (bare.code, bare.errors) == (0, "")
-    _, heading, listed = bare.output.partition("\nCommands:\n" if group else "\nLearn and try:\n")
-    assert bare.output.startswith("Usage: minikafka ") and heading
-    assert "..." not in listed, "a summary is cut off"
+    assert bare.output.startswith("Usage: minikafka ") and "\nCommands:\n" in bare.output
+    assert "..." not in bare.output.partition("Commands:")[2], "a summary is cut off"
 
 
 def test_the_help_begins_with_the_course_and_ends_with_the_maintainers_commands(call: Call) -> None:
