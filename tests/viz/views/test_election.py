@@ -367,9 +367,7 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     sim.run(8_000)
     said = Election(sim).text()
     assert (
-        ("did not wait for its timer" in said)
-        == ("Apache Kafka waits for a timeout" in said)
-        == is_fast
+        ("did not wait for its timer" in said) == ("Apache Kafka always waits" in said) == is_fast
     )
     assert any("has run out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
     assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
