@@ -63,7 +63,7 @@ SUGGESTIONS = [
     ("kafka-topics", "`minikafka topics`"),
     ("list topics", "`minikafka topics list`"),
     ("create topic t", "`minikafka topics create`"),
-    ("describe topic t", "`minikafka topics describe` or `minikafka configs describe`"),
+    ("describe topic t", "`minikafka topics describe` or `minikafka groups describe`"),
     ("topics lst", "`minikafka topics list`"),
     ("help", "`minikafka --help`"),
     ("topics help", "`minikafka topics --help`"),
