@@ -190,6 +190,21 @@ def test_a_partition_that_loses_its_identity_leaves_a_named_publication(db):
     assert db("UPDATE t SET n = 5 RETURNING n") == [(5,), (5,)]
 
 
+@pytest.mark.parametrize("way", ["excluded", "renamed"])
+def test_a_table_that_was_captured_once_leaves_a_named_publication(way, db, copy):
+    made = copy(f"{PLAIN}; CREATE TABLE other (id int PRIMARY KEY)", publication_name="p")
+    if way == "excluded":
+        made.settings["table_exclude_list"] = "public.t"
+        made.restart()
+        made.poll()
+    name = "t" if way == "excluded" else "u"
+    db("ALTER TABLE t REPLICA IDENTITY NOTHING")
+    if way == "renamed":
+        db("ALTER TABLE t RENAME TO u")
+    made.poll()
+    assert db(f"UPDATE {name} SET n = 5 RETURNING n") == [(5,), (5,)]
+
+
 def test_a_table_that_somebody_else_has_published_stays_and_gets_a_warning(db, copy, caplog):
     copy(f"{PLAIN}; CREATE TABLE notes (n int); CREATE PUBLICATION p FOR TABLE notes", **NAMED)
     assert "refuses to update public.notes while p has it" in caplog.text

@@ -141,6 +141,14 @@ def test_a_table_that_an_earlier_release_has_published_is_taken_out(server):
             assert can_write(made.db)
 
 
+def test_such_a_table_is_also_taken_out_if_no_offsets_were_stored(server):
+    earlier = "CREATE PUBLICATION p FOR TABLE t WITH (publish_via_partition_root)"
+    for tables in *STORED, VIRTUAL:
+        with capture(server, f"{tables}; {earlier}", NAMED) as made:
+            fails(made, CAUSE)
+            assert can_write(made.db)
+
+
 def test_such_a_table_is_also_taken_out_if_the_settings_exclude_it_now(server):
     tables = f"{VIRTUAL}; CREATE TABLE other (id int PRIMARY KEY)"
     with capture(server, tables, {"publication_name": "p"}) as made:

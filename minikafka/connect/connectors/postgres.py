@@ -264,10 +264,11 @@ class Capture:
         return bool(self.notes.get(table.title, {}).get("oid") == table.oid)
 
     def _was_captured(self, table: Relation) -> bool:
-        """Whether the stored offsets have the table, even if the settings exclude it now."""
-        note = self.context.offset(self.partition | {"table": table.title}) or {}
+        """Whether the offsets have the table, even if it has been renamed or excluded since."""
+        stored = self.context.offset(self.partition | {"table": table.title}) or {}
+        oids = [note.get("oid") for note in (stored, *self.notes.values())]
         labels = [*self.offset["copied"], *self.offset.get("begun", ())]
-        return note.get("oid") == table.oid or table.label in labels
+        return table.oid in oids or table.label in labels
 
     def _refuse(self, reason: str | None, is_removal: bool = False) -> None:
         """Fail, unless the settings say that the topic is not a copy in this respect."""
@@ -281,7 +282,7 @@ class Capture:
         """Publish and copy what is new, or fail if a copy would differ. False if it must wait."""
         catalog = self.catalog
         catalog.read()
-        catalog.withdraw(self._is_known)
+        catalog.withdraw(self._was_captured)
         published = {oid for oid, each in catalog.tables.items() if catalog.is_published(each)}
         tables = catalog.publish(self._is_known, is_start=self._compared is None)
         for table in tables:

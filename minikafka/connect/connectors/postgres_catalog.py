@@ -216,16 +216,27 @@ class Catalog:
         return None
 
     def withdraw(self, had_identity: Callable[[Relation], bool]) -> None:
-        """Take out each table whose updates the publication would block, if it is ours to take."""
+        """Take out each table whose updates the publication would block, if it is ours to take.
+
+        A chosen table with a generated column in its identity is ours even without offsets: an
+        earlier release may have published it, and failed before it stored any.
+        """
         blocks = self.publication and (self.publication.pubupdate or self.publication.pubdelete)
         harmed = [each for each in self.relations.values() if each.entry and self.adds and blocks]
         harmed = [each for each in harmed if _refuses_updates(each)]
         for each in harmed:
-            if not self.config.publication_name or any(map(had_identity, self.line(each))):
+            line = self.line(each)
+            is_chosen = any(table.oid in self.tables for table in line)
+            has_generated = any(table.unpublished_identity for table in (each, *each.parts))
+            is_ours = (is_chosen and has_generated) or any(map(had_identity, line))
+            if is_ours or not self.config.publication_name:
                 self._alter("DROP", each)
                 self.warn(f"{each.title} has no usable replica identity, and is not published now")
             else:
-                self.warn(f"PostgreSQL refuses to update {each.title} while {self.name} has it")
+                self.warn(
+                    f"PostgreSQL refuses to update {each.title} while {self.name} has it; "
+                    "take it out with ALTER PUBLICATION … DROP TABLE"
+                )
         if harmed:
             self.read()
 
