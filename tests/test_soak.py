@@ -266,5 +266,7 @@ def test_results_do_not_count_for_other_packages_or_settings(pytester, project, 
         names.append(fingerprint())
     monkeypatch.setenv("MINIKAFKA_SEEDS", "1")
     names.append(fingerprint())
+    project({"requirements.lock": "client==3; python_version >= '3.15'"})
+    names.append(fingerprint())
     project({"conftest.py": "import os"})
-    assert len({*names, fingerprint(), fingerprint()}) == 5
+    assert len({*names, fingerprint(), fingerprint()}) == 6

@@ -24,6 +24,7 @@ CACHE = Path("build/newest-cache")
 
 
 def main(tests: list[str]) -> int:
+    (NEWEST / ".ready").unlink(missing_ok=True)  # or setup.sh would keep the last run's versions
     subprocess.run(["tools/setup.sh", str(NEWEST), "newest"], check=True)
     python = str(NEWEST / "bin" / "python")
     failed = failing(python, tests)

@@ -42,7 +42,7 @@ from soak_results import (
 )
 
 FOLDERS = "minikafka", "tests", "tools", "notebooks", "docs", "figures"
-SOURCES = *FOLDERS, "conftest.py", "README.md", "pyproject.toml"
+SOURCES = *FOLDERS, "conftest.py", "README.md", "pyproject.toml", "requirements.lock"
 REAL_LANES = "long", "samples"
 SIMULATED_LANES = "simulated", "searches"
 """No real timeout matters in these, so they run at a lower priority."""
