@@ -562,7 +562,7 @@ class Simulator(Transport):
         message, path, (at, *_) = found
         if not isinstance(message, Request):
             return False
-        self._send_copy(message, path, at, plain(sent))
+        self.send_copy(message, path.server, at, plain(sent))
         return True
 
     def _find_in_flight(self, sent: int) -> tuple[Request | Response, Path, Any] | None:

@@ -131,22 +131,23 @@ class Transport:
         self.pushed += 1
         heappush(self._heap, (at, self.pushed, target.deliver, parcel, sent))
         if direction.link.duplicates and type(message) is Request:
-            self._send_copy(message, path, at, sent)
+            self.send_copy(message, path.server, at, sent)
 
-    def _send_copy(self, message: Request, path: Path, at: int, cause: int) -> None:
+    def send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
+        """Deliver a request again, on a connection that drops the response."""
         channel = Channel(message.channel.client, message.channel.server)
         channel.link = ENDED
         channel.principal = message.channel.principal  # the proxy has logged in, too
         channel.is_authenticated = message.channel.is_authenticated
-        path.server.channels[channel] = None
+        server.channels[channel] = None
         copy = Request(
             channel, message.body, message.version, message.correlation_id, message.client_id
         )
         if self.trace is not None:
             self.trace.cause = cause
             cause = self.trace.add(channel.client, "sent", copy)
-        self.push(at, path.server.deliver, copy, cause)
-        self.push(at, path.server.deliver, Closed(channel, "the copy has arrived"), cause)
+        self.push(at, server.deliver, copy, cause)
+        self.push(at, server.deliver, Closed(channel, "the copy has arrived"), cause)
 
     def _hold(self, source: str, target: SimulatedHost, parcel: Any, cause: int) -> bool:
         """Hold a message if its direction is cut. TCP would retransmit it until it arrives."""

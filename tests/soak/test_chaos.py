@@ -10,6 +10,7 @@ import pytest
 from minikafka.cli.chaos import play
 from minikafka.lab.chaos.schedules import (
     HANDOVER_SEED,
+    REPLAY_SEED,
     SHORTAGE_SEED,
     TRANSACTION_SEED,
     invent_swarm,
@@ -24,7 +25,7 @@ COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80
 PLAY = "from minikafka.cli.chaos import play\nfor seed in {seeds}: play(seed, True)"
 
 
-@pytest.mark.search("seed", range(5_000, 5_700), weight=16)
+@pytest.mark.search("seed", range(5_000, 5_800), weight=16)
 def test_a_swarm_seed_passes(seed):
     assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
@@ -87,12 +88,15 @@ def play_with(name, seed):
         ("shared_partition", " join "),
         ("late_truncation", " 4700 cut-one-way "),
         ("stale_eligible", "orders min.insync.replicas=1"),
+        ("late_proposal", " replay "),
+        ("late_marker", " replay "),
     ],
 )
 def test_the_search_finds(name, step):
     """To save time, this skips the seeds that lack the step that the bug needs."""
     is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
     firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
+    firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
     first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [
         seed

@@ -31,8 +31,8 @@ The search has these limits:
 - An operator's step may fail, and its answer is not checked. Latency is not checked either.
 - A producer's requests are duplicated only after it has written to each partition. As in Kafka, a
   copy could otherwise overtake its first batch.
-- With `transaction.version` 1, no requests are duplicated. As in Kafka, a copy could end the next
-  transaction.
+- With `transaction.version` 1, no requests are duplicated or replayed. As in Kafka, a copy could
+  end the next transaction.
 - One broker is never replaced, because a client needs one of its `bootstrap.servers`.
 - A node that still runs and leads may block its partitions while it is cut off from others, as in
   Kafka.
@@ -61,6 +61,7 @@ from minikafka.lab.chaos.schedules import (
     MACHINE_STEPS,
     MISHAP_STEPS,
     OPERATOR_STEPS,
+    REPLAY_STEPS,
     REQUESTS,
     SCRATCH,
     STEPS,
@@ -226,11 +227,12 @@ class Chaos(Workload):
         is_from_producer = fault.what == "duplicate" and fault.target.startswith("producer")
         if is_from_producer and not self.has_written_everywhere():
             return  # as in Kafka, a copy could overtake a producer's first batch
-        if fault.what == "duplicate" and self.setup.get("transaction.version") in ("0", "1"):
+        is_copying = fault.what in ("duplicate", "replay")
+        if is_copying and self.setup.get("transaction.version") in ("0", "1"):
             return  # before KIP-890, a copy of an EndTxn or a marker can end the next transaction
         if fault.what in CLERK_STEPS:
             self.clerks.begin(fault)
-        elif fault.what in MACHINE_STEPS or fault.what in MISHAP_STEPS:
+        elif fault.what in (*MACHINE_STEPS, *MISHAP_STEPS, *REPLAY_STEPS):
             self.machines.begin(fault)
         elif fault.what in OPERATOR_STEPS:
             self.administrate(fault)

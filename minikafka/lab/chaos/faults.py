@@ -28,6 +28,8 @@ A schedule can name these faults:
   and `consumer-2`.
 - `loss A B`, `duplicate A B`, `reorder A B`: connections break, requests arrive twice, or delays
   vary by 800 ms.
+- `replay NODE`: each ISR proposal, and each request within a transaction, reaches the node a second
+  time, up to 10 s later.
 """
 
 from __future__ import annotations
@@ -44,9 +46,11 @@ from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.lab.chaos.invariants import Invariants, is_in_service
 from minikafka.lab.chaos.schedules import ALL_ROLES, LINK_FAULTS, TOPIC, Fault
 from minikafka.lab.chaos.workload import GROUP
+from minikafka.node import Request
 from minikafka.simulator.faults import End, disturb, harm, repair, restart
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.network import ENDED
 from minikafka.simulator.simulator import Simulator
 
 MIN_ISR = 2
@@ -58,6 +62,11 @@ COORDINATED = {
 }
 DERIVED = ("index", ".snapshot", "-checkpoint")
 """The endings of the files that a broker can do without."""
+REPLAYED = (
+    "AlterPartitionRequest", "AddPartitionsToTxnRequest", "TxnOffsetCommitRequest", "EndTxnRequest",
+    "WriteTxnMarkersRequest",
+)  # fmt: skip
+"""An epoch must make a late copy of these harmless, and of a transaction's batch too."""
 
 
 class Machines:
@@ -149,6 +158,8 @@ class Machines:
                 self._roll(host, fault.for_ms)
             case "replace" if host.alive and self._is_replaceable(host) and self._may_lose(host):
                 self._replace(host, fault.for_ms)
+            case "replay":
+                self._replay(host, fault.for_ms)
         return None
 
     def _may_lose(self, host: SimulatedBroker) -> bool:
@@ -318,6 +329,17 @@ class Machines:
 
         wait()
 
+    def _replay(self, host: SimulatedBroker, for_ms: int) -> None:
+        """Send late copies of the requests that this machine gets in the next `for_ms`."""
+        sim, deliver, end = self.sim, host.deliver, self.sim.now + for_ms * 1000
+
+        def copy_and_deliver(message: Any, cause: int) -> None:
+            if sim.now < end and not self._is_healing and _is_replayed(message):
+                sim.send_copy(message, host, sim.now + int(10 ** self._random.uniform(4, 7)), cause)
+            deliver(message, cause)
+
+        host.deliver = copy_and_deliver  # type: ignore[method-assign]
+
     def _is_current(self, host: SimulatedBroker) -> bool:
         """False for a machine that has been replaced."""
         return host in self.hosts.values()
@@ -345,6 +367,13 @@ def _old_segments(host: SimulatedBroker, directory: str) -> list[str]:
     """The names of a log's closed segments, without a suffix."""
     names = host.files.list(directory) if host.files.exists(directory) else []
     return [name.removesuffix(".log") for name in names if name.endswith(".log")][:-1]
+
+
+def _is_replayed(message: Any) -> bool:
+    if type(message) is not Request or message.channel.link is ENDED:  # a copy is not copied again
+        return False
+    name = type(message.body).__name__
+    return name in REPLAYED or (name == "ProduceRequest" and bool(message.body.transactional_id))
 
 
 def _is_registering(host: Any) -> bool:

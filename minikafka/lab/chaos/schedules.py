@@ -95,7 +95,8 @@ CONSUMER_STEPS = {
 }
 CLERK_STEPS = dict.fromkeys(("kill-clerk", "pause-clerk", "clone-clerk"), "clerk")
 CLERK_STEPS["kill-committing"] = "node"
-STEPS = MACHINE_STEPS | MISHAP_STEPS | OPERATOR_STEPS | CONSUMER_STEPS | CLERK_STEPS
+REPLAY_STEPS = {"replay": "node"}
+STEPS = MACHINE_STEPS | MISHAP_STEPS | REPLAY_STEPS | OPERATOR_STEPS | CONSUMER_STEPS | CLERK_STEPS
 """All kinds of step, with the kinds of their arguments."""
 
 NODE = r"(broker|controller)-\d+|" + "|".join(ALL_ROLES)
@@ -173,12 +174,15 @@ SHORTAGE_SEED = 5_500
 """From this seed on, some schedules end with the steps of `_shortage`."""
 HANDOVER_SEED = 5_600
 """From this seed on, every tenth schedule is `_handover` alone, which other steps would upset."""
+REPLAY_SEED = 5_700
+"""From this seed on, every fifth schedule also has the steps of `_replays`."""
 DEFAULT_SWARM_SEEDS = (
     *range(20),
     *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
     *range(TRANSACTION_SEED, TRANSACTION_SEED + 20),
     *range(SHORTAGE_SEED, SHORTAGE_SEED + 15),
-    *range(HANDOVER_SEED, HANDOVER_SEED + 25),
+    *range(HANDOVER_SEED, HANDOVER_SEED + 15),
+    *range(REPLAY_SEED, REPLAY_SEED + 10),
 )
 """A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
@@ -339,7 +343,19 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
     random = Random(f"{seed}/shortage")
     if seed >= SHORTAGE_SEED and random.random() < SHORTAGE_SHARE:
         faults += _shortage(random, setup, max(each.at_ms for each in faults))
+    if seed >= REPLAY_SEED and seed % 5 == 1:
+        faults += _replays(random, setup)
     return setup, sorted(faults)
+
+
+def _replays(random: Random, setup: Setup) -> Iterator[Fault]:
+    """Late copies arrive, while a follower leaves the ISR, joins it, and leaves it again."""
+    setup |= {"transaction.version": "2", "cluster.replica.lag.time.max.ms": "1000"}
+    for node in "@controller", "@leader", "@transactions":
+        yield Fault(300, "replay", node, "", 10_000)
+    follower = f"broker-{random.randint(1, int(setup['brokers']))}"
+    yield Fault(500, "cut", follower, "@leader", 2_000)
+    yield Fault(3_000, "cut", follower, "@leader", 8_000)
 
 
 def _handover(a: str, b: str, c: str) -> Iterator[Fault]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from minikafka.engine.broker.member import Member
 from minikafka.engine.broker.registration import Registration
-from minikafka.engine.controller import elections
+from minikafka.engine.controller import elections, partitions
 from minikafka.engine.controller.controller import Controller
 from minikafka.engine.group import consumer
 from minikafka.engine.group.classic import ClassicGroup
@@ -16,6 +16,7 @@ from minikafka.engine.raft.follower import Follower
 from minikafka.engine.raft.raft import Raft
 from minikafka.engine.replica.fetcher import Fetcher
 from minikafka.engine.transaction.shard import Shard
+from minikafka.rules import transactions
 from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -165,7 +166,30 @@ def shared_partition(patch):
     patch.setattr(consumer, "reconcile", reconcile)
 
 
+def late_proposal(patch):
+    """The controller accepts an ISR proposal although the ISR has changed since it was made."""
+
+    def check(old, sender, requested, isr, check=partitions._check_alteration):
+        epoch = min(old.partition_epoch, requested.partition_epoch)
+        check(old._replace(partition_epoch=epoch), sender, requested, isr)
+
+    patch.setattr(partitions, "_check_alteration", check)
+
+
+def late_marker(patch):
+    """A partition lets a second copy of a marker end the producer's next transaction."""
+
+    def marker_error(epoch, known_epoch, coordinator_epoch, known, is_open, version):
+        return transactions.marker_error(
+            epoch, known_epoch, coordinator_epoch, known, False, version
+        )
+
+    patch.setattr(RuleSet, "marker_error", staticmethod(marker_error))
+
+
 FOUND_AS = {
+    "late_proposal": "StrongIsr",
+    "late_marker": "aborted-read",
     "hasty_coordinator": "CurrentOffsets",
     "shared_partition": "SingleOwner",
     "forgotten_vote": "SingleVote",
