@@ -42,6 +42,7 @@ SLOW_TO_START = "tests/engine/broker/", "tests/browser/", "tests/interop/", "tes
 
 SHARED = {
     "connections_max_idle_ms": "86400000",  # other tests may run for long in between
+    "log_retention_ms": "-1",  # or a retention check would delete the records that are dated 2023
     "log_cleaner_backoff_ms": "100",
     "group_initial_rebalance_delay_ms": "0",
 }

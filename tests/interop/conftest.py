@@ -53,7 +53,9 @@ def own_server(
     server_class: type[Server], tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Server]:
     """A per-module broker that tests may kill and inspect. Each test must leave it running."""
-    server = server_class(tmp_path_factory.mktemp("own"), **QUICK_RETURN.get(server_class, {}))
+    configs = {"log_retention_ms": "-1"}  # some records are dated 2023
+    configs |= QUICK_RETURN.get(server_class, {})
+    server = server_class(tmp_path_factory.mktemp("own"), **configs)
     try:
         server.start()
     except Unavailable as error:

@@ -27,7 +27,10 @@ def broker(tmp_path: Path) -> Conversation:
 
 @pytest.fixture(scope="package")
 def judge(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Judge]:
-    patient = {"connections_max_idle_ms": "86400000"}  # other tests run in between
+    patient = {
+        "connections_max_idle_ms": "86400000",  # other tests run in between
+        "log_retention_ms": "-1",  # some records are dated 2023
+    }
     kafka = ApacheKafka(tmp_path_factory.mktemp("kafka"), **patient)
     ours = Minikafka(tmp_path_factory.mktemp("ours"), **patient)
     try:
