@@ -86,6 +86,7 @@ def write(path: Path, *cells: str) -> None:
 
 
 @pytest.mark.soak
+@pytest.mark.alone  # anywidget's limit of 2 s applies, because the page is not patched
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {
