@@ -110,8 +110,18 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
     return ByFolder(config, log) if config.getoption("dist") == "loadfile" else None
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[None]:
+    """Pause the garbage collector, which would take a third of the time of a first collection."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+
+
 def pytest_collection_finish() -> None:
-    """Keep the garbage collector from walking through 12,000 collected tests again and again."""
+    """Keep the garbage collector from walking through the collected tests again and again."""
     gc.collect()
     gc.freeze()
 

@@ -97,6 +97,7 @@ def test_only_the_listed_files_import_by_name():
     assert found == BY_NAME.keys()
 
 
+@pytest.mark.slow
 def test_no_circle_has_more_than_three_files(imports):
     reached = {}
     for name in imports:

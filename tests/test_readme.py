@@ -78,6 +78,7 @@ def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
     assert save_and_run(block("torn=True"), "python", tmp_path) == block("survived: [0")
 
 
+@pytest.mark.slow
 def test_the_pytest_example_passes_with_the_plug_ins_that_are_installed_without_make(
     tmp_path: Path,
 ) -> None:
@@ -145,6 +146,7 @@ def test_the_number_of_chapters() -> None:
     assert f"of {len(IN_READING_ORDER)} chapters" in README
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["rules", "tiny", "engine"])
 def test_the_sizes_are_right_within_five_percent(folder: str) -> None:
     [stated] = re.findall(rf"^\| \[`{folder}/`\].* ([\d,]+) \|$", README, re.MULTILINE)

@@ -206,12 +206,14 @@ def test_a_fake_from_another_library_is_found(service, name, fake):
         importlib.import_module("the_driver")
 
 
+@pytest.mark.slow
 def test_a_patched_dict_is_found():
     with mock.patch.dict({"host": "real"}, host="fake"), pytest.raises(Differs, match="dict"):
         fingerprints(())
     fingerprints(())
 
 
+@pytest.mark.slow
 def test_any_active_patch_is_found():
     with mock.patch.object(json, "_default_encoder", None), pytest.raises(Differs, match="json"):
         fingerprints(())

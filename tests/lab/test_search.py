@@ -185,6 +185,7 @@ def test_settings_and_seeds_may_come_from_numpy(cell):
     assert [(repr(row["linger_ms"]), row["seed"]) for row in rows] == [("5", 3)]
 
 
+@pytest.mark.slow
 def test_a_value_without_source_code_is_named(cell, caplog):
     lock = threading.Lock()
 

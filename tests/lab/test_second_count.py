@@ -203,6 +203,7 @@ def compare(seed):
     return shops[0].sim
 
 
+@pytest.mark.slow
 def test_measuring_does_not_change_the_run():
     assert [*compare(0).trace.lines()] == [*play(Shop, 0, network=LINK).trace.lines()]
 

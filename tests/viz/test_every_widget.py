@@ -326,6 +326,7 @@ def test_other_style_sheets_of_a_page_change_nothing(opened: Opened) -> None:
     assert [pair for pair in zip(alone, together, strict=True) if pair[0] != pair[1]] == []
 
 
+@pytest.mark.slow
 def test_without_a_browser_there_is_a_picture_and_text(widget: Any) -> None:
     bundle, _ = widget._repr_mimebundle_()
     assert bundle["image/svg+xml"].startswith("<svg ")

@@ -6,6 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from minikafka.bench.widgets import a_world
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.producer.partitioner import partition_of_key
@@ -274,6 +276,7 @@ def test_an_empty_trace_has_an_empty_story() -> None:
     assert (story.lanes, story.last, story.record_count) == ([], -1, 0)
 
 
+@pytest.mark.slow
 def test_a_long_story_is_told_quickly_enough_to_redraw() -> None:
     trace = Trace()
     for offset in range(5_000):

@@ -141,6 +141,7 @@ def test_nothing_is_claimed_of_a_disk_that_has_lost_power():
     assert UNKNOWN in last["labels"] and last["labels"].count("tea") == 1  # in the producer's list
 
 
+@pytest.mark.slow
 def test_a_cut_names_the_controller_and_one_step_counts_all_losses():
     steps = steps_of(Failover(replicated.isolated(1, [b"cake"] * 12)))
     assert steps[1]["sentence"].endswith("from the other brokers and the controller.")
