@@ -9,6 +9,7 @@ import pytest
 
 from minikafka.cli.chaos import play
 from minikafka.lab.chaos.schedules import (
+    GROUP_SEED,
     HANDOVER_SEED,
     REPLAY_SEED,
     SHORTAGE_SEED,
@@ -25,7 +26,7 @@ COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80
 PLAY = "from minikafka.cli.chaos import play\nfor seed in {seeds}: play(seed, True)"
 
 
-@pytest.mark.search("seed", range(5_000, 5_800), weight=16)
+@pytest.mark.search("seed", range(5_000, 5_900), weight=16)
 def test_a_swarm_seed_passes(seed):
     assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
@@ -90,6 +91,8 @@ def play_with(name, seed):
         ("stale_eligible", "orders min.insync.replicas=1"),
         ("late_proposal", " replay "),
         ("late_marker", " replay "),
+        ("late_commit", " consumer-1 @coordinator for 9000"),
+        ("missed_topic", " create later"),
     ],
 )
 def test_the_search_finds(name, step):
@@ -97,6 +100,7 @@ def test_the_search_finds(name, step):
     is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
     firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
     firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
+    firsts |= dict.fromkeys(("late_commit", "missed_topic"), GROUP_SEED)
     first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [
         seed

@@ -176,13 +176,16 @@ HANDOVER_SEED = 5_600
 """From this seed on, every tenth schedule is `_handover` alone, which other steps would upset."""
 REPLAY_SEED = 5_700
 """From this seed on, every fifth schedule also has the steps of `_replays`."""
+GROUP_SEED = 5_800
+"""From this seed on, every tenth schedule is `_expulsion` alone, and another is `_slow_sync`."""
 DEFAULT_SWARM_SEEDS = (
     *range(20),
     *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
     *range(TRANSACTION_SEED, TRANSACTION_SEED + 20),
     *range(SHORTAGE_SEED, SHORTAGE_SEED + 15),
-    *range(HANDOVER_SEED, HANDOVER_SEED + 15),
+    *range(HANDOVER_SEED, HANDOVER_SEED + 5),
     *range(REPLAY_SEED, REPLAY_SEED + 10),
+    *range(GROUP_SEED, GROUP_SEED + 10),
 )
 """A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
@@ -309,6 +312,10 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         setup |= {"topics": TOPIC, "cluster.auto.leader.rebalance.enable": "false"}
         setup["cluster.replica.lag.time.max.ms"] = "30000"
         return setup, sorted(_handover(*random.sample("123", 3)))
+    if seed >= GROUP_SEED and seed % 10 == 3:
+        return setup, sorted(_expulsion(random, setup))
+    if seed >= GROUP_SEED and seed % 10 == 7:
+        return setup, sorted(_slow_sync(random, setup))
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
@@ -365,6 +372,31 @@ def _handover(a: str, b: str, c: str) -> Iterator[Fault]:
     for turn, replicas in enumerate([(a, b, c), (b, a, c), (a, b, c), (c, a, b), (a, b, c)], 1):
         yield Fault(turn * 2_000, "move", f"{TOPIC}-0", ",".join(replicas))
         yield Fault(turn * 2_000 + 100, "elect", f"{TOPIC}-0")
+
+
+def _expulsion(random: Random, setup: Setup) -> Iterator[Fault]:
+    """A member's commit arrives after another member has taken over its partitions and left."""
+    setup |= _draw(random, "protocols=classic,classic|consumer,consumer|classic,consumer")
+    at_ms = random.randint(2_000, 3_000)
+    yield Fault(at_ms, "cut-one-way", "consumer-1", "@coordinator", 9_000)
+    yield Fault(at_ms + 8_500, "leave", "consumer-2")
+
+
+def _slow_sync(random: Random, setup: Setup) -> Iterator[Fault]:
+    """A topic grows while the coordinator cannot replicate the group's assignment.
+
+    The group's leader notices at once, because it asks for metadata until the topic `later` exists.
+    """
+    setup |= _draw(random, "brokers=3 controllers=1|3 protocols=classic static=false tail.ms=3000")
+    setup |= {"topics": f"{TOPIC},{SCRATCH}", "subscription": f"{TOPIC},{SCRATCH},later"}
+    setup["cluster.replica.lag.time.max.ms"] = "30000"
+    yield Fault(1_000, "leave", "consumer-1")
+    for broker in "broker-1", "broker-2":  # one of them may be the coordinator itself
+        yield Fault(2_000, "cut", "@coordinator", broker, 3_000)
+    yield Fault(2_100, "join", "consumer-1", "classic")
+    at_ms = random.randint(2_500, 3_500)
+    yield Fault(at_ms, "grow", SCRATCH)
+    yield Fault(at_ms + 200, "create", "later")
 
 
 def _shortage(random: Random, setup: Setup, at_ms: int) -> Iterator[Fault]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from minikafka.engine.broker.member import Member
 from minikafka.engine.broker.registration import Registration
+from minikafka.engine.consumer.classic_protocol import ClassicMembership
 from minikafka.engine.controller import elections, partitions
 from minikafka.engine.controller.controller import Controller
 from minikafka.engine.group import consumer
@@ -187,7 +188,30 @@ def late_marker(patch):
     patch.setattr(RuleSet, "marker_error", staticmethod(marker_error))
 
 
+def late_commit(patch):
+    """A coordinator accepts an offset commit from a member that it has expelled."""
+
+    def commit_error(*arguments, check=RuleSet.commit_error):
+        error = check(*arguments)
+        return None if error == "UNKNOWN_MEMBER_ID" else error
+
+    patch.setattr(RuleSet, "commit_error", staticmethod(commit_error))
+
+
+def missed_topic(patch):
+    """A group's leader ignores the partitions that it discovers during its SyncGroup."""
+
+    def watch_topics(self, reassign=ClassicMembership._maybe_reassign):
+        super(ClassicMembership, self).watch_topics()
+        reassign(self)
+
+    patch.setattr(ClassicMembership, "watch_topics", watch_topics)
+    patch.setattr(ClassicMembership, "_maybe_reassign", lambda self: None)
+
+
 FOUND_AS = {
+    "late_commit": "lost-commit",
+    "missed_topic": "GroupProgress",
     "late_proposal": "StrongIsr",
     "late_marker": "aborted-read",
     "hasty_coordinator": "CurrentOffsets",
