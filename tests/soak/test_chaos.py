@@ -9,8 +9,8 @@ import pytest
 
 from minikafka.cli.chaos import play
 from minikafka.lab.chaos.schedules import (
-    GROUP_SEED,
     HANDOVER_SEED,
+    MEMBERSHIP_SEED,
     REPLAY_SEED,
     SHORTAGE_SEED,
     TRANSACTION_SEED,
@@ -93,6 +93,7 @@ def play_with(name, seed):
         ("late_marker", " replay "),
         ("late_commit", " consumer-1 @coordinator for 9000"),
         ("missed_topic", " create later"),
+        ("truncated_voters", " 2100 remove-voter "),
     ],
 )
 def test_the_search_finds(name, step):
@@ -100,7 +101,7 @@ def test_the_search_finds(name, step):
     is_for_clerks = any(word in step for word in ("commit", "clerk", "@transactions", "indexes"))
     firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
     firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
-    firsts |= dict.fromkeys(("late_commit", "missed_topic"), GROUP_SEED)
+    firsts |= dict.fromkeys(("late_commit", "missed_topic", "truncated_voters"), MEMBERSHIP_SEED)
     first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [
         seed

@@ -11,6 +11,7 @@
       StrongIsr                the controller's ISR has all records that any leader has committed
       StrongElr                so have the eligible leader replicas
       SingleVote               a vote never changes within its epoch, even after a restart
+      VotersInLog              a node forgets a voter change whose record it has truncated
       SingleOwner              a coordinator gives a partition to one member at a time (KIP-848)
       CurrentOffsets           a new coordinator tells offsets only when it knows of every commit
       LossIsReported           a broker that has lost committed records does not claim to be intact
@@ -339,11 +340,20 @@ class Invariants:
 
 
 class Promises(Invariants):
-    """Adds the four invariants whose violation a client notices only after further, rare faults."""
+    """Adds the five invariants whose violation a client notices only after further, rare faults."""
 
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
         super().__init__(hosts)
         self._votes: dict[tuple[bytes, int], int] = {}  # by directory id and epoch
+
+    def check(self, host: SimulatedBroker) -> None:
+        super().check(host)
+        log = cast(Member, host.node).quorum.log
+        if (offset := log.history.latest.offset) >= log.end_offset:
+            raise Violation(
+                f"VotersInLog: {host.name} uses the voters of offset {offset}, but its metadata "
+                f"log ends at {log.end_offset}"
+            )
 
     def _check_quorum(self, name: str, quorum: Raft) -> None:
         super()._check_quorum(name, quorum)

@@ -176,8 +176,8 @@ HANDOVER_SEED = 5_600
 """From this seed on, every tenth schedule is `_handover` alone, which other steps would upset."""
 REPLAY_SEED = 5_700
 """From this seed on, every fifth schedule also has the steps of `_replays`."""
-GROUP_SEED = 5_800
-"""From this seed on, every tenth schedule is `_expulsion` alone, and another is `_slow_sync`."""
+MEMBERSHIP_SEED = 5_800
+"""From this seed on, three schedules in 50 are `_expulsion`, `_slow_sync` and `_lost_removal`."""
 DEFAULT_SWARM_SEEDS = (
     *range(20),
     *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
@@ -185,7 +185,7 @@ DEFAULT_SWARM_SEEDS = (
     *range(SHORTAGE_SEED, SHORTAGE_SEED + 15),
     *range(HANDOVER_SEED, HANDOVER_SEED + 5),
     *range(REPLAY_SEED, REPLAY_SEED + 10),
-    *range(GROUP_SEED, GROUP_SEED + 10),
+    *range(MEMBERSHIP_SEED, MEMBERSHIP_SEED + 10),
 )
 """A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
@@ -312,10 +312,9 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         setup |= {"topics": TOPIC, "cluster.auto.leader.rebalance.enable": "false"}
         setup["cluster.replica.lag.time.max.ms"] = "30000"
         return setup, sorted(_handover(*random.sample("123", 3)))
-    if seed >= GROUP_SEED and seed % 10 == 3:
-        return setup, sorted(_expulsion(random, setup))
-    if seed >= GROUP_SEED and seed % 10 == 7:
-        return setup, sorted(_slow_sync(random, setup))
+    membership_steps = {3: _expulsion, 7: _slow_sync, 9: _lost_removal}.get(seed % 50)
+    if seed >= MEMBERSHIP_SEED and membership_steps is not None:
+        return setup, sorted(membership_steps(random, setup))
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
@@ -397,6 +396,15 @@ def _slow_sync(random: Random, setup: Setup) -> Iterator[Fault]:
     at_ms = random.randint(2_500, 3_500)
     yield Fault(at_ms, "grow", SCRATCH)
     yield Fault(at_ms + 200, "create", "later")
+
+
+def _lost_removal(random: Random, setup: Setup) -> Iterator[Fault]:
+    """A controller removes a voter while it is cut off, and must later truncate that record."""
+    setup |= _draw(random, "brokers=3 controllers=3 kraft.version=1 tail.ms=11000")
+    voters = "controller-4", "controller-5", "controller-6"
+    for voter in voters:
+        yield Fault(2_000, "cut", "@controller", voter, random.randint(4_000, 7_000))
+    yield Fault(2_100, "remove-voter", random.choice(voters))
 
 
 def _shortage(random: Random, setup: Setup, at_ms: int) -> Iterator[Fault]:

@@ -15,6 +15,7 @@ from minikafka.engine.log.transactions import Transactions
 from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.raft.follower import Follower
 from minikafka.engine.raft.raft import Raft
+from minikafka.engine.raft.voters import VoterHistory
 from minikafka.engine.replica.fetcher import Fetcher
 from minikafka.engine.transaction.shard import Shard
 from minikafka.rules import transactions
@@ -209,7 +210,13 @@ def missed_topic(patch):
     patch.setattr(ClassicMembership, "_maybe_reassign", lambda self: None)
 
 
+def truncated_voters(patch):
+    """A node keeps a voter set although it has truncated the record of that set."""
+    patch.setattr(VoterHistory, "truncate", lambda self, end_offset: None)
+
+
 FOUND_AS = {
+    "truncated_voters": "VotersInLog",
     "late_commit": "lost-commit",
     "missed_topic": "GroupProgress",
     "late_proposal": "StrongIsr",

@@ -11,7 +11,7 @@ from minikafka.engine.producer.producer import Producer
 from minikafka.lab.chaos import chaos
 from minikafka.lab.chaos.chaos import Chaos
 from minikafka.lab.chaos.schedules import (
-    GROUP_SEED,
+    MEMBERSHIP_SEED,
     STEPS,
     TRANSACTION_SEED,
     Fault,
@@ -60,8 +60,8 @@ def test_a_shrunk_story_fails_with_its_bug(name, check, monkeypatch):
 
 def test_stories_can_be_printed_and_read_and_use_every_step():
     used = set()
-    later = *range(TRANSACTION_SEED, TRANSACTION_SEED + 20), *range(GROUP_SEED, GROUP_SEED + 10)
-    for seed in (*range(200), *later):
+    firsts = TRANSACTION_SEED, MEMBERSHIP_SEED
+    for seed in (*range(200), *(first + each for first in firsts for each in range(20))):
         setup, faults = invent_swarm(seed)
         assert read_schedule(schedule_text(setup, faults)) == (setup, faults)
         used |= {each.what for each in faults}
