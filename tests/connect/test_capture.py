@@ -180,6 +180,7 @@ def test_a_table_without_an_identity_is_taken_out_even_if_the_slot_is_lost(db, c
 
 
 def test_a_partition_that_loses_its_identity_leaves_a_named_publication(db):
+    db("CREATE PUBLICATION p WITH (publish_via_partition_root)")
     db(PARTITIONED.replace(" PRIMARY KEY", ""))
     db("ALTER TABLE t0 REPLICA IDENTITY FULL; ALTER TABLE t1 REPLICA IDENTITY FULL")
     with Driver(PostgresSource, db.capture | NAMED) as task:
@@ -192,7 +193,8 @@ def test_a_partition_that_loses_its_identity_leaves_a_named_publication(db):
 
 @pytest.mark.parametrize("way", ["excluded", "renamed"])
 def test_a_table_that_was_captured_once_leaves_a_named_publication(way, db, copy):
-    made = copy(f"{PLAIN}; CREATE TABLE other (id int PRIMARY KEY)", publication_name="p")
+    tables = f"{PLAIN}; CREATE TABLE other (id int PRIMARY KEY); CREATE PUBLICATION p"
+    made = copy(tables, publication_name="p")
     if way == "excluded":
         made.settings["table_exclude_list"] = "public.t"
         made.restart()
@@ -203,6 +205,27 @@ def test_a_table_that_was_captured_once_leaves_a_named_publication(way, db, copy
         db("ALTER TABLE t RENAME TO u")
     made.poll()
     assert db(f"UPDATE {name} SET n = 5 RETURNING n") == [(5,), (5,)]
+
+
+def test_a_swapped_table_leaves_a_named_publication_that_the_task_has_created(db, copy):
+    made = copy(PLAIN, **NAMED)
+    db("""CREATE TABLE new (LIKE t INCLUDING ALL); INSERT INTO new SELECT * FROM t;
+        ALTER TABLE t RENAME TO u; ALTER TABLE new RENAME TO t""")
+    made.check()
+    made.restart()
+    db("ALTER TABLE u REPLICA IDENTITY NOTHING")
+    made.poll()
+    assert db("UPDATE u SET n = 5 RETURNING n") == [(5,), (5,)]
+
+
+@pytest.mark.parametrize("terms", ["(id)", "WHERE (id > 5)"])
+def test_a_table_with_a_filter_or_column_list_is_never_taken_out(terms, db, copy):
+    made = copy(f"{PLAIN}; CREATE PUBLICATION p FOR TABLE t {terms}", **NAMED)
+    before = db("SELECT * FROM pg_publication_tables")
+    db("ALTER TABLE t REPLICA IDENTITY NOTHING")
+    made.poll()
+    assert db("SELECT * FROM pg_publication_tables") == before
+    assert "refuses to update public.t while p has it" in str(made.task.context.warnings)
 
 
 def test_a_table_that_somebody_else_has_published_stays_and_gets_a_warning(db, copy, caplog):

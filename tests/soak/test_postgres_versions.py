@@ -36,6 +36,7 @@ CAUSE = "its replica identity has the generated column twice"
 SINCE_15 = (
     "(narrow_publication_gets_a_warning and not inserts) or narrowed_later"
     " or (first_partition_later and SCHEMA) or (keeps_a_value and (-1234-None or -1200-1200))"
+    " or filter_or_column_list"
 )
 """These cases need row filters, column lists, a published schema, or a negative scale."""
 
@@ -126,7 +127,7 @@ def test_a_table_that_gets_a_generated_column_is_taken_out(server):
 
 def publish_regardless(made):
     """Do what releases before 0.3.0 did, and what any release does before PostgreSQL 18."""
-    with patch.object(postgres_catalog, "GENERATED_SINCE", inf):
+    with patch.multiple(postgres_catalog, GENERATED_SINCE=inf, COMMENT=""):
         made.task.poll()
     with pytest.raises(Exception, match="must not contain unpublished generated columns"):
         can_write(made.db)
@@ -155,6 +156,24 @@ def test_such_a_table_is_also_taken_out_if_the_settings_exclude_it_now(server):
         made.settings["table_exclude_list"] = "public.t"  # from its restart on
         publish_regardless(made)
         assert made.poll() == [] and can_write(made.db)
+
+
+def test_what_an_administrator_has_hidden_stays_hidden_after_the_repair(server):
+    tables = f"{VIRTUAL}; CREATE PUBLICATION p FOR TABLE t (id) WHERE (id > 5)"
+    with capture(server, tables, NAMED) as made:
+        made.poll()
+        made.db("ALTER TABLE t REPLICA IDENTITY DEFAULT")
+        made.restart()
+        made.poll()
+        assert made.rows == {12: {"id": 12}} and can_write(made.db)
+
+
+def test_a_user_who_may_not_take_a_table_out_gets_a_warning(server):
+    tables = f"""{VIRTUAL}; CREATE PUBLICATION p FOR TABLE t; CREATE ROLE cdc LOGIN REPLICATION;
+        GRANT USAGE ON SCHEMA public TO cdc; GRANT SELECT ON t TO cdc"""
+    with capture(server, tables, NAMED | {"database.user": "cdc"}) as made:
+        assert made.ops() == [("r", 1), ("r", 12)]
+        assert "refuses to update public.t while p has it" in str(made.task.context.warnings)
 
 
 def test_the_upgrade_step_keeps_the_table(server):

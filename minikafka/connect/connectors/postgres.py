@@ -264,7 +264,7 @@ class Capture:
         return bool(self.notes.get(table.title, {}).get("oid") == table.oid)
 
     def _was_captured(self, table: Relation) -> bool:
-        """Whether the offsets have the table, even if it has been renamed or excluded since."""
+        """Whether the offsets still have the table. They forget it soon after a rename."""
         stored = self.context.offset(self.partition | {"table": table.title}) or {}
         oids = [note.get("oid") for note in (stored, *self.notes.values())]
         labels = [*self.offset["copied"], *self.offset.get("begun", ())]
@@ -282,7 +282,8 @@ class Capture:
         """Publish and copy what is new, or fail if a copy would differ. False if it must wait."""
         catalog = self.catalog
         catalog.read()
-        catalog.withdraw(self._was_captured)
+        for warning in catalog.withdraw(self._was_captured):
+            self.context.warn(warning)
         published = {oid for oid, each in catalog.tables.items() if catalog.is_published(each)}
         tables = catalog.publish(self._is_known, is_start=self._compared is None)
         for table in tables:

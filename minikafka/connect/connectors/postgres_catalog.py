@@ -53,7 +53,12 @@ VERSION = """SELECT count(*) || ' ' || sum(xmin::text::int8) FROM (
     UNION ALL SELECT xmin FROM pg_enum UNION ALL SELECT xmin FROM pg_publication
     UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 'pg_publication'::regclass) entries"""
 """It changes with each entry that RELATIONS reads, and is cheap enough for every poll."""
-PUBLICATION = "SELECT *, xmin::text AS version FROM pg_publication WHERE pubname = %s"
+COMMENT = "created by minikafka"
+"""It tells a publication that a task has created from an administrator's."""
+CREATE = """CREATE PUBLICATION {0} WITH (publish_via_partition_root);
+COMMENT ON PUBLICATION {0} IS {1}"""
+PUBLICATION = """SELECT *, xmin::text AS version, obj_description(oid, 'pg_publication') AS comment
+FROM pg_publication WHERE pubname = %s"""
 TERMS = """SELECT schemaname, tablename, to_jsonb(p) AS terms FROM pg_publication_tables p
 WHERE pubname = %s"""
 FILES = "SELECT relfilenode AS file, xmin::text AS writer FROM pg_class"
@@ -73,6 +78,9 @@ SELECT c.oid, nspname AS schema, relname AS name, nspname || '.' || relname AS t
     k.indimmediate IS FALSE AS is_deferrable,
     relreplident = 'f' OR relreplident <> 'n' AND k.indimmediate IS TRUE AS has_identity,
     (SELECT oid FROM pg_publication_rel WHERE prrelid = c.oid AND prpubid = %(oid)s) AS entry,
+    -- A row filter or a column list. PostgreSQL 14 lacks these two columns.
+    (SELECT jsonb_strip_nulls(to_jsonb(r)) ?| '{prqual,prattrs}' FROM pg_publication_rel r
+        WHERE prrelid = c.oid AND prpubid = %(oid)s) AS is_narrowed,
     n.schema_entries
 FROM pg_class c
 JOIN (SELECT oid, nspname, array(SELECT objid FROM pg_depend
@@ -215,30 +223,49 @@ class Catalog:
             return f"{table.title} needs a primary key, or partitions with REPLICA IDENTITY FULL"
         return None
 
-    def withdraw(self, had_identity: Callable[[Relation], bool]) -> None:
+    def withdraw(self, had_identity: Callable[[Relation], bool]) -> list[str]:
         """Take out each table whose updates the publication would block, if it is ours to take.
 
-        A chosen table with a generated column in its identity is ours even without offsets: an
-        earlier release may have published it, and failed before it stored any.
+        Returns a warning for each such table that stays.
         """
         blocks = self.publication and (self.publication.pubupdate or self.publication.pubdelete)
         harmed = [each for each in self.relations.values() if each.entry and self.adds and blocks]
         harmed = [each for each in harmed if _refuses_updates(each)]
+        warnings = []
         for each in harmed:
-            line = self.line(each)
-            is_chosen = any(table.oid in self.tables for table in line)
-            has_generated = any(table.unpublished_identity for table in (each, *each.parts))
-            is_ours = (is_chosen and has_generated) or any(map(had_identity, line))
-            if is_ours or not self.config.publication_name:
-                self._alter("DROP", each)
+            if self._is_ours(each, had_identity) and self._try_to_drop(each):
                 self.warn(f"{each.title} has no usable replica identity, and is not published now")
             else:
-                self.warn(
-                    f"PostgreSQL refuses to update {each.title} while {self.name} has it; "
-                    "take it out with ALTER PUBLICATION … DROP TABLE"
+                warnings.append(
+                    f"PostgreSQL refuses to update {each.title} while {self.name} has it; give it "
+                    "a replica identity without generated columns, or exclude it and take it out "
+                    "with ALTER PUBLICATION … DROP TABLE"
                 )
         if harmed:
             self.read()
+        return warnings
+
+    def _is_ours(self, table: Relation, had_identity: Callable[[Relation], bool]) -> bool:
+        """Whether the task may take this table out of the publication.
+
+        A chosen table with a generated column in its identity is ours even without offsets: an
+        earlier release may have published it, and failed before it stored any.
+        """
+        if table.is_narrowed:  # `publish` would add it again, with the hidden rows and columns
+            return False
+        if not self.config.publication_name or self.publication.comment == COMMENT:
+            return True
+        line = self.line(table)
+        is_chosen = any(each.oid in self.tables for each in line)
+        has_generated = any(each.unpublished_identity for each in (table, *table.parts))
+        return (is_chosen and has_generated) or any(map(had_identity, line))
+
+    def _try_to_drop(self, table: Relation) -> bool:
+        try:
+            self._alter("DROP", table)
+        except InsufficientPrivilege:  # another user owns the publication
+            return False
+        return True
 
     def publish(self, is_known: Callable[[Relation], bool], is_start: bool) -> list[Relation]:
         """Add the chosen tables to the publication, and return those that are captured."""
@@ -251,8 +278,7 @@ class Catalog:
                 elif not is_known(table):  # otherwise somebody took it out, and changes are lost
                     missing += [table] if _passes_on_identity(table) else unpublished
         if missing and not self.publication:
-            create = SQL("CREATE PUBLICATION {} WITH (publish_via_partition_root)")
-            self.cursor.execute(create.format(Identifier(self.name)))
+            self.cursor.execute(SQL(CREATE).format(Identifier(self.name), COMMENT))
         for each in missing:
             try:
                 self._alter("ADD", each)
