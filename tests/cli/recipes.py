@@ -55,7 +55,7 @@ def with_addresses(line):
 def free_range(count):
     """The first of some consecutive free ports, below those that the system hands out."""
     while True:
-        first = Random().randrange(20_000, 30_000)
+        first = Random().randrange(16_000, 18_900)
         with suppress(OSError):
             for port in range(first, first + count):
                 socket.create_server(("127.0.0.1", port)).close()

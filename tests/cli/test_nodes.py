@@ -33,8 +33,8 @@ from .conftest import Call
 from .test_broker import Started
 
 SECONDS = 60
-BASE = Random().randrange(20_000, 31_000, 20)
-"""Below the ports that the system gives to connections."""
+BASE = Random().randrange(13_000, 13_900, 20)
+"""Below the ports that `free_ports` gives to other tests, and the system to connections."""
 
 
 def test_a_cluster_starts_tells_of_a_death_and_ends(tmp_path: Path, call: Call) -> None:

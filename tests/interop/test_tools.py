@@ -259,7 +259,7 @@ def test_a_cluster_is_described_and_steered(
 @pytest.fixture
 def dedicated(tmp_path: Path) -> Iterator[dict[str, str]]:
     """Two brokers and two controllers; their addresses by "broker 1" and so on."""
-    port = str(Random().randrange(20_000, 31_000, 4))
+    port = str(Random().randrange(14_000, 14_900, 4))
     options = ("--dedicated", "--brokers", "2", "--controllers", "2", "--base-port", port)
     command = [sys.executable, "-m", "minikafka", "cluster", "--data", str(tmp_path), *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as running:
@@ -304,7 +304,7 @@ log.dirs={directory}
 def test_a_controller_joins_a_cluster_that_kafkas_tool_has_formatted(
     tmp_path: Path, kafka_tool: Callable[..., str]
 ) -> None:
-    port = Random().randrange(20_000, 31_000, 4)
+    port = Random().randrange(14_000, 14_900, 4)
     listeners = f"PLAINTEXT://localhost:{port + 1},CONTROLLER://localhost:{port}"
     both, other = tmp_path / "both.properties", tmp_path / "other.properties"
     both.write_text(

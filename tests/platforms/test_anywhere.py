@@ -135,7 +135,7 @@ def test_a_local_broker_leaves_no_files() -> None:
 
 # --- a cluster -----------------------------------------------------------------------
 def test_a_cluster_fails_over_and_its_nodes_stop_with_it(tmp_path: Path) -> None:
-    data, port = tmp_path / AWKWARD, Random().randrange(12_000, 19_000, 10)
+    data, port = tmp_path / AWKWARD, Random().randrange(12_000, 12_900, 10)
     command = [*MINIKAFKA, "cluster", "--data", str(data), "--base-port", str(port)]
     with subprocess.Popen(command, stdout=PIPE) as cluster:
         try:

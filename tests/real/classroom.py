@@ -20,7 +20,7 @@ from .watching import eventually, shows
 TEACHING = (Path(__file__).parents[2] / "docs/teaching.md").read_text(encoding="utf-8")
 FEED, TRESPASS, JOIN = re.findall(r"```python\n(.*?)```", TEACHING, re.DOTALL)
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-BASE = Random().randrange(10_000, 19_000, 10)
+BASE = Random().randrange(10_000, 11_900, 10)
 HOST = "127.0.0.2"
 
 needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs 127.0.0.2 and a terminal")

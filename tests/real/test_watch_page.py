@@ -55,7 +55,7 @@ def test_the_widget_follows_the_cluster_until_it_is_closed():
 
 def test_each_node_of_a_cluster_serves_the_alarms_of_its_role(tmp_path, call):
     pytest.importorskip("prometheus_client", reason="needs the metrics extra")
-    first = Random().randrange(15_000, 19_000, 10)
+    first = Random().randrange(15_000, 15_900, 10)
     start = ["cluster", "--data", str(tmp_path), "--brokers=1", "--controllers=1", "--dedicated"]
     start += [f"--base-port={first}"]
     taken = call(*start, f"--metrics-port={first + 1}")
