@@ -55,6 +55,8 @@ def eligible_replicas(
     [2]
 
     `lost_data` is a broker that has returned from an unclean shutdown. Its log may be too short.
+    For Kafka, every kill is unclean. minikafka trusts a killed broker whose machine has stayed up,
+    unless `fast.failover.enable` is false.
 
     >>> eligible_replicas([1, 2], old_isr=[], isr=[], min_isr=2, lost_data=1)
     [2]

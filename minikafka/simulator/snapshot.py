@@ -32,7 +32,7 @@ __all__ = ["FAILURE_CONFIGS", "FAST_FAILOVER", "NodeLayout", "Snapshot", "TopicL
 MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
 
 FAST_FAILOVER = "fast.failover.enable"
-"""Only minikafka has this config. Without it, the copy uses Apache Kafka's timing."""
+"""Only minikafka has this config. Without it, the copy fails over as Apache Kafka does."""
 NO_EFFECT = "Has no effect here."
 """Only minikafka describes some of Kafka's configs like this."""
 BROKER_CONFIGS = (
@@ -227,7 +227,7 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
     }
     entries = admin.describe_configs([("broker", str(id)) for id in sorted(cluster.brokers)])
     first, *others = (_values(each, BROKER_CONFIGS, True) for each in entries.values())
-    if any(it.documentation == NO_EFFECT for each in entries.values() for it in each.values()):
+    if all(any(it.documentation == NO_EFFECT for it in each.values()) for each in entries.values()):
         for configs in first, *others:  # minikafka reports this config only if it was set
             configs.setdefault(FAST_FAILOVER, "true")
     voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}

@@ -265,6 +265,9 @@ class Member(Broker):
     def _register(self, now: int) -> None:
         """Register with the controller as a broker."""
         config = self.static
+        is_trusted = config.fast_failover_enable or self.replicas.logs.had_clean_shutdown
+        if self.previous_epoch >= 0 and not is_trusted:
+            self._note_loss()  # on disk, so a clean stop before it has registered cannot undo this
         request = BrokerRegistrationRequest(
             broker_id=config.node_id,
             cluster_id=self.cluster_id,

@@ -18,9 +18,10 @@ lead its partitions.
 A restarted broker reports its previous epoch if it cannot have lost any records. Then it stays
 eligible as a leader (KIP-966; see controller/elections.py).
 
-Differs: Kafka assumes that every unclean stop may have lost records. minikafka assumes so only
-after a reboot. If just the process died, the page cache still holds everything that was written,
-unless a disk error has ended the process.
+Differs: Kafka assumes that every unclean stop may have lost records. By default, minikafka assumes
+so only after a reboot. If just the process died, the page cache still holds everything that was
+written, unless a disk error has ended the process. `fast.failover.enable=false` selects Kafka's
+behaviour.
 Differs: a running broker registers again after it was unregistered. Kafka's must be restarted.
 
 Not done: reading flushed segments at startup, which Kafka does not do either. A replica with

@@ -4,9 +4,10 @@
                           orders-2 40
                           orders-0 119      the last line of a log counts
 
-A killed broker claims that it still has all its records (broker/registration.py). That claim needs
-evidence, and the high watermark checkpoint is up to 5 s old. This file covers the rest. It starts
-again at each checkpoint. It is never flushed, because nobody trusts a broker after a power failure.
+By default, a killed broker claims that it still has all its records (broker/registration.py). That
+claim needs evidence, and the high watermark checkpoint is up to 5 s old. This file covers the rest.
+It starts again at each checkpoint. It is never flushed, because nobody trusts a broker after a
+power failure.
 
 Differs: Kafka has no such file, because it distrusts every broker that was killed.
 """

@@ -15,8 +15,9 @@ class ControllerConfig(BrokerLogConfig, kind="broker"):
     )
     fast_failover_enable: bool = boolean(
         True,
-        "Whether a node whose address refuses connections counts as dead at once. Kafka has no "
-        "such config, and behaves like false.",
+        "Whether a node whose address refuses connections counts as dead at once, and a killed "
+        "broker whose logs are intact stays eligible as a leader. Give all nodes the same value. "
+        "Kafka has no such config, and behaves like false.",
     )
     auto_leader_rebalance_enable: bool = boolean(
         True,

@@ -132,10 +132,10 @@ class Rehearsal:
         return next(case for case in self.cases if case.name == name)
 
     def __repr__(self) -> str:
-        timing = "Apache Kafka's" if self.snapshot.has_kafkas_timing else "minikafka's"
+        whose = "Apache Kafka's" if self.snapshot.has_kafkas_timing else "minikafka's"
         lines = [*map(repr, self.cases)]
         lines += ["after a second fault"] * bool(self.risks) + _lines(self.risks)
-        lines += ["", f"The times follow {timing} rules."]
+        lines += ["", f"The times follow {whose} rules. So do the elections."]
         lines += [f"Not copied: {note}." for note in self.snapshot.not_copied]
         weak = ", ".join(self.weak_topics) or "none"
         lines.append(f"Weak topics: {weak}." if self.findings else "No weakness was found.")
@@ -170,7 +170,8 @@ def rehearse(
 
         print(rehearse("127.0.0.1:9092", topics=["orders"]))
 
-    The failures happen in a simulated copy. The real cluster is only read.
+    The failures happen in a simulated copy. The real cluster is only read. A copy of Apache Kafka
+    has `fast.failover.enable=false`, so it waits for a dead broker and distrusts a killed one.
 
     A partition that is being reassigned is copied with its target replicas. A broker that is down
     runs in the copy; its rack is known only from Apache Kafka 4.0 on.

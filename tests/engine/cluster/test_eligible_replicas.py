@@ -1,8 +1,9 @@
-"""A change of min.insync.replicas keeps the eligible replicas only while nothing is committed."""
+"""Which replicas stay eligible after a change of min.insync.replicas, and after a restart."""
 
 import pytest
 
 import minikafka as mk
+from minikafka.engine.broker.registration import Registration
 
 TOPIC, CLUSTER = ("topic", "t"), ("broker", "")
 
@@ -54,3 +55,45 @@ def test_a_complete_replica_leads_after_the_last_leader_has_lost_its_disk():
     with sim.consumer(auto_offset_reset="earliest") as consumer:
         consumer.assign([("t", 0)])
         assert [record.value for record in consumer.poll(2_000)] == [b"kept"]
+
+
+def without_a_leader(end, **configs):
+    """Follower 2 ends after eight records, and then leader 1 loses power."""
+    sim = mk.Simulator(7)
+    hosts = sim.cluster(2, 1, min_insync_replicas=2, **configs)
+    sim.admin().create_topics([mk.NewTopic("t", replicas=[[1, 2]])])
+    with sim.producer() as producer:
+        for _ in range(8):
+            producer.send("t", b"tea").result()
+    getattr(hosts[1], end)()
+    sim.run(12_000)
+    hosts[0].crash()
+    sim.run(12_000)
+    return sim, hosts
+
+
+@pytest.mark.parametrize(
+    ("end", "is_fast", "is_eligible"),
+    [("kill", True, True), ("kill", False, False), ("close", False, True)],
+)
+def test_without_fast_failover_only_a_clean_stop_keeps_eligibility(end, is_fast, is_eligible):
+    sim, hosts = without_a_leader(end, fast_failover_enable=is_fast)
+    hosts[1].restart()
+    sim.run(3_000)
+    assert state(hosts).leader == (2 if is_eligible else -1)
+    hosts[0].restart()
+    sim.run(3_000)
+    ends = [host.node.replicas.partition("t", 0).log.log_end_offset for host in hosts[:2]]
+    assert ends == ([8, 8] if is_eligible else [0, 0])
+
+
+def test_a_clean_stop_before_the_registration_does_not_undo_a_kill(monkeypatch):
+    sim, hosts = without_a_leader("kill", fast_failover_enable=False)
+    with monkeypatch.context() as patch:
+        patch.setattr(Registration, "advance", lambda self, now: None)
+        hosts[1].restart()
+        sim.run(3_000)
+        hosts[1].close()
+    hosts[1].restart()
+    sim.run(3_000)
+    assert (state(hosts).leader, state(hosts).eligible_leader_replicas) == (-1, (1,))
