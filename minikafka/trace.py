@@ -156,6 +156,16 @@ def warn_unknown(what: str, names: Iterable[object], known: Collection[str]) -> 
             warn_caller(f"there is no {what} {name!r}{hint}")
 
 
+def trace_of(run: object) -> Trace:
+    """The trace that a picture draws, if it is given a simulator or the trace itself."""
+    trace = getattr(run, "trace", run)
+    if trace is None:
+        raise ValueError("a picture draws a trace, so create the Simulator without trace=False")
+    if not isinstance(trace, Trace):
+        raise TypeError(f"expected a Simulator or its sim.trace, not {run!r}")
+    return trace
+
+
 def warn_caller(text: str) -> None:
     """Issue a warning at the line of the program that has called minikafka."""
     frame, level = sys._getframe(), 1

@@ -40,6 +40,7 @@ MAY_USE_WORLD = (
     "lab/course/processes.py",  # starts servers for the chapters
     "simulator/aio/",  # replaces them for a user's program
     "simulator/scripts/",  # likewise
+    "simulator/sleeping.py",  # likewise
     "lab/experiments/repeating.py",  # starts a process
     "connect/connectors/",  # files and databases
 )

@@ -361,12 +361,14 @@ def most_similar(name: str, names: Iterable[str], cutoff: float = 0.6) -> str | 
     """The most similar name, if one is similar enough.
 
     Container images take `KAFKA_NODE_ID` from their environment, so that name also matches
-    `node.id`.
+    `node.id`. The same words in another order, as in the older `auto.commit.enable`, match best.
     """
     from difflib import get_close_matches  # needed only for errors
 
     name = name.lower().replace("_", ".").removeprefix("kafka.")
-    return next(iter(get_close_matches(name, names, 1, cutoff)), None)
+    names, words = list(names), sorted(name.split("."))
+    reordered = [each for each in names if sorted(each.split(".")) == words]
+    return next(iter(reordered or get_close_matches(name, names, 1, cutoff)), None)
 
 
 # --- one field, one key ---------------------------------------------------------------------

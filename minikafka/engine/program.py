@@ -24,7 +24,7 @@ from typing import Any, NoReturn, Protocol, Self, TypeVar
 
 from minikafka.engine.admin import Admin
 from minikafka.engine.client.arguments import function, milliseconds
-from minikafka.engine.client.facade import Facade, given_configs, warn
+from minikafka.engine.client.facade import Facade, as_keywords, given_configs, warn
 from minikafka.engine.client.waiting import Awaited, waits
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.records import ConsumerRecord
@@ -89,26 +89,26 @@ class App:
         self._counts: dict[str, int] = {}
         self._mistake: str | None = None  # about a call that was dropped without `await`
 
-    def producer(self, **configs: Any) -> AsyncProducer:
+    def producer(self, given: Servers | None = None, /, **configs: Any) -> AsyncProducer:
         """A `Producer` for this program. Its waiting methods must be awaited.
 
         `help(mk.Producer)` lists the configs.
         """
-        return self._client(AsyncProducer, "producer", configs)
+        return self._client(AsyncProducer, "producer", given, configs)
 
-    def consumer(self, **configs: Any) -> AsyncConsumer:
+    def consumer(self, given: Servers | None = None, /, **configs: Any) -> AsyncConsumer:
         """A `Consumer` for this program. Its waiting methods must be awaited.
 
         `help(mk.Consumer)` lists the configs.
         """
-        return self._client(AsyncConsumer, "consumer", configs)
+        return self._client(AsyncConsumer, "consumer", given, configs)
 
-    def admin(self, **configs: Any) -> AsyncAdmin:
+    def admin(self, given: Servers | None = None, /, **configs: Any) -> AsyncAdmin:
         """An `Admin` for this program. Its methods must be awaited.
 
         `help(mk.Admin)` lists the configs.
         """
-        return self._client(AsyncAdmin, "admin", configs)
+        return self._client(AsyncAdmin, "admin", given, configs)
 
     def configure(self, configs: Mapping[str, Any]) -> None:
         """Set defaults, such as a password, for the clients and children that are created later."""
@@ -166,12 +166,14 @@ class App:
             child.cancel()
         await self.until(lambda: not any(child.alive for child in self._children))
 
-    def _client(self, kind: Callable[..., C], word: str, configs: dict[str, Any]) -> C:
+    def _client(
+        self, kind: Callable[..., C], word: str, given: Servers | None, keywords: dict[str, Any]
+    ) -> C:
+        configs = as_keywords(word, given, keywords)
         self._counts[word] = number = self._counts.get(word, 0) + 1
-        if "client.id" not in configs:
-            configs.setdefault("client_id", f"{self.name}-{word}-{number}")
+        configs.setdefault("client_id", f"{self.name}-{word}-{number}")
         # A client of another cluster does not get this one's password.
-        servers = configs.pop("bootstrap_servers", configs.pop("bootstrap.servers", self._servers))
+        servers = configs.pop("bootstrap_servers", self._servers)
         client = kind(servers, world=self._runner, **as_override(configs))
         client._app = self
         self._clients = [each for each in self._clients if not each._closed] + [client]

@@ -42,12 +42,15 @@ def members(
     nodes: Sequence[NodeLayout], prefix: str, given: Mapping[str, Any], random: Random
 ) -> Iterator[tuple[str, BrokerConfig, Membership]]:
     """What each node starts with. `given` has configs of brokers and of the quorum."""
-    replicas, configs = min(3, sum(node.is_broker for node in nodes)), dict(given)
-    configs.setdefault("offsets_topic_replication_factor", replicas)
-    configs.setdefault("transaction_state_log_replication_factor", replicas)
+    replicas = min(3, sum(node.is_broker for node in nodes))
+    configs = {
+        "offsets_topic_replication_factor": replicas,
+        "transaction_state_log_replication_factor": replicas,
+        **given,  # last, because it may spell these names with dots
+    }
     voters = fixed_voters({it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller})
     cluster_id = uuid_text(random_uuid(random))
-    quorum_keys = configs.keys() & QuorumConfig.DEFAULTS.keys()
+    quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
     quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
     for node in nodes:
         rack = {} if node.rack is None else {"broker_rack": node.rack}

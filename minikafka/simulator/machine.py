@@ -16,6 +16,7 @@ from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
 from minikafka.ruleset import OUR_RULES
 from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
+from minikafka.simulator.endless import LoopGuard, longest_timeout_ms
 from minikafka.simulator.network import message_bytes
 from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -40,7 +41,7 @@ class _Entered:
         self._turn = turn
 
     def __enter__(self) -> int:
-        return self._host.lock()
+        return self._host.lock(is_send=False)
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         if kind is None and self._turn:
@@ -95,6 +96,8 @@ class SimulatedHost:
         if node.rules is OUR_RULES:
             node.rules = sim.rules
         self.name = node.name
+        self.guard = LoopGuard(sim, node.name)
+        sim.longest_timeout_ms = max(sim.longest_timeout_ms, longest_timeout_ms(node))
         self.place = self.process or node.name
         """Its name in the network. The clients of a process share their links."""
         if self.process:
@@ -213,9 +216,10 @@ class SimulatedHost:
         spend()  # a loop around poll(timeout_ms=0) causes no events
         return _Entered(self, turn)
 
-    def lock(self) -> int:
+    def lock(self, is_send: bool = True) -> int:
         """Start a new chain of causes in the trace. With one thread, no real lock is needed."""
         sim = self._sim
+        sim.sends += is_send
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return sim.now

@@ -40,7 +40,8 @@ from minikafka.simulator.databases import Databases, opener
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.recording import recorded
-from minikafka.trace import NO_CAUSE
+from minikafka.simulator.sleeping import SleepWatch
+from minikafka.trace import NO_CAUSE, warn_caller
 
 CALLS_PER_MS = 1_000
 """After this many calls at one instant, a program waits for 1 ms. No loop can stop the clock."""
@@ -263,6 +264,7 @@ class _Run:
         sim.starts[self.name] += 1
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
         self._app = App(self, servers, self.name, random)
+        self._sleep_watch = SleepWatch(process.program)
         self._hosts: list[Any] = []
         self._strands = [_Strand(_Wait(self, never, sim.now), None)]
         self._is_checking = False  # whether a check is in the heap or in progress
@@ -285,6 +287,9 @@ class _Run:
     def host(self, node: Node, **_: Any) -> Any:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
             node.name = f"{self.name}-{node.name}"
+        servers = getattr(getattr(node, "config", None), "bootstrap_servers", ())
+        if problem := self._sim.problem_with(servers):
+            warn_caller(problem)
         host = self._sim.host_in_process(node, self.name, self.check_soon)
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process
@@ -409,7 +414,8 @@ class _Run:
         token, handlers = opener.set(self._databases), signal_handlers()
         try:
             resume: Any = strand.coroutine.throw if isinstance(answer, BaseException) else None
-            wait = (resume or strand.coroutine.send)(answer)
+            with self._sleep_watch:
+                wait = (resume or strand.coroutine.send)(answer)
             while type(wait) is not _Wait:
                 wait = strand.coroutine.throw(RuntimeError(FOREIGN_AWAIT))
         except (StopIteration, _Cancelled) as end:

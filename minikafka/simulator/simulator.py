@@ -37,7 +37,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
-from minikafka.engine.config import lists_configs
+from minikafka.engine.client.facade import as_keywords
+from minikafka.engine.config import ConfigError, lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.raft.config import QuorumConfig
@@ -55,13 +56,14 @@ from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.arrivals import Arrivals
 from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
+from minikafka.simulator.endless import Deadlock as Deadlock
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
 from minikafka.simulator.recording import Recording, recorded
 from minikafka.simulator.transport import Path, Transport
-from minikafka.trace import NO_CAUSE, Trace, warn_unknown
+from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 
 if TYPE_CHECKING:
     from pathlib import Path as FilePath
@@ -70,7 +72,7 @@ if TYPE_CHECKING:
     from minikafka.engine.broker.settings.cluster_file import Membership
     from minikafka.engine.consumer.consumer import Consumer
     from minikafka.engine.producer.producer import Producer
-    from minikafka.engine.program import Program
+    from minikafka.engine.program import Program, Servers
     from minikafka.simulator.clusters import NodeLayout
     from minikafka.simulator.process import Process
     from minikafka.simulator.snapshot import Snapshot
@@ -82,6 +84,9 @@ _SCHEDULED_CALL = object()
 
 MAX_START_MS = 300_000
 """How long `cluster` waits. A fault that was scheduled earlier can keep a cluster from starting."""
+
+LONG_WAIT_US = 3_600_000 * MS
+LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it a timeout_ms"
 
 YOUNG_OBJECTS = 300_000
 """More objects than a usual run keeps. A longer run is still collected, which bounds its memory."""
@@ -103,10 +108,6 @@ def collecting_rarely() -> Iterator[None]:
     finally:
         if is_raised:
             gc.set_threshold(before)
-
-
-class Deadlock(Exception):
-    """A blocking call can never return: no events are scheduled, or a cluster does not start."""
 
 
 class Copy(NamedTuple):
@@ -168,7 +169,10 @@ class Simulator(Transport):
         self.nested_us = 0  # how long blocking calls have kept others from returning
         self.all_arrivals: list[Arrivals] = []
         self.arriving: Arrivals | None = None  # set while the code of one of its users runs
-        self.warns_of_nesting = True
+        self.warns_of_nesting = self.warns_of_loops = True
+        self.is_advancing = False  # whether `run_until` is in progress
+        self.sends = 0  # the calls of `Producer.send`, which may cause no event yet
+        self.longest_timeout_ms = 0.0  # that the user has set for any node (endless.py)
         self.is_interrupted = False
         """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
         self.visitors: dict[str, Any] = {}
@@ -385,7 +389,9 @@ class Simulator(Transport):
 
     @recorded
     @lists_configs(ProducerConfig, without=["bootstrap_servers"])
-    def producer(self, *, cluster: str | None = None, **configs: Any) -> Producer:
+    def producer(
+        self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
+    ) -> Producer:
         """Create a `Producer` in this simulation. Its blocking calls advance virtual time.
 
             sim = mk.Simulator(seed=7)
@@ -394,16 +400,18 @@ class Simulator(Transport):
             producer.send("orders", b"tea").result().offset  # 0
 
         `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
-        producer-1, producer-2, … The keywords of `Producer`, such as `value_serializer`, work too.
+        producer-1, producer-2, … The keywords of `Producer`, such as `value_serializer`, work too,
+        and so does a dict with Kafka's names: sim.producer({"linger.ms": 20}).
         """
         from minikafka.engine.producer.producer import Producer
 
-        configs.setdefault("client_id", self._name("producer"))
-        return Producer(self.address(cluster), world=self, **configs)
+        return Producer(world=self, **self._client_configs("producer", cluster, given, configs))
 
     @recorded
     @lists_configs(ConsumerConfig, without=["bootstrap_servers"])
-    def consumer(self, *, cluster: str | None = None, **configs: Any) -> Consumer:
+    def consumer(
+        self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
+    ) -> Consumer:
         """Create a `Consumer` in this simulation. Its blocking calls advance virtual time.
 
             sim = mk.Simulator(seed=7)
@@ -415,16 +423,17 @@ class Simulator(Transport):
 
         `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
         consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
-        too.
+        too, and so does a dict with Kafka's names: sim.consumer({"group.id": "billing"}).
         """
         from minikafka.engine.consumer.consumer import Consumer
 
-        configs.setdefault("client_id", self._name("consumer"))
-        return Consumer(self.address(cluster), world=self, **configs)
+        return Consumer(world=self, **self._client_configs("consumer", cluster, given, configs))
 
     @recorded
     @lists_configs(AdminConfig, without=["bootstrap_servers"])
-    def admin(self, *, cluster: str | None = None, **configs: Any) -> Admin:
+    def admin(
+        self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
+    ) -> Admin:
         """Create an `Admin` in this simulation. Its calls advance virtual time.
 
             sim = mk.Simulator(seed=7)
@@ -436,8 +445,29 @@ class Simulator(Transport):
         """
         from minikafka.engine.admin import Admin
 
-        configs.setdefault("client_id", self._name("admin"))
-        return Admin(self.address(cluster), world=self, **configs)
+        return Admin(world=self, **self._client_configs("admin", cluster, given, configs))
+
+    def _client_configs(
+        self, kind: str, cluster: str | None, given: Servers | None, keywords: dict[str, Any]
+    ) -> dict[str, Any]:
+        """The keywords for a client's class: ours, unless the user has set them."""
+        ours = {"client_id": self._name(kind), "bootstrap_servers": self.address(cluster)}
+        configs = as_keywords(kind, given, keywords)
+        if problem := self.problem_with(configs.get("bootstrap_servers", ())):
+            if "bootstrap.servers" not in keywords:  # that form may name a broker that starts later
+                raise ConfigError(problem)
+            warn_caller(problem)
+        return ours | configs
+
+    def problem_with(self, servers: object) -> str:
+        """Says why a client with these `bootstrap.servers` would find no broker, if that is so."""
+        addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
+        if not addresses or any(address in self._hosts for address in addresses):
+            return ""
+        return (
+            f"bootstrap.servers = {','.join(addresses)}: this simulator has no such broker, and "
+            f"reaches no real one. Leave it out, and the client connects to {self.address()}"
+        )
 
     @recorded
     def process(
@@ -602,6 +632,14 @@ class Simulator(Transport):
         """Schedule `call` for the virtual `time` in µs. Programs use `call_later` instead."""
         self.push(time, call, _SCHEDULED_CALL, NO_CAUSE)
 
+    def has_plans(self) -> bool:
+        """Whether a process, a scheduled call or a much delayed message may still do something."""
+        soon = self.now + 60_000 * MS
+        return any(process.alive for process in self.processes.values()) or any(
+            message is _SCHEDULED_CALL or (message is not None and at > soon)
+            for at, _, _, message, _ in self._heap
+        )
+
     @recorded
     def arrivals(
         self, per_ms: float, call: Callable[[], object], name: str | None = None
@@ -650,6 +688,8 @@ class Simulator(Transport):
             done = counted(done or (lambda: False))  # the loop calls it before each event
         heap, trace = self._heap, self.trace
         arriving, self.arriving = self.arriving, None
+        was_advancing, self.is_advancing = self.is_advancing, True
+        limit = self.now + LONG_WAIT_US if deadline == NEVER else deadline
         interrupt = Interrupt(self)
         collecting = gc.isenabled()
         gc.disable()  # the trace slows down every collection, and nothing here is garbage
@@ -657,14 +697,16 @@ class Simulator(Transport):
             while done is None or not done():
                 if interrupt.is_pending:
                     interrupt.deliver()
-                if not heap or heap[0][0] > deadline:
-                    if deadline == NEVER:
-                        raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
-                    if self.now < deadline:  # a blocking call may have passed the deadline
-                        self.now = deadline
+                if not heap or heap[0][0] > limit:
+                    if deadline != NEVER:
+                        self.now = max(self.now, deadline)  # a blocking call may have passed it
                         if trace is not None:
-                            trace.now = deadline
-                    return False
+                            trace.now = self.now
+                        return False
+                    if not heap or heap[0][0] > NEVER:
+                        raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
+                    limit = NEVER
+                    warn_caller(LONG_WAIT)
                 self.now, _, action, message, cause = heappop(heap)
                 if trace is not None:
                     trace.now = self.now
@@ -680,6 +722,7 @@ class Simulator(Transport):
             return True
         finally:
             self.arriving = arriving
+            self.is_advancing = was_advancing
             if collecting:
                 gc.enable()
             interrupt.release()

@@ -59,7 +59,7 @@ def test_a_run_that_cannot_be_drawn_is_refused() -> None:
     with pytest.raises(ValueError, match="no producer writes to price-0"):
         Compaction(sim.trace, "price")
     with pytest.raises(TypeError, match=r"such as sim\.trace"):
-        Compaction(sim, "prices")
+        Compaction("prices", "prices")
 
 
 def test_it_steps_through_a_cleaning(browser: Any, tmp_path: Path) -> None:

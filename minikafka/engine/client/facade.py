@@ -45,6 +45,7 @@ class Facade:
     """
 
     _is_real = False  # whether the client has started on real sockets
+    _guard: Any = None  # in the simulator, it notices endless loops (simulator/endless.py)
     _app: Any = None  # the App of the program that owns this client and awaits its calls
 
     def __new__(cls, *arguments: object, **configs: object) -> Self:
@@ -54,10 +55,11 @@ class Facade:
         multiple values.
         """
         if arguments and "bootstrap_servers" in configs:
+            if isinstance(arguments[0], Mapping):  # the error must not show a password
+                raise TypeError("put bootstrap.servers into the dict, with the other configs")
             raise TypeError(
                 f"the first argument of {cls.__name__} is bootstrap_servers, not {arguments[0]!r}; "
-                "to read a topic, call consumer.subscribe('my-topic') with a group_id, or "
-                "consumer.assign([('my-topic', 0)])"
+                + _about_topics(cls.__name__.lower(), arguments[0])
             )
         recording = getattr(configs.get("world"), "recording", None)  # simulators only
         client: Self = recording.new_client(cls) if recording else super().__new__(cls)
@@ -74,6 +76,7 @@ class Facade:
         if is_real:
             self._trouble.warn = partial(warn, node.name)
         self._host: Host = (world or _sockets()).host(node)
+        self._guard = getattr(self._host, "guard", None)
         if is_real:
             from minikafka.engine.runtime.ending import watch
 
@@ -132,6 +135,7 @@ class Facade:
     def _disconnect(self) -> None:
         self._closed = True
         self._host = _NoHost(self._refuse)
+        self._guard = None
 
     def _refuse(self, *arguments: object) -> NoReturn:
         self._require_open()
@@ -225,6 +229,31 @@ def given_configs(servers: object, configs: Mapping[str, object]) -> dict[str, A
             f"bootstrap.servers must be a string such as 'localhost:9092', not {shown}"
         )
     return {"bootstrap.servers": servers, **configs}
+
+
+def as_keywords(kind: str, given: object, keywords: Mapping[str, Any]) -> dict[str, Any]:
+    """The arguments of a call such as `sim.producer({"client.id": "till"}, linger_ms=5)`.
+
+    Such a call has defaults for two configs, so these get one spelling.
+    """
+    if isinstance(given, str | list | tuple) and ":" not in str(given):
+        about = _about_topics(kind, given)
+        raise TypeError(f"{kind}() takes configs, as a dict or by name, and not {given!r}; {about}")
+    configs = keywords if given is None else given_configs(given, keywords)
+    spellings = {"client.id": "client_id", "bootstrap.servers": "bootstrap_servers"}
+    return {spellings.get(name, name): value for name, value in configs.items()}
+
+
+def _about_topics(kind: str, given: object) -> str:
+    topic = given if isinstance(given, str) and ":" not in given else "my-topic"
+    if "consumer" in kind:
+        return (
+            f"to read a topic, call consumer.subscribe({topic!r}) with a group_id, or "
+            f"consumer.assign([({topic!r}, 0)])"
+        )
+    if "producer" in kind:
+        return f"to write to a topic, call producer.send({topic!r}, b'hello')"
+    return f"to create a topic, call admin.create_topics([mk.NewTopic({topic!r})])"
 
 
 def given_rules(rules: Rules, world: World | None) -> Rules:

@@ -35,6 +35,7 @@ from minikafka.calls import record_poll
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
+    LONGEST_MS,
     OffsetAndMetadata,
     TopicPartition,
     checked_offsets,
@@ -475,7 +476,14 @@ class Consumer(Lookups):
         In a group, partitions are reassigned only in this call. Call it at least every
         max.poll.interval.ms, or this consumer loses its partitions to other members.
         """
-        return self._take(finish(self._poll(milliseconds(timeout_ms))))
+        return self._take(self._blocking_poll(milliseconds(timeout_ms)))
+
+    def _blocking_poll(self, timeout_ms: float, is_iterating: bool = False) -> int:
+        if (guard := self._guard) is None:
+            return finish(self._poll(timeout_ms))
+        count = finish(self._poll(guard.before_poll(timeout_ms)))
+        guard.after_poll(count, is_iterating=is_iterating)
+        return count
 
     def _take(self, count: int) -> list[ConsumerRecord]:
         """Hand the next `count` unread records to the program."""
@@ -600,9 +608,15 @@ class Consumer(Lookups):
         """
         unread, left_ms = self._node.unread, self._iteration_ms
         is_traced = self._node.trace is not None
+        is_endless = left_ms >= LONGEST_MS
+        if self._guard is not None:
+            self._guard.on_iteration()
         while left_ms > 0:
             wait_ms = min(left_ms, ITERATION_POLL_MS)
-            self._may_yield = finish(self._poll(wait_ms)) > 0
+            if is_endless:
+                self._may_yield = self._blocking_poll(wait_ms, is_iterating=True) > 0
+            else:
+                self._may_yield = finish(self._poll(wait_ms)) > 0
             left_ms = self._iteration_ms if self._may_yield else left_ms - wait_ms
             while unread and self._may_yield:
                 self._in_progress = []

@@ -48,7 +48,10 @@ class DeliveryFuture:
 
     def done(self) -> bool:
         """Whether the record is acknowledged or has failed."""
-        return self._locate()[0].done
+        batch, _ = self._batch.find(self._index)
+        if not batch.done and (guard := getattr(batch.owner, "_guard", None)):
+            guard.on_pending(self)
+        return batch.done
 
     def error(self) -> KafkaError | None:
         """The record's error, or None if it succeeded or is still pending."""

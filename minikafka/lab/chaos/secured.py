@@ -62,14 +62,14 @@ class SecuredSimulator(Simulator):
         self.run(1_000)  # until every node has them
         return hosts
 
-    def producer(self, **configs: Any) -> Any:
-        return super().producer(**login("app") | configs)
+    def producer(self, *given: Any, **configs: Any) -> Any:
+        return super().producer(*given, **login("app") | configs)
 
-    def consumer(self, **configs: Any) -> Any:
-        return super().consumer(**login("app") | configs)
+    def consumer(self, *given: Any, **configs: Any) -> Any:
+        return super().consumer(*given, **login("app") | configs)
 
-    def admin(self, **configs: Any) -> Any:
-        return super().admin(**login("app") | configs)
+    def admin(self, *given: Any, **configs: Any) -> Any:
+        return super().admin(*given, **login("app") | configs)
 
     def process(self, program: Any, name: str | None = None, cluster: str | None = None) -> Any:
         @wraps(program)

@@ -32,6 +32,7 @@ from typing import Any
 
 from minikafka.extras import needs
 from minikafka.origins import is_users, variables_of
+from minikafka.simulator import sleeping
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.aio.loop import FAKE, Loop
 from minikafka.simulator.aio.patches import Patch, Patches
@@ -112,7 +113,7 @@ SIMULATED: dict[Any, Callable[..., Any]] = {
     time.perf_counter: Loop.time,
     time.monotonic_ns: lambda loop: loop.now * 1_000,
     time.perf_counter_ns: lambda loop: loop.now * 1_000,
-    time.sleep: _sleep,
+    **dict.fromkeys([time.sleep, sleeping.REAL_SLEEP, sleeping.sleep], _sleep),
     os.urandom: lambda loop, count: loop.random.randbytes(count),
     signal.signal: _set_handler,
     signal.getsignal: _get_handler,

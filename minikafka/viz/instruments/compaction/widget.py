@@ -1,7 +1,7 @@
 """A compacted log as a widget, with a row for each key and a column for each offset.
 
-    Compaction(sim.trace, "prices")                           # at the end of the run
-    Compaction(sim.trace, "prices", at="record_discarded")    # in the middle of the last cleaning
+    Compaction(sim, "prices")                           # at the end of the run
+    Compaction(sim, "prices", at="record_discarded")    # in the middle of the last cleaning
 
 It plays the appends, and each step of the cleaner. Beside the log it shows the table that a new
 consumer would build, and the tables of the first two consumers in the run.
@@ -9,7 +9,8 @@ consumer would build, and the tables of the first two consumers in the run.
 
 from __future__ import annotations
 
-from minikafka.trace import Trace
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Trace, trace_of
 from minikafka.viz.engine import run
 from minikafka.viz.instruments.compaction.compaction import story_of
 from minikafka.viz.static import still_svg
@@ -25,7 +26,7 @@ class Compaction(Played, files="compaction"):
         for price in b"3", b"4", b"5":
             producer.send("prices", price, key=b"tea")
             sim.run(20_000)
-        Compaction(sim.trace, "prices")
+        Compaction(sim, "prices")
 
     The partition may have at most 48 records and 8 keys.
 
@@ -34,7 +35,7 @@ class Compaction(Played, files="compaction"):
 
     def __init__(
         self,
-        trace: Trace,
+        trace: Simulator | Trace,
         topic: str,
         partition: int = 0,
         *,
@@ -43,9 +44,7 @@ class Compaction(Played, files="compaction"):
         settings: str = "",
         caption: str = "",
     ) -> None:
-        if not isinstance(trace, Trace):
-            raise TypeError(f"trace must be a Trace, such as sim.trace, not {trace!r}")
-        story = story_of(trace, topic, partition)
+        story = story_of(trace_of(trace), topic, partition)
         last = {frame["kind"]: index for index, frame in enumerate(story["frames"])}
         moment = last.get(at, len(story["frames"]) - 1)
         super().__init__(

@@ -1,6 +1,6 @@
-"""The log strip as a widget: `LogStrip(sim.trace)`.
+"""The log strip as a widget: `LogStrip(sim)`.
 
-    strip = LogStrip(sim.trace, title="Where does a record go?")
+    strip = LogStrip(sim, title="Where does a record go?")
     strip                       # as a cell's last line: play, step, scrub
     strip.moment = 12           # moves the playhead
     strip.moment                # where the reader left it
@@ -14,7 +14,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from minikafka.trace import Trace
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.labels import span
@@ -31,7 +32,7 @@ class LogStrip(Played, files="log_strip"):
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
-        LogStrip(sim.trace)
+        LogStrip(sim)
 
     It zooms from single records to whole files. If the partitions overflow the frame, all but one
     are collapsed.
@@ -42,7 +43,7 @@ class LogStrip(Played, files="log_strip"):
 
     def __init__(
         self,
-        trace: Trace,
+        trace: Simulator | Trace,
         *,
         topics: list[str] | None = None,
         title: str = "A partition is a log that only grows at one end",
@@ -50,6 +51,7 @@ class LogStrip(Played, files="log_strip"):
         look_for: Sequence[LookFor] | None = None,
         caption: str = "",
     ) -> None:
+        trace = trace_of(trace)
         super().__init__(
             title=title, settings=settings, caption=caption, **self._read(trace, topics, look_for)
         )

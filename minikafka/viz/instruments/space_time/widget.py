@@ -1,6 +1,6 @@
-"""The space-time diagram as a widget: `SpaceTime(sim.trace)`.
+"""The space-time diagram as a widget: `SpaceTime(sim)`.
 
-    diagram = SpaceTime(sim.trace, since_ms=10, until_ms=40, title="Who waits for whom?")
+    diagram = SpaceTime(sim, since_ms=10, until_ms=40, title="Who waits for whom?")
     diagram                     # as a cell's last line: play, step, scrub; point at a message
     diagram.selected            # which message the reader chose, -1 for none
 
@@ -16,7 +16,8 @@ from collections.abc import Collection, Sequence
 import traitlets
 
 from minikafka.escaping import escaped
-from minikafka.trace import Trace
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Trace, trace_of
 from minikafka.viz.index import LOST
 from minikafka.viz.instruments.space_time.journeys import Message, journeys
 from minikafka.viz.static import space_time_svg
@@ -32,7 +33,7 @@ class SpaceTime(Played, files="space_time"):
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
-        SpaceTime(sim.trace)
+        SpaceTime(sim)
 
     `since_ms` and `until_ms` are measured from the beginning of the trace. `nodes` selects nodes by
     name. `with_chatter` also shows client setup (ApiVersions, Metadata, …) and a cluster's
@@ -49,7 +50,7 @@ class SpaceTime(Played, files="space_time"):
 
     def __init__(
         self,
-        trace: Trace,
+        trace: Simulator | Trace,
         *,
         since_ms: float | None = None,
         until_ms: float | None = None,
@@ -60,6 +61,7 @@ class SpaceTime(Played, files="space_time"):
         look_for: Sequence[tuple[str, str]] = (),
         caption: str = "",
     ) -> None:
+        trace = trace_of(trace)
         first = trace.events[0].time if trace.events else 0
 
         def absolute(ms: float | None) -> int | None:
