@@ -6,22 +6,25 @@ notebook, and in both themes.
 
 from __future__ import annotations
 
+import re
 from html import escape
 
 PASSED = "✓", "22, 150, 110"
 FAILED = "✗", "225, 55, 45"
 OPEN = "○", "74, 132, 251"
+PROGRESS = "◐", OPEN[1]
 
 
 def banner(kind: tuple[str, str], heading: str, text: str) -> str:
-    """`kind` is one of the three above. Indented lines of `text` are shown as code."""
+    """`kind` is one of the four above. Indented lines and words in backticks are shown as code."""
     sign, colour = kind
     style = (
         f"border-left: 4px solid rgb({colour}); background-color: rgba({colour}, 0.12); "
         "padding: 8px 12px; line-height: 1.5; white-space: pre-wrap"
     )
+    html = re.sub(r"`([^`\n]+)`", r"<code>\1</code>", escape(text, quote=False))
     lines = "\n".join(
         f'<span style="font-family: monospace">{line}</span>' if line.startswith(" ") else line
-        for line in escape(text, quote=False).split("\n")
+        for line in html.split("\n")
     )
     return f'<div class="mk-verdict" style="{style}"><b>{sign} {heading}</b> {lines}</div>'

@@ -172,3 +172,24 @@ def test_a_special_file_is_not_replaced(file: Path) -> None:
     os.mkfifo(file)  # stands for the null device, which a failing test would destroy
     progress.accept("00.1")
     assert file.is_fifo() and progress.done().exercises == ["00.1"]
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_korean_text_in_cp949_is_kept(file: Path) -> None:
+    file.parent.mkdir()
+    file.write_text('{"predictions": {"00.a": {"answer": "똠양꿍 네 개 → ㅎ"}}}', encoding="cp949")
+    progress.accept("00.2")
+    assert "똠양꿍 네 개 → ㅎ" in file.read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("words", "encoding"),
+    [("café", "cp1252"), ("Äpfel", "cp1252"), ("四个消息", "gbk"), ("よっつ", "cp932")],
+)
+def test_a_file_in_an_unknown_encoding_is_named_and_kept(file, words, encoding) -> None:
+    file.parent.mkdir()
+    file.write_bytes(saved := f'{{"exercises": ["00.1"], "note": "{words}"}}'.encode(encoding))
+    with pytest.warns(UserWarning, match="not UTF-8"):
+        progress.accept("00.2")
+    assert progress.done().exercises == ["00.1", "00.2"]
+    assert file.with_name(f"{file.name}.damaged1").read_bytes() == saved

@@ -9,8 +9,8 @@ device, nothing is stored. A symbolic link is followed.
 
 Several notebooks share the file, so each change locks, reads and replaces it. If the file cannot be
 read or written, the cell continues with a warning, and progress is kept in memory. The file may
-be edited by hand: unknown keys are kept. A damaged file is renamed, and its readable parts are
-carried over.
+be edited by hand: unknown keys are kept. A file that is damaged, or in an unknown encoding, is
+renamed, and its readable parts are carried over.
 """
 
 from __future__ import annotations
@@ -119,12 +119,14 @@ class _Record:
             return Done()
         except OSError as error:
             return self._use_memory(error)
-        # Editors on Windows may add a byte-order mark, or save as UTF-16.
-        text = data.decode(json.detect_encoding(data), errors="replace")
+        text, is_whole = _decoded(data)
         try:
-            return _parsed(json.loads(text.strip() or "{}"))
+            found = _parsed(json.loads(text.strip() or "{}"))
         except (ValueError, RecursionError) as error:
             return self._repair(self._path, _salvaged(text), error)
+        if not is_whole:
+            return self._repair(self._path, found, "it is not UTF-8, so some letters are missing")
+        return found
 
     def write(self, now: Done) -> None:
         if self._path is None:
@@ -142,7 +144,7 @@ class _Record:
             self._remembered = now
             self._use_memory(error)
 
-    def _repair(self, path: Path, salvaged: Done, error: Exception) -> Done:
+    def _repair(self, path: Path, salvaged: Done, error: Exception | str) -> Done:
         self._remembered = salvaged
         number = 1
         while (aside := path.with_name(f"{path.name}.damaged{number}")).exists():
@@ -162,6 +164,24 @@ class _Record:
 
 
 _record = cache(_Record)
+
+
+def _decoded(data: bytes) -> tuple[str, bool]:
+    """A file's text, and whether every letter could be read.
+
+    Editors on Windows may add a byte-order mark, or save as UTF-16 or, in Korea, as CP949. Text in
+    other encodings can be valid CP949 too, but its letters are then seldom all Hangul.
+    """
+    encoding = json.detect_encoding(data)
+    with suppress(UnicodeError):
+        return data.decode(encoding), True
+    with suppress(UnicodeError):
+        text = data.decode("cp949")
+        letters = "".join(each for each in text if each.isalpha() and not each.isascii())
+        common = letters.encode("iso2022_kr", errors="ignore")  # it lacks CP949's rare syllables
+        if common and re.fullmatch("[가-힣ㄱ-ㅣ]+", letters):
+            return text, True
+    return data.decode(encoding, errors="replace"), False
 
 
 def _parsed(found: Any) -> Done:

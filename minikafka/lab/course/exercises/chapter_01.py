@@ -19,9 +19,11 @@ def by_hand(answer: Callable[[bytes, int], int]) -> Verdict:
         key, partitions = b"key-%d" % number, 1 + number % 12
         found, wanted = answer(key, partitions), partition_of_key(key, partitions)
         if found != wanted:
+            hint = "How can you turn any hash into a number below `partitions`?"
+            if found in range(partitions):
+                hint = "Kafka first clears the highest of the hash's 32 bits, its sign bit."
             return not_yet(
-                f"{key.decode()} with {partitions=}: got {found}, expected {wanted}. "
-                "Take the hash without its sign bit (& 0x7FFFFFFF), and then the remainder (%)."
+                f"{key.decode()} with {partitions=}: got {found}, expected {wanted}. {hint}"
             )
     return accepted("400 keys went where Kafka's own producer sends them.")
 

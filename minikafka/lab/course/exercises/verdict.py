@@ -17,6 +17,8 @@ HOUR_MS = 60 * MINUTE_MS
 MAX_EVENTS = 100_000
 """A check gives up after this many simulated events and calls of the learner's rule."""
 
+YOUR_TURN = "Edit this cell, and run it again. The check then tells you how far you have come."
+
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
@@ -26,6 +28,8 @@ class Verdict:
     why: str
     draw: Callable[[], object] | None = field(default=None, compare=False)
     fingerprint: str = field(default="", compare=False)
+    failed_story: object = field(default=None, compare=False)
+    stages_held: int = field(default=0, compare=False)  # before the stage of that story
 
     def __bool__(self) -> bool:
         return bool(self.is_accepted)
@@ -34,7 +38,10 @@ class Verdict:
         if self.is_accepted:
             return banners.PASSED, "accepted:", self.why
         if is_untouched(self.fingerprint):
-            return banners.OPEN, "Your turn.", f"The check says: {self.why}"
+            return banners.OPEN, "Your turn.", YOUR_TURN
+        if count := self.stages_held:
+            held = "Stage 1 holds" if count == 1 else f"{count} stages hold"
+            return banners.PROGRESS, f"{held}. Still to do:", self.why
         return banners.FAILED, "not yet:", self.why
 
     def _repr_html_(self) -> str:
@@ -51,8 +58,9 @@ class Verdict:
     def outputs(self) -> list[object]:
         """What a notebook shows: the text, and the widget if there is one."""
         shown: list[object] = [replace(self, draw=None)]
-        with suppress(ValueError):  # a widget refuses a run in which there is nothing to show
-            shown += [self.draw()] if self.draw else []
+        if self.draw and not is_untouched(self.fingerprint):
+            with suppress(ValueError):  # a widget refuses a run in which there is nothing to show
+                shown.append(self.draw())
         return shown
 
     def _ipython_display_(self) -> None:

@@ -6,11 +6,15 @@ import ast
 import re
 import traceback
 from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import reduce
 from importlib import import_module
 from itertools import islice
+from linecache import getline
 
 from minikafka.lab.course.scratch.kafka import OURS, NoReturn, find, our_code
 from minikafka.simulator.budget import OverBudget
+from minikafka.tiny.broker import METADATA
 from minikafka.wire.errors import KafkaError
 
 AWAITED = {"ask", "ask_controller", "ask_for_votes", "decide", "leave", "sleep", "store", "wait"}
@@ -19,6 +23,7 @@ AWAITED |= {"ask_for", "store_offset", "wait_for_partitions"}
 ATTRIBUTES = {*re.findall(r"\.(\w+)", "".join(OURS.values()))}
 
 MAX_UNIT_TRIES = 24
+MAX_VALUE_LENGTH = 40
 TIME = re.compile(r"_ms$|_at$|_until$|\bnow$")
 
 
@@ -49,6 +54,31 @@ def in_words(error: BaseException, name: str) -> str:
         return f"the run ends with the error {error}"
     place = f"the line `{tiny[-1][1]}` in {tiny[-1][0]}" if tiny else "the story"
     return f"{place} raises {text}. What does your function return, and what does it store?"
+
+
+def values_at(error: BaseException, name: str) -> list[str]:
+    """What the learner's function has seen when it raised, since a story calls it many times."""
+    places = [
+        (frame, number)
+        for frame, number in traceback.walk_tb(error.__traceback__)
+        if frame.f_code.co_filename.startswith("<my_kafka") and frame.f_code.co_qualname == name
+    ]
+    if not places or isinstance(error, OverBudget):
+        return []
+    frame, number = places[-1]
+    values = {}
+    log = getattr(owner := frame.f_locals.get("self"), "log", owner)
+    if METADATA in str(getattr(log, "path", "")) and not name.startswith("Raft."):
+        values["self"] = "the metadata log"
+    line = re.sub(r"\".*?\"|'.*?'|#.*", "", getline(frame.f_code.co_filename, number))
+    for path in re.findall(r"(?<![\w.])[^\W\d][\w.]*(?![\w(=])", line):
+        first, *attributes = path.rstrip(".").split(".")
+        with suppress(Exception):  # it may be the very name that is missing
+            text = repr(reduce(getattr, attributes, frame.f_locals[first]))
+            if len(text) <= MAX_VALUE_LENGTH and "<" not in text:
+                values.setdefault(path, f"`{text}`")
+    told = ", and ".join(f"`{path}` is {value}" for path, value in values.items())
+    return [f"In that call, {told}."] if told else []
 
 
 def about_self(function: str, name: str) -> str:

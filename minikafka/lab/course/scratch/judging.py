@@ -20,8 +20,8 @@ from __future__ import annotations
 
 import warnings
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import closing, redirect_stdout, suppress
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import closing, contextmanager, redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from io import StringIO
@@ -29,7 +29,7 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Verdict
-from minikafka.lab.course.scratch.diagnosis import in_words, slip
+from minikafka.lab.course.scratch.diagnosis import in_words, slip, values_at
 from minikafka.lab.course.scratch.kafka import MAX_PRINTED_LINES, Kafka, definitions, find
 from minikafka.node import MS
 from minikafka.record.builder import BatchBuilder
@@ -44,6 +44,8 @@ from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import partitions_of, with_partitions
 
 Play = Callable[["Run"], None]
+
+METADATA_LOG = "A broker keeps its topics in a log too, the metadata log, which runs the same code."
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +112,8 @@ class Run:
 
     `picture` draws the run for a verdict. A story replaces it with a picture of the place where it
     can fail, or sets it to None if no picture shows that place. A story sets `broken_promise`
-    if it fails on another promise than its own.
+    if it fails on another promise than its own. While it prepares, or tries one of several cases,
+    `situation` says so, and a verdict tells that instead of the story's docstring.
     """
 
     def __init__(self, kafka: Kafka) -> None:
@@ -122,6 +125,14 @@ class Run:
         self.client = self.sim.host(Tasks("client"))
         self.picture: Callable[[], object] | None = self.draw
         self.broken_promise = ""
+        self.situation = ""
+
+    @contextmanager
+    def during(self, situation: str) -> Iterator[None]:
+        """If the block fails, the situation stays for the verdict."""
+        outer, self.situation = self.situation, situation
+        yield
+        self.situation = outer
 
     def start(self, brokers: int = 1, parts: Any = (), of: int = 0, **configs: int) -> Any:
         """Start the first `brokers` of a cluster, which has `of` brokers. Returns broker 1."""
@@ -132,23 +143,31 @@ class Run:
             self.nodes.append(self.kafka.Broker(each, addresses, config, parts))
             return self.nodes[-1]
 
-        for each in range(1, brokers + 1):
-            self.hosts[each] = self.sim.server(partial(make, each), each)
-        self.sim.run_until(lambda: all(it.node.may_serve() for it in self.hosts.values()), 8_000)
-        for host in self.hosts.values():
-            assert host.node.is_ready, f"after 8 s, no decision says that {host.name} is alive"
-            assert host.node.may_serve(), f"the `serves_until` of {host.name} is not in the future"
+        who = f"The cluster starts, with {brokers} of its {len(addresses)} brokers."
+        if len(addresses) == 1:
+            who = "A single broker starts, so it has no followers."
+        with self.during(f"{who} {METADATA_LOG}"):
+            for each in range(1, brokers + 1):
+                self.hosts[each] = self.sim.server(partial(make, each), each)
+            self.sim.run_until(
+                lambda: all(it.node.may_serve() for it in self.hosts.values()), 8_000
+            )
+            for host in self.hosts.values():
+                assert host.node.is_ready, f"after 8 s, no decision says that {host.name} is alive"
+                assert host.node.may_serve(), (
+                    f"the `serves_until` of {host.name} is not in the future"
+                )
         return self.hosts[1].node
 
     def create(self, partitions: int = 1, copies: int = 1) -> None:
         """Create the topic `orders`. The picture begins after that."""
-        self.begin(self.hosts[1].node.create_topic("orders", partitions, copies), 1)
-        self.sim.run_until(lambda: all(it.node.topics for it in self.hosts.values()), 3_000)
-        for host in self.hosts.values():
-            assert host.node.topics, (
-                f"{host.name} never learns of the topic. The brokers keep their topics in a log "
-                "too, the metadata log. It uses your function, and must commit that record"
-            )
+        with self.during(f"The topic `orders` is created. {METADATA_LOG}"):
+            self.begin(self.hosts[1].node.create_topic("orders", partitions, copies), 1)
+            self.sim.run_until(lambda: all(it.node.topics for it in self.hosts.values()), 3_000)
+            for host in self.hosts.values():
+                assert host.node.topics, (
+                    f"{host.name} never learns of the topic. Is its record committed there?"
+                )
         self.since_ms = self.sim.now / MS
 
     def partition(self, broker: int = 1, index: int = 0) -> Any:
@@ -259,37 +278,43 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
             words = in_words(error, name).rstrip(".")
             lines = [
                 f"{words}{'' if words.endswith('?') else '.'}{hint}",
-                f"The story: {each.told}",
+                *values_at(error, name),
+                f"The story: {run.situation or each.told}",
             ]
             # A crash has its line, and breaks no promise.
             is_told = isinstance(error, AssertionError)
             promise = run.broken_promise or each.promise
             if is_told and promise:
                 lines.append(f"The promise: {promise}")
+            held = 0
             if each.stage:
-                lines = _with_stages(lines, stages_of(name), each.stage)
-            return Verdict(False, "\n".join(lines), run.picture if is_told else None)
+                held = stages_of(name).index(each.stage)
+                lines = _with_stages(lines, stages_of(name), held + 1)
+            picture = run.picture if is_told else None
+            return Verdict(False, "\n".join(lines), picture, failed_story=each, stages_held=held)
         if run.picture:
-            picture, drawn = run.picture, each.told
+            picture, drawn = run.picture, run.situation or each.told
     _show(outputs[0])
     if titles := stages_of(name):
         lines = [f"`{name}` has survived {len(STORIES[name])} runs, so all stages hold:"]
         lines += [f"✓ Stage {number}: {title}" for number, title in enumerate(titles, 1)]
-        lines.append(f"(The picture shows this story: {drawn})")
     else:
         lines = [f"`{name}` has survived these runs:", *(f"✓ {it.told}" for it in STORIES[name])]
+    if picture:
+        lines.append(f"(The picture shows this story: {drawn})")
     return Verdict(True, "\n".join(lines), picture)
 
 
-def _with_stages(lines: list[str], titles: list[str], failed: str) -> list[str]:
+def _with_stages(lines: list[str], titles: list[str], place: int) -> list[str]:
     """Add to the lines of a refusal which stages hold."""
-    place = titles.index(failed) + 1
     lines = [f"in stage {place}, {lines[0]}", *lines[1:], ""]
     for number, title in enumerate(titles, 1):
         if number < place:
             lines.append(f"✓ Stage {number} holds: {title}")
-        elif number == place:
+        elif number == place == 1:
             lines.append(f"✗ Stage {number} fails: {title}")
+        elif number == place:
+            lines.append(f"→ Stage {number} is next: {title}")
         else:
             lines.append(f"○ Stage {number} is not tried yet: {title}")
     return lines

@@ -144,7 +144,7 @@ def _calls_a_rule(code: str) -> bool:
 def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:
     """The story that has failed, and then the others up to the end of its stage."""
     stories = STORIES[name]
-    failed = next(each for each in stories if each.told in verdict.why)
+    failed = next(each for each in stories if each is verdict.failed_story)
     last = max(place for place, each in enumerate(stories) if each.stage == failed.stage)
     return [failed, *(each for each in stories[: last + 1] if each is not failed)]
 

@@ -20,11 +20,12 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
     run.picture = None
     run.start()
     run.create(partitions)
-    shop = run.kafka.Producer(run.sim, "broker-1:9092", "orders", "shop", **configs)
-    shop.send(b"tea", KEYS[0])
-    arrived = run.sim.run_until(lambda: bool(run.records()), 300)
-    assert arrived, "the first record has not reached the broker after 300 ms"
-    run.sim.run(200)
+    with run.during("The shop starts, and sends its very first record."):
+        shop = run.kafka.Producer(run.sim, "broker-1:9092", "orders", "shop", **configs)
+        shop.send(b"tea", KEYS[0])
+        arrived = run.sim.run_until(lambda: bool(run.records()), 300)
+        assert arrived, "the first record has not reached the broker after 300 ms"
+        run.sim.run(200)
     run.since_ms = run.sim.now / MS
     run.picture = run.draw
     return shop

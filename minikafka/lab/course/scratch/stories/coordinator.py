@@ -91,15 +91,17 @@ def start_pair(run: Run) -> tuple[Member, Member]:
     run.wait(run.send(FindCoordinatorRequest("g")))
     run.since_ms = run.sim.now / MS
     a, b = Member(run, "a"), Member(run, "b", 3_000)
-    a.join()
-    a.expect_generation(1)
-    b.join()
-    run.sim.run(100)
-    assert b.joining.took_ms is None, "b's join is answered before a has joined again"
-    a.join()
-    a.expect_generation(2)
-    b.expect_generation(2)
-    run.sim.run(1)
+    with run.during("The group is new, and a is the first member that joins it."):
+        a.join()
+        a.expect_generation(1)
+    with run.during("a is alone in generation 1. Then b joins, and 100 ms later a joins again."):
+        b.join()
+        run.sim.run(100)
+        assert b.joining.took_ms is None, "b's join is answered before a has joined again"
+        a.join()
+        a.expect_generation(2)
+        b.expect_generation(2)
+        run.sim.run(1)
     run.since_ms = run.sim.now / MS
     return a, b
 

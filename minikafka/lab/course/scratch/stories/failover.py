@@ -79,7 +79,8 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
     broker = run.hosts[1].node
     failover = failover_of(run.hosts[1])
     old = run.kafka.broker.State("orders", 0, 1, [3, 2, 1, 4], [*isr], 7, 9)
-    new = failover.without_dead(old, dict.fromkeys(alive, 0))
+    with run.during(f"Broker 1 leads, the ISR is {isr}, and {alive} are alive."):
+        new = failover.without_dead(old, dict.fromkeys(alive, 0))
     case = f"broker 1 leads, the ISR is {isr}, and {alive} are alive."
     assert isinstance(new, type(old)) and old.isr == isr, (
         "return a `State`, and leave `old` as it is"

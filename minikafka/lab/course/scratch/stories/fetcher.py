@@ -171,8 +171,10 @@ def is_fenced(run: Run) -> None:
 
 def reader(run: Run, **configs: Any) -> Any:
     configs = {"auto_offset_reset": "earliest"} | configs
-    consumer = run.kafka.Consumer(run.sim, "broker-1:9092", "orders", "billing", **configs)
-    run.sim.run(50)
+    start = configs["auto_offset_reset"]
+    with run.during(f"Billing starts with auto.offset.reset={start}, and has not polled yet."):
+        consumer = run.kafka.Consumer(run.sim, "broker-1:9092", "orders", "billing", **configs)
+        run.sim.run(50)
     return consumer
 
 

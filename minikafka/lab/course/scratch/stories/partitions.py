@@ -95,6 +95,11 @@ def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, 
         replica.high_watermark = before
         replica.joining = set(joining)
         replica.min_isr = min_isr
+        run.situation = (
+            f"The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR is {isr}, "
+            f"{f'broker {joining[0]}' if joining else 'nobody'} is joining, and `min_isr` is "
+            f"{min_isr}. The high watermark was {before}, and must now be {wanted}."
+        )
         replica.advance()
         assert replica.state.isr == isr, "your function changes the list `self.state.isr`"
         assert replica.joining == set(joining), "your function changes the set `self.joining`"
@@ -115,6 +120,7 @@ def commits(run: Run) -> None:
         (6, [1, 2, 3], [], 2, 6, "6 records were committed before"),
     )
     run.picture = None
+    run.situation = "All three replicas are in sync, but broker 2 has not fetched yet."
     replica.high_watermark = 2
     replica.followers[2].end_offset = -1
     replica.advance()
@@ -177,7 +183,8 @@ def joins_a_new_leader(run: Run) -> None:
 def expect_members(run: Run, *cases: tuple[bool, int, int, int, int, bool, str]) -> None:
     replica = lone_replica(run, leader=1, count=10)
     replica.high_watermark = 6
-    assert replica.belongs_in_isr(1), "your function does not return True for the leader itself"
+    with run.during("The leader, broker 1, asks about itself. It is not in `self.followers`."):
+        assert replica.belongs_in_isr(1), "your function does not return True for the leader itself"
     for is_in, end, lag_ms, silence_ms, epoch_start, wanted, case in cases:
         replica.state = replace(replica.state, isr=[1, 2, 3] if is_in else [1, 2])
         replica.epoch_start = epoch_start

@@ -43,8 +43,9 @@ def start(run: Run, brokers: int = 3, of: int = 3) -> Any:
         host.kill()
         host.files.replace(VOTE_FILE, b"[0, null]")
         host.files.replace(END_FILE, b"0")
-        host.restart()
-        run.sim.run(10)
+        with run.during("Broker 1 starts in epoch 0, with an empty log and without a vote."):
+            host.restart()
+            run.sim.run(10)
         run.since_ms = 10  # the picture leaves out this restart
     return host.node.metadata
 
@@ -510,10 +511,11 @@ def lead(run: Run, voters: int, epochs: list[int]) -> Any:
     raft = start(run, 1, of=voters)
     run.picture = None
     for epoch in epochs:
-        with run.hosts[1].entered():
-            raft.enter("Leader", epoch, leader=1)
-        run.begin(raft.store(("leader", 1)), 1)
-        run.sim.run(1)
+        with run.during(f"Broker 1 begins to lead epoch {epoch}. No follower has fetched yet."):
+            with run.hosts[1].entered():
+                raft.enter("Leader", epoch, leader=1)
+            run.begin(raft.store(("leader", 1)), 1)
+            run.sim.run(1)
     return raft
 
 

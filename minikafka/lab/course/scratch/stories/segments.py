@@ -30,7 +30,8 @@ def start_log(run: Run, count: int, size: int = 3, **configs: int) -> Any:
         def start(self, now: int) -> None:
             self.log = run.kafka.segments.Log(self, "orders", 0, run.kafka.Config(**configs))
 
-    host: Any = run.sim.server(lambda: Storage("broker-1"))
+    with run.during("A broker starts with an empty disk, and opens its log."):
+        host: Any = run.sim.server(lambda: Storage("broker-1"))
     for number in range(count):
         host.node.log.append(batch(2, 2 * number, size))
         end, wanted = host.node.log.end_offset, 2 * number + 2
