@@ -162,7 +162,7 @@ def trace_of(run: object) -> Trace:
     if trace is None:
         raise ValueError("a picture draws a trace, so create the Simulator without trace=False")
     if not isinstance(trace, Trace):
-        raise TypeError(f"expected a Simulator or its sim.trace, not {run!r}")
+        raise TypeError(f"expected a Simulator, or a Trace such as sim.trace, not {run!r}")
     return trace
 
 

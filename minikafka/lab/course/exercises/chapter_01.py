@@ -21,7 +21,7 @@ def by_hand(answer: Callable[[bytes, int], int]) -> Verdict:
         if found != wanted:
             hint = "How can you turn any hash into a number below `partitions`?"
             if found in range(partitions):
-                hint = "Kafka first clears the highest of the hash's 32 bits, its sign bit."
+                hint = "Kafka takes the remainder of the hash without its sign bit, bit 31."
             return not_yet(
                 f"{key.decode()} with {partitions=}: got {found}, expected {wanted}. {hint}"
             )
