@@ -61,6 +61,9 @@ class Runner(World, Protocol):
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
         """Run a coroutine beside the program. Returns a function that cancels it."""
 
+    def on_child_error(self, child: Child, error: Exception) -> None:
+        """A child has failed. A search or a sweep reports that, unless its parent checks."""
+
     def run_asyncio(self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
         """Call `main(servers)` in an event loop."""
 
@@ -234,9 +237,16 @@ class Child:
     def __init__(self, app: App, program: Program[Any]) -> None:
         self.alive = True
         self.result: Any = None
-        self.error: Exception | None = None
+        self._error: Exception | None = None
+        self._is_checked = False
         self._app = app
         self._cancel: Callable[[], object] | None = app._runner.spawn(self._run(program))
+
+    @property
+    def error(self) -> Exception | None:
+        """The exception that has ended the child, if any."""
+        self._is_checked = not self.alive
+        return self._error
 
     def cancel(self) -> None:
         """Raise an exception where the child waits, so that its `finally` blocks run."""
@@ -250,7 +260,9 @@ class Child:
         except RuleError:
             raise
         except Exception as error:
-            self.error = error
+            self._error = error
+            if runner := getattr(self._app, "_runner", None):  # a killed program has none
+                runner.on_child_error(self, error)
         finally:
             self.alive, self._cancel = False, None
 

@@ -30,13 +30,14 @@ from typing import Any
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
-from minikafka.engine.program import App, Program, never
+from minikafka.engine.program import App, Child, Program, never
 from minikafka.extras import MissingExtra
 from minikafka.node import MS, NEVER, Node
 from minikafka.numeric import plain
 from minikafka.ruleset import RuleError
 from minikafka.simulator.aio import PATCHING
 from minikafka.simulator.databases import Databases, opener
+from minikafka.simulator.deaths import Death, is_in_users_code
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.recording import recorded
@@ -99,7 +100,7 @@ class Process:
         self.stopped_at: list[Line | None] = []
         """Its line at each SIGTERM that it has handled."""
         self.had_handler = False  # for SIGTERM, at any step
-        self.deaths: list[tuple[int, str, str]] = []  # of its threads and tasks (aio/loop.py)
+        self.deaths: list[Death] = []  # in all of its starts
         self.exit_calls: list[Callable[[], object]] = []
         self.databases = Databases()
         self._start()
@@ -323,6 +324,12 @@ class _Run:
 
         return cancel
 
+    def on_child_error(self, child: Child, error: Exception) -> None:
+        death = Death(self._sim.now, "child", error)
+        death.is_unhandled = lambda: not child._is_checked
+        if is_in_users_code(error):
+            self._process.deaths.append(death)
+
     def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
         from minikafka.simulator.aio.node import start
 
@@ -460,6 +467,7 @@ class _Run:
         if error is None:
             self.change("ended", "process_ended", "kill", **fields)
         else:
+            self._process.deaths.append(Death(self._sim.now, "program", error))
             self.change("failed", "process_failed", "kill", error=repr(error))
             warn(self.name, f"the program has failed at {self.now_ms():g} ms", error)
 
@@ -511,19 +519,6 @@ class _Run:
         self.state = "dropped"
         for host in self._hosts:
             host.alive, host.node.trace = False, None
-
-
-def is_kafka_error(error: BaseException | None) -> bool:
-    """Whether this is any client's KafkaError, or the result of one. Faults can cause those."""
-    if isinstance(error, BaseExceptionGroup):
-        return all(map(is_kafka_error, error.exceptions))
-    if any(kind.__name__ == "KafkaError" for kind in type(error).__mro__):
-        return True
-    if isinstance(error, SystemExit) and (handled := error.__context__):
-        return is_kafka_error(handled) or is_kafka_error(handled.__context__)
-    if error is None or isinstance(error, AssertionError) or error.__cause__ is error:
-        return False
-    return is_kafka_error(error.__cause__)
 
 
 def _has_ended(task: Any) -> bool:

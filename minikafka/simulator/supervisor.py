@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from minikafka.simulator.process import Process, is_kafka_error
+from minikafka.simulator.deaths import is_kafka_error
+from minikafka.simulator.process import Process
 from minikafka.simulator.recording import recorded
 from minikafka.simulator.simulator import Simulator
 
@@ -36,7 +37,7 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
             return
         errors.append(error)
         kind = "Kafka" if is_kafka_error(error) else "own"
-        is_excused = kind == "Kafka" and _has_outage(sim)
+        is_excused = kind == "Kafka" and has_outage(sim)
         is_first = kind == "Kafka" and left[kind] == KAFKA_RESTARTS
         process.is_recovering = (is_excused or is_first) and left[kind] >= 0
         if not is_excused:
@@ -48,6 +49,6 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
     return errors
 
 
-def _has_outage(sim: Simulator) -> bool:
+def has_outage(sim: Simulator) -> bool:
     is_down = any(host.is_paused or not host.alive for host in sim.servers.values())
     return is_down or bool(sim.network.held)

@@ -404,9 +404,13 @@ run(partial(serve, handle), new_schema=True)
 
 # %%
 problems = {"poison": True, "outage": True, "receipts": True, "new_schema": True}
-search(shop, {"service": partial(serve, handle), **problems}, seeds=4, workers=1)
+verdict = search(shop, {"service": partial(serve, handle), **problems}, seeds=4, workers=1)
+verdict
 
 # %% [markdown]
+# The service survives these runs. One seed can lead to several runs, and `print(verdict.tried)`
+# lists their faults. Four seeds are only a quick check, so use 50 or more before you deploy.
+#
 # [order_service.py](order_service/order_service.py) has these functions, and a `main` in which
 # SIGTERM sets `stop`. It runs unchanged on Apache Kafka. Its test,
 # [test_order_service.py](order_service/test_order_service.py), searches with two instances, and

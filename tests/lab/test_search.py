@@ -202,7 +202,7 @@ def test_a_value_without_source_code_is_named(cell, caplog):
 def test_a_search_that_finds_nothing_says_what_it_tried(cell):
     found = search(cell.shop, seeds=6, workers=1)
     assert not found and found.harm is None
-    assert "Tried 6 seeds on 4 nodes" in repr(found) and " kill" in repr(found)
+    assert "Tried 6 seeds on 4 nodes" in repr(found) and " kill" in found.tried
     with pytest.raises(ValueError, match="no harm was found"):
         found.pytest()
 

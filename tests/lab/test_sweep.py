@@ -176,7 +176,8 @@ def test_a_sweep_names_fast_failover_only_if_it_matters():
 @pytest.mark.slow
 def test_the_other_tools_name_the_defaults_too():
     both = FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE
-    assert repr(search(shop, **ONCE)).endswith("\n".join(both))
+    found = search(shop, **ONCE)
+    assert found.notes == both and repr(found).endswith(FAST_FAILOVER_NOTE)
     assert search(shop, {"is_fast": False}, **REGION).notes == ()
     assert str(twins(shop, {}, {"acks": 1}, seeds=1, acts=KILL)).endswith("\n".join(both))
     assert twins(shop, {}, {"acks": 1}, seeds=1, network="one rack").notes == ()

@@ -27,6 +27,11 @@ from minikafka.wire.messages.list_offsets import EARLIEST, LATEST
 
 Partitions = Iterable[tuple[str, int]] | tuple[str, int]
 
+CLOCK_ADVICE = (
+    "The simulator's clock begins at 0, on 1 January 1970, so use max(0, …), or let the story "
+    "first pass that much time with sim.run."
+)
+
 
 class Lookups(Facade):
     """The base class of `Consumer`. None of these calls needs an assignment, or changes one."""
@@ -109,6 +114,9 @@ class Lookups(Facade):
         mapping("times", times, "{('my-topic', 0): 1700000000000}")
         chosen = {TopicPartition.of(tp): timestamp for tp, timestamp in times.items()}
         for tp, timestamp in chosen.items():
+            if isinstance(timestamp, int) and timestamp < 0 and not self._is_real:
+                limits = f"between 0 and {INT64_MAX}, not {timestamp}"
+                raise ValueError(f"the time for {tp} must be {limits}. {CLOCK_ADVICE}")
             chosen[tp] = whole_number(f"the time for {tp}", timestamp, INT64_MAX)
         return await self._look_up(chosen, timeout_ms)
 

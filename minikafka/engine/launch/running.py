@@ -132,6 +132,9 @@ class _Runner(Sockets):
         task = asyncio.create_task(coroutine)
         return partial(task.get_loop().call_soon, task.cancel)  # after the task's first step
 
+    def on_child_error(self, child: object, error: Exception) -> None:
+        pass
+
     def run_asyncio(self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
         return main(servers)
 

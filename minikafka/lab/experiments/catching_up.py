@@ -13,6 +13,8 @@ skipped to the end, the offset from which it fetches decides.
 - If a member has not discovered a new partition or topic, it waits for up to 620 s for that
   member's next metadata refresh (`metadata.max.age.ms`).
 - If a program or a broker is down, a link is cut, or a login fails, the work is unfinished.
+
+Whatever ends the wait, an item is lost if its group's commit has passed its record (commits.py).
 """
 
 from __future__ import annotations

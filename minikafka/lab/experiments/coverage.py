@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from minikafka.engine.broker.member import Member
-from minikafka.lab.experiments.feeding import fed_ends
+from minikafka.lab.experiments.failures import in_background
 from minikafka.lab.experiments.plans import Plan, Run
 from minikafka.lab.experiments.strikes import (
     AFTER_A_COMMIT,
@@ -21,6 +21,7 @@ from minikafka.lab.experiments.strikes import (
 )
 from minikafka.lab.experiments.traffic import events_of, has_records, is_commit, is_write
 from minikafka.lab.experiments.verdicts import Harm, failed_stops, lateness
+from minikafka.lab.experiments.widening import EXCUSE, fed_ends
 from minikafka.simulator.acts import FOR_MESSAGES, WORDS, Act
 from minikafka.simulator.lines import Line
 from minikafka.simulator.losses import Tally
@@ -30,6 +31,11 @@ GAPS = (
     "The search tried nothing else. It starts no second copy of a consumer, and lets no database "
     "fail; docs/test-your-service.md shows how your story can."
 )
+NOT_EVERYTHING = (
+    "Not everything was tried. For the full list, print this result's .tried and .notes."
+)
+MAX_WARNINGS = 3
+"""A verdict shows this many. The full list has the others."""
 
 
 class Report(NamedTuple):
@@ -46,38 +52,60 @@ class Report(NamedTuple):
     @classmethod
     def of(cls, seed: int, strike: Strike, run: Run) -> Report:
         lines = [line for each in run.sim.processes.values() for line in each.killed_at if line]
-        notes = [*filter(None, [lateness(run.sim)]), *failed_stops(run.sim)]
+        notes = warnings_of(run.sim)
         return cls(seed, strike.name, run.acts, run.harm, run.error is not None, lines, notes)
 
 
-def describe(plan: Plan, sim: Simulator, reports: Sequence[Report], seeds: int, narrow: str) -> str:
-    """`sim` is the run without faults. `narrow` says why no run could have three partitions."""
+def warnings_of(sim: Simulator) -> list[str]:
+    """What has gone wrong in a run without harm."""
+    deaths = [f"In the background, {harm.words}." for harm in in_background(sim)]
+    return [*dict.fromkeys(filter(None, [*failed_stops(sim), *deaths[:1], lateness(sim)]))]
+
+
+def describe(
+    plan: Plan, sim: Simulator, reports: Sequence[Report], seeds: int, narrow: str
+) -> tuple[str, str]:
+    """Returns a verdict of a few lines, and the full list.
+
+    `sim` is the run without faults. `narrow` says why no fault could have three partitions.
+    """
     nodes, programs = _count(len(plan.trial.nodes), "node"), len(plan.trial.programs)
     where = f"{nodes} and {_count(programs, 'program')}" if programs else nodes
     when = f"with faults from {plan.first_ms / 1_000:.1f} to {plan.last_ms / 1_000:.1f} s"
     strikes = Counter(report.strike for report in reports)
-    lines = [f"Tried {seeds} seeds on {where}, {when}."]
+    head = [f"Tried {_count(seeds, 'seed')} on {where}, in {_count(len(reports), 'run')} {when}."]
+    lines = []
     if programs:
         lines.append("The runs, by their strike:")
     for name, sentence, _ in STRIKES:
         if programs and strikes[name]:
             lines.append(f"{strikes[name]:4} {name}: {sentence}")
     lines += [_faults(reports), *_places(reports), *_checks(plan, sim, strikes)]
-    lines += [*_untried_with_scripts(plan, sim, narrow), *_blind_spots(sim)]
+    lines += _untried_with_scripts(plan, sim, narrow)
     lines.append(GAPS if programs else "The search tried nothing else.")
     cut_short = len({report.seed for report in reports if report.has_raised})
     early = "runs ended early, because the story did not catch a KafkaError."
     if cut_short > seeds / 2:
         warning = f"{cut_short} of {seeds} {early} Catch it, or the search tests very little."
         warnings.warn(warning, stacklevel=4)  # a test that passes shows no verdict
-        lines.insert(0, f"But {warning}")
+        head.insert(0, f"But {warning}")
     elif cut_short:
         lines.append(f"{cut_short} {early}")
+    cautions = [*_warnings_by_seed(reports), *_blind_spots(sim)]
+    shown = cautions[:MAX_WARNINGS]
+    if narrow.startswith(EXCUSE):
+        shown.append(f"All records were in one partition, because {EXCUSE}.")
+    return "\n".join([*head, *shown, NOT_EVERYTHING]), "\n".join([*head, *cautions, *lines])
+
+
+def _warnings_by_seed(reports: Sequence[Report]) -> list[str]:
+    """Each warning once. A hanging shutdown is first, because every deployment will meet it."""
     first_seeds: dict[str, int] = {}
     for report in reports:
         for note in report.notes:
             first_seeds.setdefault(note, report.seed)
-    return "\n".join(lines + [f"Seed {seed}: {note}" for note, seed in first_seeds.items()])
+    notes = sorted(first_seeds, key=lambda note: "grace period" not in note)
+    return [f"Seed {first_seeds[note]}: {note}" for note in notes]
 
 
 def _count(number: int, noun: str) -> str:

@@ -8,9 +8,11 @@ commit.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import cycle, islice
 from typing import Any
+from weakref import WeakSet
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import Program
@@ -18,12 +20,9 @@ from minikafka.lab.experiments.catching_up import RESTART_MS
 from minikafka.lab.experiments.traffic import events_of, is_commit
 from minikafka.lab.experiments.work import Work, count_work
 from minikafka.node import MS
-from minikafka.simulator.acts import Act
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import fed_topics
 from minikafka.simulator.supervisor import supervise
 from minikafka.wire.messages.fetch import FetchRequest
-from minikafka.wire.messages.join_group import JoinGroupRequest
 
 BROKER = {
     "log_flush_interval_messages": 1,  # or a power failure loses records, whatever the program does
@@ -34,7 +33,11 @@ BROKER = {
 INTERVAL_MS, START_MS = 200, 60_000
 BURSTS = 4, 1  # the numbers of records that are sent at once, in turn
 AUTO_COMMIT_MS = 5_000  # the default of auto.commit.interval.ms
-THREE_PARTITIONS = Act(0, "widen", 3)
+
+counts_offsets: WeakSet[Simulator] = WeakSet()
+"""The runs with more partitions whose items have turned out to be offsets."""
+without_bursts: WeakSet[Simulator] = WeakSet()
+"""The runs whose records are sent one by one, so that they keep their order across partitions."""
 
 
 def feed(
@@ -70,7 +73,7 @@ def feed(
     returns several. If the program does not commit the first record at once, the last three come
     later, so that two automatic commits fall between them.
 
-    In some runs of a search, a script's topic has three partitions, which take turns to get the
+    In some runs of a search, the topic has three partitions, which take turns to get the
     records without a key. Order then counts only within a partition, and the story is judged only
     up to the end of `feed`.
     """
@@ -104,6 +107,8 @@ def feed(
         for record_key, value in burst:
             partition = len(sent) % width if width and record_key is None else None
             sent.append(shop.send(topic, value, key=record_key, partition=partition))
+            if sim in without_bursts:
+                sim.run(1_000)
         sim.run(INTERVAL_MS * len(burst))
     places = [each.result().partition for each in sent]
     if len(items) != len(pairs):  # nothing tells which partition an item belongs to
@@ -111,53 +116,19 @@ def feed(
     elif key is None or width:
         keys = map(key, items) if key else (record_key for record_key, _ in pairs)
         key = dict(zip(items, zip(keys, places, strict=True), strict=True)).get
-    return count_work(sim, items, done, key=key, may_repeat=may_repeat)
+    work = count_work(sim, items, done, key=key, may_repeat=may_repeat)
+    end = max(Counter(places).values())  # no partition has this offset, or a later one
+    if width and work.lost and work.lost == items[end:]:
+        names_end = wanted is not None and str(end) in repr(items[end])
+        if work.repeated or names_end:
+            counts_offsets.add(sim)
+    return work
 
 
 def _chosen_width(sim: Simulator) -> int | None:
     """The number of partitions that an act has asked for."""
     events = sim.trace.of("topic_widened") if sim.trace else []
     return events[-1].what["partitions"] if events else None
-
-
-def fed_ends(sim: Simulator) -> dict[int, int]:
-    """The end offset of each partition to which `feed` has sent records."""
-    assert sim.trace is not None
-    batches = sim.trace.of("batch_acknowledged")
-    from_story = [each for each in batches if sim.network.place(each.node) not in sim.processes]
-    fed = [each.what for each in from_story if each.node.startswith("feed")]
-    return {batch["partition"]: batch["base_offset"] + batch["records"] for batch in fed}
-
-
-def why_not_wider(sim: Simulator) -> str:
-    """Why the story of this run cannot have three partitions. Empty if it can."""
-    assert sim.trace is not None
-    topics = fed_topics(sim) if sim.processes else []
-    created = [each.what for each in sim.trace.of("topic_created") if each.what["topic"] in topics]
-    if not created or created[0]["partitions"] > 1:
-        return "the story chooses the partitions. With several, give the records different keys"
-    if not any(each.script for each in sim.processes.values()):
-        return "only a script gets more"
-    for name in sim.processes:
-        kinds = {type(getattr(each.what, "body", None)) for each in events_of(sim, name, "sent")}
-        if FetchRequest in kinds and JoinGroupRequest not in kinds:
-            return f"no group assigns partitions to {name}"
-    return ""
-
-
-def needs_one_partition(sim: Simulator) -> bool:
-    """Whether the story itself cannot judge a run with more partitions.
-
-    Its stand-in may assert the order, or its items may be running totals.
-    """
-    assert sim.trace is not None
-    errors = [each.what["error"] for each in sim.trace.of("process_failed")]
-    kinds = {kind for each in sim.processes.values() for _, kind, _ in each.deaths}
-    counts = sim.trace.of("work_counted")
-    has_asserted = "stand-in" in kinds or any(
-        error.startswith("AssertionError") for error in errors
-    )
-    return has_asserted or not counts or counts[0].what["unexpected"] > 0
 
 
 def _done_before(

@@ -6,7 +6,7 @@ simulator/losses.py, the producers' times from stopwatch.py, and the consumers' 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import ceil
 from statistics import mean
@@ -14,6 +14,7 @@ from typing import Any
 
 from minikafka.engine.consumer.node import ConsumerNode
 from minikafka.engine.producer.sender import SenderNode
+from minikafka.lab.experiments import failures
 from minikafka.lab.experiments.catching_up import AUDIT
 from minikafka.lab.experiments.readers import Readers
 from minikafka.lab.experiments.stopwatch import (
@@ -25,9 +26,10 @@ from minikafka.lab.experiments.stopwatch import (
     other_producers,
     start_of,
 )
-from minikafka.lab.experiments.verdicts import harms_of_work
+from minikafka.lab.experiments.verdicts import failed_stops, harms_of_work
 from minikafka.node import MS, NEVER, Node
 from minikafka.record.batch import batches
+from minikafka.simulator.acts import Act
 from minikafka.simulator.history import History
 from minikafka.simulator.losses import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.simulator import Simulator
@@ -75,7 +77,10 @@ TITLES = {
     "unpolled": "acknowledged records not polled",
 }
 """All columns. A setting or a story's own column may take one of the names that are added here."""
+FAILURE = "program_failure"
+"""The first column of all rows if a program has failed in any run. It holds a sentence, or ""."""
 
+RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
 UNFINISHED_NOTE = (
     "In some runs, work_lost counts work that was still not done, and may be only late."
 )
@@ -136,7 +141,7 @@ class Meter:
                 self._readers.add(host)
         return host
 
-    def read(self) -> Row:
+    def read(self, acts: Sequence[Act] = ()) -> Row:
         history = History(self._trace)
         first_fault = min((each.time for each in self._trace.of(*FAULTS)), default=NEVER)
         row = self._producing(Tally(self._trace, history), first_fault) | self._arriving()
@@ -144,7 +149,21 @@ class Meter:
         for name in "failed", "waiting", "unpolled":
             note = f"Over {MANY:.0%} of a run's records count as {name}. Percentiles omit them."
             self._note(note, (row.get(name) or 0) > MANY * row["sent"])
+        self.notes.update(failed_stops(self._sim))
+        if failure := self._failure(acts):
+            return row | {FAILURE: failure}
+        self._note(RESTART_NOTE, self._trace.of("process_failed"))
         return row
+
+    def _failure(self, acts: Sequence[Act]) -> str:
+        """How a program has failed, or has missed work without any fault. Empty if none has."""
+        if harm := failures.first_failure(self._sim, acts):
+            return f"{harm.brief} {harm.details}".rstrip()
+        for harm in harms_of_work(self._sim):
+            is_missing = harm.kind in ("lost work", "unfinished work")
+            if is_missing and harm.at_ms * MS < failures.first_fault(self._sim, acts):
+                return f"Without any fault, {harm.brief}"
+        return ""
 
     def _producing(self, tally: Tally, first_fault: int) -> Row:
         others = other_producers(self._trace)
@@ -239,6 +258,7 @@ class Meter:
                 self.notes.add(UNFINISHED_NOTE)
                 self._note(harm.details, harm.details)
         counts = [each.what for each in self._trace.of("work_counted")]
+        self._note(UNFINISHED_NOTE, any(each.get("unread") for each in counts))
         row: Row = {}
         for name in ("lost", "repeated", "reordered") if counts else ():
             is_counted = name != "reordered" or all(name in each["checked"] for each in counts)

@@ -13,17 +13,20 @@ Each run raises the garbage collector's first threshold, and restores it afterwa
 
 from __future__ import annotations
 
+import linecache
 import logging
+import marshal
 import sys
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from importlib.util import find_spec
+from io import BytesIO
 from itertools import islice
 from pickle import dumps, loads
 from signal import SIG_IGN, SIGINT, signal
-from types import FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any, TypeVar
 from uuid import uuid4
 
@@ -109,12 +112,20 @@ def _packed(function: Callable[..., Any], modules: list[ModuleType]) -> bytes:
         return dumps((function, uuid4()))
     import cloudpickle
 
+    class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+        def reducer_override(self, value: object) -> Any:
+            if isinstance(value, CodeType):  # cloudpickle would drop the name of its file
+                return marshal.loads, (marshal.dumps(value),)
+            return super().reducer_override(value)
+
+    packed = BytesIO()
     registered = cloudpickle.list_registry_pickle_by_value()
     modules = [module for module in modules if module.__name__ not in registered]
     for module in modules:
         cloudpickle.register_pickle_by_value(module)
     try:
-        return bytes(cloudpickle.dumps((function, uuid4())))
+        Pickler(packed).dump((function, uuid4()))
+        return packed.getvalue()
     except Exception as error:  # pickling user objects can raise any exception
         raise Differs(f"the story, its settings or its rules cannot be sent ({error})") from None
     finally:
@@ -122,7 +133,14 @@ def _packed(function: Callable[..., Any], modules: list[ModuleType]) -> bytes:
             cloudpickle.unregister_pickle_by_value(module)
 
 
-def _call(packed: bytes, expected: bytes, item: object) -> Any:
+def _cells_in(packed: bytes) -> bytes:
+    """The source of this code, as far as no file has it. A result may quote one of its lines."""
+    in_memory = {name: it for name, it in [*linecache.cache.items()] if it[1:2] == (None,)}
+    return dumps({name: it for name, it in in_memory.items() if name.encode() in packed})
+
+
+def _call(packed: bytes, expected: bytes, cells: bytes, item: object) -> Any:
+    linecache.cache.update(loads(cells))
     with guarded(loads(expected)):
         return loads(packed)[0](item)
 
@@ -136,11 +154,12 @@ def results_of(
     sent = names if find_spec("cloudpickle") else set()
     expected = dumps({} if isinstance(executor, ThreadPoolExecutor) else fingerprints(sent))
     packed = _packed(function, [sys.modules[name] for name in sent])
+    cells = _cells_in(packed)
     rest, pending = iter(items), deque[Future[R]]()
     try:
         while True:
             for item in islice(rest, MAX_PENDING - len(pending)):
-                pending.append(executor.submit(_call, packed, expected, item))
+                pending.append(executor.submit(_call, packed, expected, cells, item))
             if not pending:
                 return
             if wait([pending[0]], WAKE_S).done or pending[0].cancelled():

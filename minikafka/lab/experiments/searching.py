@@ -12,14 +12,11 @@
 The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
 (simulator/losses.py), watches the brokers (chaos/invariants.py), notes what the story and its
-programs raise, and takes the count of their work (work.py). chaos/ does the same with a built-in
-workload, about which it knows more.
+programs raise (failures.py), and takes the count of their work (work.py). chaos/ does the same with
+a built-in workload, about which it knows more.
 
 Clients cannot see a broken invariant or an exception in a node. After such a harm, the search tries
 20 more seeds for one that they can see.
-
-A `KafkaError` counts as the cause of a program's failure if the program raises it, raises another
-error `from` it, or calls `sys.exit` soon after it.
 """
 
 from __future__ import annotations
@@ -39,33 +36,28 @@ from minikafka.engine.broker.member import Member
 from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.chaos.invariants import Invariants, Violation
 from minikafka.lab.chaos.schedules import shrink
-from minikafka.lab.experiments.coverage import Report, describe
-from minikafka.lab.experiments.feeding import (
-    THREE_PARTITIONS,
-    fed_ends,
-    needs_one_partition,
-    why_not_wider,
-)
+from minikafka.lab.experiments.coverage import Report, describe, warnings_of
+from minikafka.lab.experiments.failures import crashes, reporting_failures, unprovoked
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.pasting import Script
 from minikafka.lab.experiments.plans import Plan, period
 from minikafka.lab.experiments.repeating import check_libraries, doubt
 from minikafka.lab.experiments.strikes import runs_of
 from minikafka.lab.experiments.traffic import last_arrivals_ms
-from minikafka.lab.experiments.verdicts import WORK, explained, harms_of_work, lateness
+from minikafka.lab.experiments.verdicts import WORK, explained, harms_of_work
 from minikafka.lab.experiments.verdicts import Harm as Harm
+from minikafka.lab.experiments.widening import THREE_PARTITIONS, rehearse_wider
 from minikafka.lab.experiments.work import LONG_PATIENCE_MS, counting
 from minikafka.node import MS
 from minikafka.numeric import plain_scalar
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.hardware import Link, links_of
-from minikafka.simulator.lines import line_of_error, summary
 from minikafka.simulator.losses import Tally
 from minikafka.simulator.machine import SimulatedBroker
-from minikafka.simulator.process import closing_programs, is_kafka_error
+from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator, collecting_rarely
-from minikafka.simulator.stories import check_acts, notes_on, play, with_settings
+from minikafka.simulator.stories import SLOW_NETWORK_NOTE, check_acts, notes_on, play, with_settings
 from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError
 
@@ -164,7 +156,8 @@ class Trial:
         if self.limit_ms is not None:
             sim.call_later(self.limit_ms, partial(_give_up, sim))
         try:
-            self.story(sim, **self.settings)
+            with reporting_failures(sim):
+                self.story(sim, **self.settings)
         except RuleError:
             raise
         except BaseException as error:
@@ -188,23 +181,24 @@ class Trial:
         """Returns the finished simulator, the most visible harm, and what the story has raised."""
         harms: list[Harm] = []
         raised = []
-        failures = _Failures()
 
         def watched(sim: Simulator) -> None:
             sim.call_later(0, partial(_watch, sim, harms))
-            with failures.watching(sim), _quiet_clients():
+            with _quiet_clients():
                 raised.append(self.perform(sim))
 
         sim = play(watched, self.seed, self.acts, rules=self.rules, network=self.network)
         assert sim.trace is not None
         tally, error = Tally(sim.trace), raised[0]
-        harms += [*failures.harms(sim), *harms_of_work(sim)]
+        harms += [*crashes(sim), *harms_of_work(sim)]
         for time, count in tally.lost_despite_response[:1]:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
         for time, count in tally.duplicates[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
         if error is not None and not (has_faults and isinstance(error, KafkaError)):
             harms.append(Harm(sim.now / MS, *_describe(error)))
+        if not any(harm.kind in VISIBLE for harm in harms):  # or else it explains that harm
+            harms += unprovoked(sim, self.acts)
         if end_ms := self._end_of_feed(sim):
             harms = [harm for harm in harms if harm.at_ms <= end_ms]
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
@@ -220,42 +214,6 @@ class Trial:
         nodes = {host.node_id: host.name for host in sim.cluster_hosts()}
         limit_ms, programs = sim.now // MS + OVERTIME_MS, tuple(sim.processes)
         return replace(self, limit_ms=limit_ms, nodes=nodes, programs=programs), sim, harm
-
-
-class _Failures:
-    """Collects the uncaught exceptions of a story's programs, which would otherwise be logged."""
-
-    def __init__(self) -> None:
-        self._errors: list[tuple[Event, BaseException | None]] = []
-
-    @contextmanager
-    def watching(self, sim: Simulator) -> Iterator[None]:
-        def note(_: int, event: Event) -> None:
-            if event.kind == "process_failed":
-                self._errors.append((event, sim.processes[event.node].error))
-
-        def is_new(record: logging.LogRecord) -> bool:
-            return not (record.exc_info and any(record.exc_info[1] is e for _, e in self._errors))
-
-        assert sim.trace is not None
-        sim.trace.listeners.append(note)
-        logging.getLogger("minikafka.client").addFilter(is_new)
-        try:
-            yield
-        finally:
-            logging.getLogger("minikafka.client").removeFilter(is_new)
-
-    def harms(self, sim: Simulator) -> Iterator[Harm]:
-        """Faults can make any call fail, so a KafkaError is no harm if the program restarts."""
-        for event, error in self._errors:
-            process = sim.processes[event.node]
-            stays_down = process.error is error and not process.is_recovering
-            if error is not None and (stays_down or not is_kafka_error(error)):
-                words = f"the program {event.node} fails with {summary(error)}"
-                if isinstance(error, SystemExit) and error.__context__:
-                    words += f", after {summary(error.__context__)}"
-                line = line_of_error(error)
-                yield Harm(event.time / MS, "failed", words, f"It fails at {line}." if line else "")
 
 
 @contextmanager
@@ -303,8 +261,9 @@ def _describe(error: BaseException) -> tuple[str, str]:
 
 @dataclass(frozen=True, repr=False)
 class Finding:
-    """The result of a search. It is true if there is a `harm`. `tried` describes the runs.
+    """The result of a search. It is true if there is a `harm`.
 
+    Without a harm, `summary` describes the runs in a few lines, and `tried` is the full list.
     `doubt` is a warning if a new process may not repeat the run. `notes` name our defaults that
     the result may depend on.
     """
@@ -314,6 +273,7 @@ class Finding:
     tried: str = ""
     doubt: str = ""
     notes: tuple[str, ...] = ()
+    summary: str = ""
 
     @property
     def seed(self) -> int:
@@ -336,9 +296,10 @@ class Finding:
         return self.harm is not None
 
     def __repr__(self) -> str:
-        end = "\n".join([*self.notes, self.doubt])
+        notes = [note for note in self.notes if note != SLOW_NETWORK_NOTE]
+        end = "\n".join([*notes, self.doubt])
         if self.harm is None:
-            return f"No harm found. {self.tried}\n{end}".rstrip()
+            return f"No harm found. {self.summary or self.tried}\n{end}".rstrip()
         how = "these acts:" if self.acts else "no acts."
         text = "\n  ".join([f"{self.harm}\nSeed {self.seed}, with {how}", *self.acts])
         return f"{text}\n{end}".rstrip()
@@ -405,7 +366,8 @@ def verify(
     """
     __tracebackhide__ = True  # pytest then points at the caller
     if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
-        raise AssertionError(repr(found))
+        folded = [SLOW_NETWORK_NOTE] if network is None else []  # the caller gets no `notes`
+        raise AssertionError("\n".join([repr(found), *folded]))
 
 
 @closing_programs()
@@ -427,9 +389,9 @@ def judge(
         check_acts(trial.acts, [rehearsal, sim])
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
-    tried = f"Tried seed {seed} with {len(trial.acts)} acts."
-    late = () if harm or not lateness(sim) else (lateness(sim),)
-    return Finding(trial, harm, tried, notes=(*late, *notes_on(sim, network)))
+    tried = f"Tried seed {seed} with {len(trial.acts)} acts, and nothing else."
+    warnings = [] if harm else warnings_of(sim)
+    return Finding(trial, harm, tried, notes=(*warnings, *notes_on(sim, network)))
 
 
 def search(
@@ -474,7 +436,10 @@ def _search(
     if harm is not None and harm.kind in VISIBLE:
         return Finding(trial, check_libraries(trial, sim, harm, was_clear=False))
     stoppable = tuple(it.name for it in sim.processes.values() if it.script and it.had_handler)
-    narrow = why_not_wider(sim) or _rehearse_wider(trial)
+    narrow = rehearse_wider(trial, sim)
+    if isinstance(narrow, Harm):
+        wide = replace(trial, acts=(THREE_PARTITIONS,))
+        return Finding(wide, check_libraries(trial, sim, narrow, was_clear=harm is None))
     plan = Plan(trial, *period(sim), last_arrivals_ms(sim), stoppable, can_widen=not narrow)
     reports: list[Report] = []
     end = PATIENCE if best else len(chosen)
@@ -493,26 +458,8 @@ def _search(
         if best.harm is not None:
             check_libraries(trial, sim, best.harm, was_clear=harm is None)
             return _shrunk(best.trial, best.harm)
-    return Finding(trial, None, describe(plan, sim, reports, len(chosen), narrow))
-
-
-@closing_programs()
-def _rehearse_wider(trial: Trial) -> str:
-    """Play three partitions without faults. Returns why they do not suit the story, or ""."""
-    sim, harm, _ = replace(trial, acts=(THREE_PARTITIONS,)).play()
-    assert sim.trace is not None
-    counts = [each.what for each in sim.trace.of("work_counted")]
-    counts_offsets = bool(counts) and _counts_offsets(sim, counts[0])
-    if harm and (harm.kind == "failed" or counts_offsets or needs_one_partition(sim)):
-        return f"the test relies on that. With three, even without faults, {harm.words}"
-    return "their keys lead to the same one of three" if len(fed_ends(sim)) == 1 else ""
-
-
-def _counts_offsets(sim: Simulator, count: Mapping[str, Any]) -> bool:
-    """If a story's items are offsets, the first missing one is the longest partition's end."""
-    end = max(fed_ends(sim).values())
-    is_prefix = count["wanted"] - count["lost"] == end
-    return bool(is_prefix and (count["repeated"] or count["examples"].get("lost") == str(end)))
+    summary, tried = describe(plan, sim, reports, len(chosen), narrow)
+    return Finding(trial, None, tried, summary=summary)
 
 
 @collecting_rarely()

@@ -10,8 +10,7 @@ commit.
 Each function plays one run. It gets the seed's first run, and returns None if it does not apply.
 
 A script with a handler for SIGTERM also gets that signal. An exit status or an exception after it
-is no harm. If three partitions make a script crash without any fault, fail a stand-in's `assert`,
-or yield items that are not wanted, the result only notes that.
+is no harm. widening.py decides whether a story can have three partitions.
 """
 
 from __future__ import annotations
@@ -24,9 +23,9 @@ from random import Random
 from typing import Any, NamedTuple
 
 from minikafka.lab.experiments.catching_up import RESTART_MS
-from minikafka.lab.experiments.feeding import THREE_PARTITIONS, needs_one_partition
 from minikafka.lab.experiments.plans import Aim, Plan, Run
 from minikafka.lab.experiments.traffic import Commit, is_arrival, is_commit, is_write
+from minikafka.lab.experiments.widening import THREE_PARTITIONS, needs_one_partition
 from minikafka.node import MS
 from minikafka.simulator.acts import Act
 
@@ -116,7 +115,7 @@ def with_three_partitions(strike: Strike, plan: Plan, _: object) -> Run | None:
         return None
     wide = replace(plan, trial=replace(plan.trial, acts=(THREE_PARTITIONS,)))
     run = strike.play(wide, None)
-    if run is None or needs_one_partition(run.sim):
+    if run is None or needs_one_partition(run.sim, run.harm):
         return None
     return run if run.aimed_act or run.harm else None
 

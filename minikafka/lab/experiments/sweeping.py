@@ -19,7 +19,8 @@ from functools import partial
 from itertools import product
 from typing import Any
 
-from minikafka.lab.experiments.measuring import MEASURES, MORE, TITLES, Meter, Row
+from minikafka.lab.experiments.failures import reporting_failures
+from minikafka.lab.experiments.measuring import FAILURE, MEASURES, MORE, TITLES, Meter, Row
 from minikafka.lab.experiments.measuring import UNFINISHED_NOTE as UNFINISHED_NOTE
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.rows import HARMS as HARMS
@@ -59,6 +60,9 @@ def sweep(
     leave out the start of each producer. A story with consumers also gets their columns, such as
     the time from send to poll.
 
+    If a program fails, or loses work without any fault, the table and the figures begin with that.
+    Each row then begins with the column `program_failure`, which is "" for the other runs.
+
     `acts` are faults for every run, such as `["3 s: kill the leader of orders-0"]`. A killed broker
     is replaced at once, unless the story sets `fast.failover.enable` to false.
 
@@ -85,7 +89,7 @@ def sweep(
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")
     choices = {}
     for name, values in settings.items():
-        if name in ("seed", *MEASURES):
+        if name in ("seed", FAILURE, *MEASURES):
             raise ValueError(f"{name} is a column of the result, so a setting needs another name")
         is_list = isinstance(values, Iterable) and not isinstance(values, str | bytes)
         choices[name] = [*map(_choice, _choice(values))] if is_list else []
@@ -102,14 +106,16 @@ def sweep(
             show(bar(len(measured), len(runs), "runs"))
     # Runs may have different columns. The user's own names replace ours in all of them.
     own_names = dict.fromkeys(name for _, own, _ in measured for name in own)
-    taken = {*own_names, *choices}
+    taken = {FAILURE, *own_names, *choices}
+    has_failures = any(FAILURE in row for row, _, _ in measured)
     rows = Rows()
     rows.titles = {
         name: TITLES[name] for row, _, _ in measured for name in row if name not in taken
     }
     for (number, seed), (row, own, _) in zip(runs, measured, strict=True):
         ours = {name: row.get(name) for name in rows.titles}
-        rows.append({**combinations[number], "seed": seed, **ours, **own_names, **own})
+        lead = {FAILURE: row.get(FAILURE, "")} if has_failures else {}
+        rows.append({**lead, **combinations[number], "seed": seed, **ours, **own_names, **own})
     rows.notes = tuple(sorted({note for _, _, notes in measured for note in notes}))
     return rows
 
@@ -131,7 +137,8 @@ def _measure(
 
     def timed(sim: Simulator) -> None:
         meters.append(Meter(sim))
-        own.update(_own_columns(trial.story(sim, **settings), settings))
+        with reporting_failures(sim):
+            own.update(_own_columns(trial.story(sim, **settings), settings))
 
     try:
         sim = play(timed, seed, trial.acts, rules=trial.rules, network=trial.network)
@@ -141,7 +148,7 @@ def _measure(
     except Exception as error:
         error.add_note(f"in the run with {settings} and seed {seed}")
         raise
-    row = meters[0].read()
+    row = meters[0].read(trial.acts)
     return row, own, [*meters[0].notes, *notes_on(sim, trial.network)]
 
 
@@ -149,6 +156,6 @@ def _own_columns(result: object, settings: Row) -> Row:
     """What a story has returned, if it is a dict. Raises ValueError."""
     own = {str(name): each for name, each in result.items()} if isinstance(result, Mapping) else {}
     for name in own:
-        if name in ("seed", *settings, *MEASURES, *MORE):
+        if name in ("seed", FAILURE, *settings, *MEASURES, *MORE):
             raise ValueError(f"{name} is a column already, so the story must return another name")
     return {name: plain_scalar(each) for name, each in own.items()}

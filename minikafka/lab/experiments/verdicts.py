@@ -13,6 +13,7 @@ from minikafka.lab.experiments.catching_up import failed_login, has_group, skips
 from minikafka.lab.experiments.traffic import events_of, has_records, is_commit, is_write
 from minikafka.lab.experiments.work import PATIENCE_MS
 from minikafka.node import MS
+from minikafka.simulator.process import GRACE_MS
 from minikafka.simulator.simulator import Simulator
 
 WORK = {
@@ -22,6 +23,8 @@ WORK = {
     "reordered work": "done after a later item",
     "unexpected work": "done, but not wanted",
 }
+SLOW_STOP_MS = 5_000
+"""If a story ends during a grace period, a shutdown that has taken this long gets a warning."""
 
 
 class Harm(NamedTuple):
@@ -36,7 +39,8 @@ class Harm(NamedTuple):
     def brief(self) -> str:
         if self.kind in WORK:  # work is counted long after its harm, so the time says nothing
             return f"{self.words}."
-        return f"At {self.at_ms / 1_000:.2f} s, {self.words}."
+        stop = "" if self.words.endswith("?") else "."
+        return f"At {self.at_ms / 1_000:.2f} s, {self.words}{stop}"
 
     def __str__(self) -> str:
         return f"{self.brief}\n{self.details}".rstrip()
@@ -49,8 +53,13 @@ def harms_of_work(sim: Simulator) -> Iterator[Harm]:
         kinds = {name: f"{name} work" for name in count["checked"] if count[name]}
         cause = ""
         if "lost" in kinds and not count["is_final"]:
-            kinds["lost"] = "unfinished work"
             cause = count["cause"]
+            if "passed" in count:
+                del kinds["lost"]
+                parts = {"passed": "lost work", "unread": "unfinished work"}
+                kinds = {name: kind for name, kind in parts.items() if count[name]} | kinds
+            else:
+                kinds["lost"] = "unfinished work"
         if kinds:
             words = "; ".join(_fate(count, name, kind) for name, kind in kinds.items())
             yield Harm(time / MS, next(iter(kinds.values())), words, cause)
@@ -73,8 +82,17 @@ def lateness(sim: Simulator) -> str:
 
 
 def failed_stops(sim: Simulator) -> Iterator[str]:
-    """An error after SIGTERM is no harm, but it leaves the rest of the shutdown untested."""
+    """A sentence for each shutdown that has hung or raised. That alone is no harm."""
     assert sim.trace is not None
+    grace = f"grace period of {GRACE_MS // 1_000} s"
+    for stop in sim.trace.of("process_stopping"):
+        ends = events_of(sim, stop.node, "process_killed", "process_ended")
+        end = next((each.time for each in ends if each.time >= stop.time), None)
+        words = f"After SIGTERM, {stop.node} was still running"
+        if end is None and sim.now >= stop.time + SLOW_STOP_MS * MS:
+            yield f"{words} when the story ended, so it may outlast its {grace}."
+        elif end is not None and end >= stop.time + GRACE_MS * MS:
+            yield f"{words} at the end of its {grace}, so it was killed."
     for event in sim.trace.of("process_ended"):
         if "error" in event.what:
             yield f"After SIGTERM, {event.node} ended with {event.what['error']}."
@@ -122,7 +140,7 @@ def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:
 def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
     for name, process in sim.processes.items():
         lines, is_stopping = iter(process.stopped_at), False
-        kinds = "sent", "process_started", "process_stopping", "process_killed"
+        kinds = "sent", "process_started", "process_stopping"
         for event in events_of(sim, name, *kinds):
             if event.kind == "process_stopping":
                 line, is_stopping = next(lines), True
@@ -131,19 +149,19 @@ def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
                 is_stopping = False
             elif is_stopping and is_commit(event) and harm.kind == "lost work":
                 yield "It then sent a commit. It must finish its work before it commits or closes."
-            elif is_stopping and event.kind == "process_killed":
-                yield "It did not end by itself."
 
 
 def _deaths(sim: Simulator) -> Iterator[str]:
-    """The first error that has ended a thread of a script, or else the last of a task or a job."""
+    """The first error that has ended a thread, or else the last of a task, a job or a child."""
     for name, process in sim.processes.items():
-        threads = [each for each in process.deaths if each[1] == "thread"]
-        others = [each for each in process.deaths if each[1] in ("task", "job")]
-        if not process.script or events_of(sim, name, "process_failed"):
+        threads = [each for each in process.deaths if each.kind == "thread"]
+        others = [each for each in process.deaths if each.kind != "stand-in"]
+        others = [each for each in others if process.script or each.is_unhandled()]
+        if events_of(sim, name, "process_failed"):
             others = []
-        for time, kind, error in threads[:1] or others[-1:]:
-            yield f"A {kind} of {name} died at {time / 1e6:.1f} s with {error}."
+        for death in threads[:1] or others[-1:]:
+            article = "The" if death.kind == "main thread" else "A"
+            yield f"{article} {death.kind} of {name} died at {death.time / 1e6:.1f} s with {death}."
 
 
 def _without_group(sim: Simulator) -> Iterator[str]:

@@ -25,8 +25,10 @@ from minikafka.lab.experiments.catching_up import (
     skips,
     undiscovered,
 )
+from minikafka.lab.experiments.commits import passed_by_commits
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.supervisor import has_outage
 from minikafka.trace import Event
 from minikafka.wire.messages.join_group import JoinGroupRequest
 
@@ -96,9 +98,15 @@ def count_work(
         [item for item in counts if item not in places],
     )
     checked = ["lost", *["repeated"] * (not may_repeat), *["reordered"] * bool(key), "unexpected"]
-    fields: dict[str, Any] = {name: len(items) for name, items in work._asdict().items()}
-    examples = {name: repr(items[0]) for name, items in work._asdict().items() if items}
-    fields |= {"items": {name: len({*items}) for name, items in work._asdict().items()}}
+    lists = work._asdict()
+    is_unreadable = isinstance(done, str) and has_outage(sim)
+    is_open = work.lost and not (outlook["is_final"] or is_unreadable)
+    if is_open and (passed := passed_by_commits(sim, wanted, work.lost)):
+        lists["passed"] = passed
+        lists["unread"] = sorted({*work.lost} - {*passed}, key=places.__getitem__)
+    fields: dict[str, Any] = {name: len(items) for name, items in lists.items()}
+    examples = {name: repr(items[0]) for name, items in lists.items() if items}
+    fields |= {"items": {name: len({*items}) for name, items in lists.items()}}
     fields |= {"wanted": len(wanted), "checked": checked, "examples": examples}
     sim.record("story", "work_counted", fields | outlook)
     return work
@@ -114,7 +122,7 @@ def _await_work(
         counts = Counter(done())
         if (finished := sum(item in counts for item in wanted)) > count:
             count, progress_at, patience_ms = finished, sim.now, PATIENCE_MS
-        faults = _faults(sim)
+        faults = faults_of(sim)
         quiet_ms = (sim.now - max([progress_at, *(each.time for each in faults[-1:])])) / MS
         if count == len(wanted):
             if quiet_ms >= _settle_ms(sim, bool(faults)):
@@ -141,7 +149,7 @@ def _await_work(
     return counts, {"is_final": is_final, "waited_s": waited_s, "cause": cause}
 
 
-def _faults(sim: Simulator) -> list[Event]:
+def faults_of(sim: Simulator) -> list[Event]:
     """The faults and repairs so far. A client that ends with its program is none."""
     assert sim.trace is not None
     events = sim.trace.of(*FAULTS, *PROGRAM_FAULTS)

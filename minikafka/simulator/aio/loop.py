@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Coroutine
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from heapq import heappop, heappush
@@ -17,10 +18,12 @@ from itertools import count
 from math import ceil
 from random import Random
 from typing import Any, NoReturn
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet, ref
 
 from minikafka.node import NEVER
-from minikafka.simulator.lines import line_of_error, summary, summary_with_line
+from minikafka.simulator.aio.executors import Workers
+from minikafka.simulator.deaths import Death, is_in_users_code
+from minikafka.simulator.lines import summary
 
 FAKE = "replace other services with objects in memory"
 MAX_CALLS = 10_000
@@ -63,7 +66,7 @@ class _Stepped(Coroutine[Any, Any, Any]):
             awaited = method(*arguments)
         except Exception as error:
             if not isinstance(error, StopIteration):
-                self._loop.note_death("task", error)
+                self._loop.note_death("task", error, asyncio.current_task(self._loop))
             raise
         self._loop.survives_step(self._coroutine)
         return awaited
@@ -82,6 +85,13 @@ class _Stepped(Coroutine[Any, Any, Any]):
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._coroutine, name)
+
+
+def watch_retrieval(death: Death, future: Any) -> None:
+    """The error is unhandled until it is retrieved. A future that is freed before reports that."""
+    weak = ref(future)
+    death.is_unhandled = lambda: getattr(weak(), "_log_traceback", False)
+    future.death = death
 
 
 class _Ended(BaseException):
@@ -148,8 +158,7 @@ class Loop(asyncio.AbstractEventLoop):
         """A script's own names for the cluster, each with the addresses of its brokers."""
         self.sleep: Callable[[float], None] | None = None  # a script's `time.sleep`
         self.interrupt: Callable[[Any], None] | None = None  # runs a script's signal handler
-        self.deaths: list[tuple[int, str, str]] = []
-        """Each thread, task, job or stand-in that has raised: the time, the kind, and the error."""
+        self.deaths: list[Death] = []
         self.fetch_count = 0  # of the responses that have brought records
         self.may_run: Callable[[], bool] = bool  # false once the process is paused or killed
         self.outgoing: list[tuple[Pipe, bytes | None]] = []
@@ -166,6 +175,8 @@ class Loop(asyncio.AbstractEventLoop):
         self._coroutines: WeakSet[Any] = WeakSet()
         self._pipes: WeakSet[Pipe] = WeakSet()
         self._handler: Any = None
+        self._executor: ThreadPoolExecutor | None = None  # the default one
+        self._workers: WeakKeyDictionary[Any, Workers] = WeakKeyDictionary()  # by executor
 
     # --- for the node ---
     def next_at(self) -> int:
@@ -202,14 +213,19 @@ class Loop(asyncio.AbstractEventLoop):
         elif callable(handler):
             self.call_soon(handler, number, None)
 
-    def note_death(self, kind: str, error: BaseException) -> None:
-        if not self._is_closed and line_of_error(error):
-            self.deaths.append((self.now, kind, summary_with_line(error)))
+    def note_death(self, kind: str, error: BaseException, future: Any = None) -> Death:
+        """Remember an error in the user's code. `future` is the one that keeps it."""
+        death = Death(self.now, kind, error)
+        if not self._is_closed and is_in_users_code(error):
+            self.deaths.append(death)
+        if future is not None:
+            watch_retrieval(death, future)
+        return death
 
     def forget_death(self, error: BaseException) -> None:
         """The script has got this error from its task or job, and has handled it."""
         for death in self.deaths[-1:]:
-            if death[1] in ("task", "job") and death[2].startswith(summary(error)):
+            if death.kind in ("task", "job") and death.summary == summary(error):
                 self.deaths.pop()
 
     def set_clocks(self, now: int) -> None:
@@ -278,16 +294,13 @@ class Loop(asyncio.AbstractEventLoop):
         return _Task(coro, loop=self, **options)
 
     def run_in_executor(self, executor: Any, func: Any, *arguments: Any) -> asyncio.Future[Any]:  # type: ignore[override]
-        """The work runs at once. If it sleeps, only its own clocks and its result are later."""
-        future, began, self.has_threads = self.create_future(), self.now, True
-        try:
-            end, value = future.set_result, func(*arguments)
-        except Exception as error:
-            end, value = future.set_exception, error
-        slept_s = (self.now - began) / 1e6
-        self.set_clocks(began)
-        self.call_later(slept_s, lambda: future.cancelled() or end(value))
-        return future
+        self.has_threads = True
+        executor = executor or self._executor
+        if executor is None:
+            return Workers(self).submit(partial(func, *arguments))
+        if executor not in self._workers:
+            self._workers[executor] = Workers(self, executor)
+        return self._workers[executor].submit(partial(func, *arguments))
 
     async def create_connection(
         self, protocol_factory: Any, host: Any = None, port: Any = None, **options: Any
@@ -354,7 +367,9 @@ class Loop(asyncio.AbstractEventLoop):
         return self.signal_handlers.pop(sig, None) is not None
 
     def set_default_executor(self, executor: Any) -> None:
-        """No executor is used."""
+        if not isinstance(executor, ThreadPoolExecutor):
+            raise TypeError("executor must be ThreadPoolExecutor instance")
+        self._executor = executor
 
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:
         pass
@@ -385,6 +400,8 @@ class Loop(asyncio.AbstractEventLoop):
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """What the garbage collector reports outside of a turn is not part of the run."""
+        if death := getattr(context.get("future"), "death", None):
+            death.is_unhandled = lambda: True
         if self.on_step is not None and self._handler is not None:
             self._handler(self, context)
         elif self.on_step is not None:

@@ -30,6 +30,7 @@ from inspect import unwrap
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
+from minikafka.engine.consumer.lookups import CLOCK_ADVICE
 from minikafka.extras import needs
 from minikafka.origins import is_users, variables_of
 from minikafka.simulator import sleeping
@@ -160,6 +161,16 @@ def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: An
     return appended
 
 
+def _check_times(
+    real: Any, _: Loop, consumer: Any, timestamps: Any, *rest: Any, **named: Any
+) -> Any:
+    """Both clients refuse a negative time, but their error would blame the user's code."""
+    for time_ms in map(int, timestamps.values()):
+        if time_ms < 0:
+            raise ValueError(f"The target time {time_ms} cannot be negative. {CLOCK_ADVICE}")
+    return real(consumer, timestamps, *rest, **named)
+
+
 async def _run_in_place(work: Any, *arguments: Any, **_: Any) -> Any:
     """anyio has its own threads, in which FastStream runs handlers without `async`."""
     return await asyncio.get_running_loop().run_in_executor(None, work, *arguments)
@@ -195,6 +206,10 @@ def _library_changes() -> Iterator[Patch]:
         append = _in_turn(real, lambda loop, *given, **named: _append(loop, real, *given, **named))
         yield module.BatchBuilder, "append", append
         yield logging.getLogger("aiokafka"), "handlers", _quiet(logging.getLogger("aiokafka"))
+    for package, name in ("kafka", "KafkaConsumer"), ("aiokafka", "AIOKafkaConsumer"):
+        if kind := getattr(modules.get(package), name, None):
+            look_up = kind.offsets_for_times
+            yield kind, "offsets_for_times", _in_turn(look_up, partial(_check_times, look_up))
     if kind := getattr(modules.get(REGISTRATOR), "Registrator", None):
         yield kind, "subscribers", property(partial(_as_declared, kind.subscribers))
     if module := modules.get("anyio.to_thread"):

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from minikafka.simulator.aio.loop import Loop
+from minikafka.simulator.aio.loop import Loop, watch_retrieval
 from minikafka.simulator.aio.patches import Patch
 from minikafka.simulator.aio.world import NATIVE_LOOPS
 from minikafka.simulator.scripts.threads import Strand, current_strand, in_script
@@ -42,7 +42,6 @@ class ThreadLoop(Loop):
         super().__init__(threads.loop.now, threads.loop.random)
         self._is_made = True
         self._is_running = self._must_stop = False
-        self._executor: Any = None
         self._awaited: Any = None  # by `run_until_complete`
 
     def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> asyncio.Handle:  # type: ignore[override]
@@ -91,7 +90,15 @@ class ThreadLoop(Loop):
 
     def run_in_executor(self, executor: Any, func: Any, *arguments: Any) -> Any:  # type: ignore[override]
         self._executor = self._executor or ThreadPoolExecutor(8)
-        return asyncio.wrap_future((executor or self._executor).submit(func, *arguments), loop=self)
+        job = (executor or self._executor).submit(func, *arguments)
+        future = asyncio.wrap_future(job, loop=self)
+
+        def pass_on(job: Any) -> None:
+            if death := vars(job).pop("death", None):
+                watch_retrieval(death, future)
+
+        job.add_done_callback(pass_on)
+        return future
 
     def stop(self) -> None:
         self._must_stop = True

@@ -57,6 +57,7 @@ class Main:
                 error = threads.with_cause(raised)
             except Exception as raised:
                 error = raised
+                loop.note_death("main thread", error)  # another thread may keep the process alive
             _shut_down(threads, around)
             exited.set_result(error)
 

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import Context, copy_context
-from functools import lru_cache
+from functools import lru_cache, partial
 from math import ceil
 from types import FrameType
 from typing import Any, NamedTuple
@@ -32,7 +32,7 @@ from minikafka.simulator.aio.loop import Loop
 from minikafka.simulator.aio.patches import Patch
 from minikafka.simulator.aio.watchdog import is_in_debugger
 from minikafka.simulator.databases import opener
-from minikafka.simulator.process import is_kafka_error
+from minikafka.simulator.deaths import is_kafka_error
 
 SWITCHES_AT_ONCE, LONGEST_REST_S = 200, 0.25
 """After so many switches at one instant, the threads rest. So a busy loop cannot stop the clock."""
@@ -407,8 +407,16 @@ def _join(me: Strand, thread: threading.Thread, timeout: float | None = None) ->
 
 def _fail(me: Strand, future: Any, exception: Any, real: Any = Future.set_exception) -> None:
     """An executor keeps a job's error to itself, unless somebody asks for the result."""
-    me.threads.loop.note_death("job", exception)
+    future.death = me.threads.loop.note_death("job", exception)
     real(future, exception)
+
+
+def _retrieve(real: Any, me: Strand, future: Any, timeout: float | None = None) -> Any:
+    try:
+        return real(future, timeout)
+    finally:
+        if death := getattr(future, "death", None):
+            death.is_unhandled = lambda: False
 
 
 def _living(me: Strand) -> list[threading.Thread]:
@@ -422,6 +430,8 @@ def replacements() -> Iterator[Patch]:
     simulated: dict[tuple[Any, str], Callable[..., Any]] = {
         (threading.Thread, "start"): _start,
         (Future, "set_exception"): _fail,
+        (Future, "result"): partial(_retrieve, Future.result),
+        (Future, "exception"): partial(_retrieve, Future.exception),
         (threading.Thread, "join"): _join,
         (threading.Thread, "is_alive"): lambda me, thread: me.threads.is_alive(thread),
         (threading, "current_thread"): lambda me: me.thread,

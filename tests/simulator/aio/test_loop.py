@@ -14,6 +14,7 @@ import threading
 import time
 import uuid
 import weakref
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -399,3 +400,37 @@ def test_a_call_that_the_loop_cannot_take_has_advice(call, advice):
         call(asyncio.get_running_loop())
 
     assert advice in str(ended(main).error)
+
+
+@pytest.mark.parametrize("is_default", [True, False])
+@pytest.mark.parametrize(("count", "ends"), [(1, [3, 5, 6]), (2, [3, 2, 3]), (3, [3, 2, 1])])
+def test_a_job_waits_for_a_free_worker(is_default, count, ends):
+    async def main(_):
+        loop, local, began = asyncio.get_running_loop(), threading.local(), time.time()
+        pool = ThreadPoolExecutor(count, initializer=setattr, initargs=(local, "unit_s", 1))
+        if is_default:
+            loop.set_default_executor(pool)
+
+        async def end_of(units):
+            await loop.run_in_executor(
+                None if is_default else pool, lambda: time.sleep(units * local.unit_s)
+            )
+            return round(time.time() - began)
+
+        return await asyncio.gather(*map(end_of, [3, 2, 1]))
+
+    assert result_of(main) == ends
+
+
+def test_a_time_before_the_start_of_our_clock_names_that_cause():
+    async def main(servers):
+        async with AIOKafkaConsumer(bootstrap_servers=servers) as consumer:
+            await asyncio.sleep(1)
+            await consumer.offsets_for_times({("orders", 0): (time.time() - 3_600) * 1_000})
+
+    with pytest.raises(ValueError, match="1 January 1970"):
+        result_of(main)
+    sim = mk.Simulator()
+    sim.broker()
+    with pytest.raises(ValueError, match="1 January 1970"):
+        sim.consumer().offsets_for_times({("orders", 0): -3_600_000})

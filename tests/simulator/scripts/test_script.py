@@ -670,3 +670,18 @@ def test_a_run_that_has_failed_frees_its_simulator(tmp_path, caplog):
     del sim
     gc.collect()
     assert freed() is None
+
+
+def test_to_thread_uses_the_default_executor(run):
+    text = """
+    import asyncio
+    from concurrent.futures import ThreadPoolExecutor
+    def bill(number):
+        time.sleep(0.3 - 0.1 * number)
+        notes.add(number)
+    async def main():
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+        await asyncio.gather(*(asyncio.to_thread(bill, number) for number in range(3)))
+    asyncio.run(main())
+    """
+    assert notes_of(run(text)) == [0, 1, 2]

@@ -11,7 +11,7 @@ from unittest.mock import MagicMock
 import pytest
 
 import minikafka as mk
-from minikafka.lab import feed, search, verify
+from minikafka.lab import feed, search, sweep, verify
 from minikafka.lab.experiments.searching import judge
 
 from .services import HEAD, ORDERS, SCRIPTS, written
@@ -206,7 +206,8 @@ def test_an_exit_is_judged_like_the_error_before_it(shop, ending, error, is_harm
     if record.offset == 3:
         try: raise {error}
         except Exception: {ending}"""
-    assert bool(judge(billing, shop(text))) == is_harm
+    fault = ["100 ms: pause broker-1", "110 ms: resume broker-1"]
+    assert bool(judge(billing, shop(text), acts=fault)) == is_harm
 
 
 def test_the_clients_log_appears_only_on_request(shop, caplog):
@@ -300,3 +301,126 @@ def test_another_library_with_state_is_named_in_each_test(shop, install):
     assert judge(billing, shop("import click\n1 / 0")).harm.details == (
         "It fails at line 2: `1 / 0` in shop.py."
     )
+
+
+def with_line(line):
+    return f"""{HEAD}
+seen = set()
+for record in consumer:
+    {line}
+    ledger.add_once(record.value)
+    consumer.commit()
+"""
+
+
+@pytest.mark.parametrize(
+    ("line", "kind"),
+    [
+        ("{0: 0}[record.partition]", "failed"),
+        ("assert record.partition == 0", "failed"),
+        ("if record.partition: sys.exit(2)", "failed"),
+        ("if record.partition: consumer.commit(); continue", "lost work"),
+        ("if record.offset in seen or seen.add(record.offset): continue", "lost work"),
+    ],
+)
+def test_harm_from_three_partitions_alone_is_found_with_any_seed(shop, line, kind):
+    settings = shop(with_line(line))
+    found = search(billing, settings, seeds=1, workers=1)
+    assert found.harm.kind == kind and found.acts == ["0 s: let feed create 3 partitions"], found
+    assert judge(billing, settings, seed=found.seed, acts=found.acts).harm == found.harm
+
+
+@pytest.mark.parametrize(("field", "is_harm"), [("value", False), ("offset", True)])
+def test_a_stand_in_that_raises_excuses_only_another_order(shop, field, is_harm):
+    [path] = shop(with_line(f"ledger.check(int(record.{field}), record.value)"))["command"]
+
+    def story(sim):
+        billed = {}
+
+        def check(number, order):
+            if number != len(billed) and order not in billed:
+                raise ValueError("not the next number")
+
+        ledger = SimpleNamespace(check=check, add_once=billed.setdefault)
+        feed(sim, mk.script(path, modules={"ledger": ledger}), "orders", ORDERS, lambda: [*billed])
+
+    found = search(story, seeds=1, workers=1)
+    assert bool(found) == is_harm and ("the test relies" in str(found)) != is_harm, found
+
+
+def test_a_script_may_copy_the_partition_to_a_topic_that_has_only_one(shop):
+    send = "producer.send('copies', b'', partition=record.partition)"
+    text = with_line(send).replace("seen = set()", "producer = KafkaProducer()")
+    found = search(billing, shop(text), seeds=[1], workers=1)
+    assert not found and "the test relies" in str(found), found
+
+
+@pytest.mark.parametrize("handler", ["lambda *_: None", "signal.SIG_IGN", "lambda *_: sys.exit()"])
+def test_a_short_verdict_names_a_script_that_outlasts_its_grace_period(shop, handler):
+    settings = shop(f"import signal\nsignal.signal(signal.SIGTERM, {handler}){RIGHT}")
+    found = search(billing, settings, seeds=[1], workers=1)
+    first, *warnings, last = str(found).splitlines()
+    assert first.startswith("No harm found. Tried 1 seed on 1 node and 1 program, in 2 runs")
+    assert last.startswith("Not everything was tried.") and "network=" in found.notes[0]
+    words = "shop-1 was still running at the end of its grace period of 30 s, so it was killed."
+    assert warnings == ([] if "exit" in handler else [f"Seed 1: After SIGTERM, {words}"])
+
+
+def alone(sim, command):
+    sim.broker()
+    sim.process(mk.script(*command, modules={"ledger": MagicMock(**{"add.side_effect": OSError})}))
+    sim.run(10_000)
+
+
+def test_a_shutdown_that_outlasts_the_story_is_named(shop):
+    text = "import signal, time\nsignal.signal(15, signal.SIG_IGN)\ntime.sleep(999)"
+    found = judge(alone, shop(text), acts=["1 s: send SIGTERM to shop-1"])
+    assert not found and "still running when the story ended" in str(found)
+
+
+BACKGROUND = """import asyncio, contextlib, ledger, time
+from concurrent.futures import ThreadPoolExecutor
+from threading import Thread
+def fail(): {}["id"]
+async def main(awaits):
+    job = asyncio.get_running_loop().run_in_executor(None, fail)
+    with contextlib.suppress(KeyError): await (job if awaits else asyncio.sleep(99))
+"""
+
+
+@pytest.mark.parametrize(
+    ("line", "subject"),
+    [
+        ("Thread(target=fail).start()", "a thread"),
+        ("Thread(target=time.sleep, args=[99]).start(); fail()", "the main thread"),
+        ("ThreadPoolExecutor().submit(fail)", "a job"),
+        ("asyncio.run(main(awaits=False))", "a job"),
+        ("asyncio.run(main(awaits=True))", None),
+        ("ThreadPoolExecutor().submit(fail).exception()", None),
+    ],
+)
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_an_unhandled_error_in_the_background_is_a_finding(shop, line, subject):
+    settings = shop(f"{BACKGROUND}{line}\ntime.sleep(99)")
+    rows = sweep(alone, {"command": [settings["command"]]}, seeds=1, workers=1)
+    found = judge(alone, settings)
+    assert bool(found) == ("program_failure" in rows[0]) == bool(subject), found
+    if subject:
+        assert found.harm.words == f"{subject} of the program shop-1 fails with KeyError: 'id'"
+        assert found.harm.words in str(rows)
+
+
+def test_a_job_that_the_story_makes_fail_is_only_a_warning(shop):
+    found = judge(alone, shop(BACKGROUND + "ThreadPoolExecutor().submit(lambda: ledger.add())"))
+    assert not found and "a job of the program shop-1 fails with OSError" in str(found)
+
+
+@pytest.mark.parametrize("wait_ms", [0, 3_600_000])
+def test_the_offsets_of_an_hour_ago_name_our_clock_and_the_advice_helps(shop, wait_ms):
+    def story(sim, command):
+        sim.run(wait_ms)
+        billing(sim, command)
+
+    times = "{it: (time.time() - 3600) * 1000 for it in consumer.assignment()}"
+    found = judge(story, shop("import time" + with_line(f"consumer.offsets_for_times({times})")))
+    assert not found if wait_ms else "1 January 1970" in found.harm.words, found

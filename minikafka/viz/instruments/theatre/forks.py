@@ -28,9 +28,9 @@ from minikafka.node import MS, Request
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.acts import Act
 from minikafka.simulator.checkpoint import CannotCopy, Checkpoint
+from minikafka.simulator.deaths import is_kafka_error
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.playback import Playback, ms_of
-from minikafka.simulator.process import is_kafka_error
 from minikafka.simulator.recording import Call
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import LINK, Reached, Story, begin, stop

@@ -1,0 +1,81 @@
+"""Finds the missing items whose records lie below their group's commit.
+
+      offset    0 1 2 3|4 5       | = the commit
+      done      0 1   3           2 is lost, because no restart reads it; 4 and 5 may still be done
+
+A story does not say which record an item belongs to. Usually the item is the record's value, or an
+id inside it. Otherwise, the items follow the order of the sends, if there is one for each record.
+If neither holds, this file finds nothing, and the work counts as unfinished.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from typing import Any, NamedTuple
+
+from minikafka.lab.experiments.catching_up import GROUP_REQUESTS
+from minikafka.lab.experiments.traffic import events_of
+from minikafka.simulator.history import History, Key
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Trace
+from minikafka.wire.messages.fetch import FetchRequest
+
+
+class _Input(NamedTuple):
+    value: bytes
+    is_passed: bool
+
+
+def passed_by_commits(sim: Simulator, wanted: list[Any], missing: list[Any]) -> list[Any]:
+    """Those of the missing items that no program will read again."""
+    assert sim.trace is not None
+    inputs = _inputs(sim)
+    records = [each for partition in inputs.values() for each in partition]
+    by_word: dict[bytes, list[_Input]] = defaultdict(list)
+    for record in records:
+        for word in {record.value, *re.findall(rb"[\w-]+", record.value)}:
+            by_word[word].append(record)
+    sources = {item: by_word[_as_bytes(item)] for item in wanted}
+    if not all(sources.values()):
+        sent = _in_order_of_sends(sim.trace, inputs)
+        has_gap = sum(each.is_passed for each in sent) > len(wanted) - len(missing)
+        if not (has_gap and len(sent) == len(records) == len(wanted)):
+            return []
+        sources = {item: [record] for item, record in zip(wanted, sent, strict=True)}
+    return [item for item in missing if all(each.is_passed for each in sources[item])]
+
+
+def _as_bytes(item: object) -> bytes:
+    return item if isinstance(item, bytes) else str(item).encode(errors="replace")
+
+
+def _inputs(sim: Simulator) -> dict[Key, list[_Input]]:
+    """The records of the programs' topics. Any group may do the work, so all must pass a record."""
+    assert sim.trace is not None
+    groups: set[str] = set()
+    topics: set[str] = set()
+    for name in sim.processes:
+        bodies = [getattr(each.what, "body", None) for each in events_of(sim, name, "sent")]
+        own = {body.group_id for body in bodies if isinstance(body, GROUP_REQUESTS)}
+        if not own and any(isinstance(body, FetchRequest) for body in bodies):
+            return {}  # no commit says how far this program has come
+        groups |= own
+        topics |= {each.what["topic"] for each in events_of(sim, name, "position")}
+    inputs = {}
+    now = len(sim.trace)
+    for key, partition in History(sim.trace).partitions.items():
+        commits = [partition.commits[group].last for group in groups]
+        if commits and (partition.topic in topics or max(commits) >= 0):
+            batches = partition.log_at(now).batches_at(now)
+            records = (each for batch in batches for each in batch.records)
+            inputs[key] = [
+                _Input(bytes(it.value or b""), it.offset < min(commits)) for it in records
+            ]
+    return inputs
+
+
+def _in_order_of_sends(trace: Trace, inputs: dict[Key, list[_Input]]) -> list[_Input]:
+    rest = {key: records[::-1] for key, records in inputs.items()}
+    keys = ((it.what["topic"], it.what["partition"]) for it in trace.calls if it.kind == "send")
+    return [rest[key].pop() for key in keys if rest.get(key)]
