@@ -43,7 +43,7 @@ SLOW = Link(latency_us=400_000, jitter_us=100_000)
 
 FAST_FAILOVER_NOTE = (
     "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
-    "session timeout. For that, use sim.cluster(fast_failover_enable=False)."
+    "session timeout, and distrusts its log. For that, use sim.cluster(fast_failover_enable=False)."
 )
 SLOW_NETWORK_NOTE = (
     "A message takes 15 to 23 ms here, so that the theatre can show it. For a data centre, pass "
