@@ -10,6 +10,7 @@
     index.py      what several pictures look up about a trace's messages
     microscope.py the timeline of every record in a run, for the timing microscope
     replay.py     the short strings that restore a run with faults, and the built-in stories
+    timeouts.py   the words for the timeouts that a built-in story shortens
     twins.py      two settings under the same faults, over many seeds
     tiny_runs.py  a tiny Kafka's consumer and group, as the pictures expect them
     engine.py     the widgets' drawing code, run without a browser

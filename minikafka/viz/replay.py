@@ -45,6 +45,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.viz.instruments.theatre.scene import Scene, scene
+from minikafka.viz.timeouts import shortened
 from minikafka.viz.trust import own_function
 
 
@@ -111,6 +112,12 @@ def election(sim: Simulator) -> None:
 
 
 STORIES: dict[str, Story] = {each.__name__: each for each in (failover, kafka_failover, election)}
+
+
+def timeouts_of(story: object) -> str:
+    """What a picture says about the timeouts that a built-in story shortens."""
+    return shortened({"request_timeout_ms": 3_000}) if story is failover else ""
+
 
 MAX_TOKEN_LENGTH = 4_000
 MAX_ACTS = 64

@@ -10,6 +10,8 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Collection, Sequence
+from dataclasses import replace
+from textwrap import wrap
 from typing import Any
 
 from minikafka.escaping import escaped
@@ -20,6 +22,7 @@ from minikafka.viz.shapes import Picture, Shape, number
 from minikafka.viz.theme import DARK_OF, LIGHT, SANS, when_dark
 
 MARGIN = 14
+LETTER_WIDTH = 6.8  # more than the average at 12 px
 
 
 def escape(text: str) -> str:
@@ -81,6 +84,15 @@ def space_time_svg(
 def svg(picture: Picture, tokens: dict[str, str] = LIGHT) -> str:
     """A picture as an SVG document with the theme's background."""
     return document(picture, [element(shape, tokens) for shape in picture.shapes], tokens)
+
+
+def with_small_print(picture: Picture, words: str) -> Picture:
+    """A copy of a picture with these words below it."""
+    taller = replace(picture, shapes=[*picture.shapes])
+    for line in wrap(words, max(1, int(picture.width / LETTER_WIDTH))):
+        taller.height += 18
+        taller.text(0, taller.height - 2, line, "ink-2")
+    return taller
 
 
 def document(picture: Picture, elements: Sequence[str], tokens: dict[str, str]) -> str:

@@ -23,6 +23,7 @@ from minikafka.viz.instruments.theatre import stage
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.labels import records_text
+from minikafka.viz.timeouts import shortened
 from minikafka.viz.views.replicas import Replicas, cluster_of
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.view import FirstView
@@ -124,6 +125,8 @@ class ThreeLogs(FirstView, instrument=Theatre):
     def _play(self, plans: Mapping[str, Plan]) -> None:
         """Play and store the built-in story's runs."""
         self._plans = plans
+        timeouts = {"broker_session_timeout_ms": TIMEOUT_MS, "request_timeout_ms": TIMEOUT_MS}
+        self.settings = shortened(timeouts)
         theatre = self._open_instrument()
         runs = {}
         for choice, plan in plans.items():

@@ -24,6 +24,7 @@ from minikafka.rules.batching import partition_of_key
 from minikafka.ruleset import Rules
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.timeouts import shortened
 from minikafka.viz.tiny_runs import TinyConsumer, noting_expulsions
 
 TOPIC, GROUP = "orders", "billing"
@@ -113,6 +114,16 @@ class GroupRun:
             if what != "join" and not is_running.get(member):
                 raise ValueError(f"{member} is not running at {at_ms} ms")
             is_running[member] = what not in ("kill", "leave")
+
+    def timeouts(self, protocols: Sequence[str]) -> str:
+        """What a picture says about the timeouts that its runs shorten, apart from `configs`."""
+        ours = {**CONSUMER} if self.kafka is None else {}
+        ours |= _CLASSIC if {*protocols} - {"KIP-848"} else {}
+        for name in self.configs:
+            ours.pop(name.replace(".", "_"), None)
+        if "KIP-848" in protocols and "session_timeout_ms" not in ours:  # one name is enough
+            ours |= BROKER
+        return shortened(ours)
 
     def play(self, protocol: str) -> Simulator:
         """Run with one of PROTOCOLS, and return the simulator at the end."""

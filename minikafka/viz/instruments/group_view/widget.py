@@ -31,7 +31,8 @@ from minikafka.viz.instruments.group_view.group_run import (
     GroupAct,
     GroupRun,
 )
-from minikafka.viz.static import still_svg
+from minikafka.viz.static import MARGIN, svg, with_small_print
+from minikafka.viz.timeouts import shortened_in
 from minikafka.viz.widgets.base import Played
 
 TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_000, "slow", "A"))
@@ -80,7 +81,8 @@ class GroupView(Played, files="group_view"):
         self._play([run])
         self.caption = f"seed {run.seed}"
         configs = (f"`{name.replace('_', '.')}` = {value}" for name, value in run.configs.items())
-        self.settings = ", ".join([f"{run.records_per_s} records per second", *configs])
+        settings = ", ".join([f"{run.records_per_s} records per second", *configs])
+        self.settings = " · ".join(filter(None, (settings, run.timeouts(self._protocols))))
 
     @property
     def run(self) -> GroupRun:
@@ -147,7 +149,9 @@ class GroupView(Played, files="group_view"):
 
     def svg(self, width: int = 720) -> str:
         """The whole run with the playhead, as a static SVG."""
-        return still_svg("group_view", width=width, story=self.story, time=self.at_ms)
+        width -= 2 * MARGIN
+        picture = engine.still("group_view", width=width, story=self.story, time=self.at_ms)
+        return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
         """The same picture in text form."""

@@ -43,6 +43,7 @@ export function whatMatters(state, layout) {
       state.partitions.find(each => each.name === name),
     )) {
       const box = layout.boxes[look[1]];
+      if (!box) continue; // only a dedicated controller knows this partition
       add([box.x + box.w - 1.5, box.y + HEAD_TALL + i * layout.logTall + (layout.lanes ? 20 : 31)], look);
     }
   });

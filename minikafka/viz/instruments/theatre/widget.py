@@ -30,8 +30,9 @@ from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.scene import Price, scene
 from minikafka.viz.instruments.theatre.stage import Run, Stage, detailed_scene, scope_of
-from minikafka.viz.replay import Take, find, name_of
-from minikafka.viz.static import MARGIN, svg
+from minikafka.viz.replay import Take, find, name_of, timeouts_of
+from minikafka.viz.static import MARGIN, svg, with_small_print
+from minikafka.viz.timeouts import shortened_in
 
 
 class Theatre(Stage, files="theatre"):
@@ -111,7 +112,7 @@ class Theatre(Stage, files="theatre"):
             sides,
             first,
             title=title,
-            settings=settings,
+            settings=" · ".join(filter(None, (settings, timeouts_of(story)))),
             caption=caption or ("" if isinstance(story, Trace) else f"seed {take.seed}"),
             partitions=[*partitions],
             view=view,
@@ -141,7 +142,8 @@ class Theatre(Stage, files="theatre"):
 
     def svg(self, width: int = 720) -> str:
         """The instant at the playhead, or four instants, as a static SVG."""
-        return svg(still("theatre", width=width - 2 * MARGIN, **self._view))
+        picture = still("theatre", width=width - 2 * MARGIN, **self._view)
+        return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
         """The same picture in text form."""

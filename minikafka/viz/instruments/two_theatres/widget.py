@@ -27,8 +27,9 @@ from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Run, Stage, scope_of
 from minikafka.viz.linker import files_in
-from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
-from minikafka.viz.static import MARGIN, svg
+from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text, timeouts_of
+from minikafka.viz.static import MARGIN, svg, with_small_print
+from minikafka.viz.timeouts import shortened_in
 from minikafka.viz.twins import sides_of
 
 
@@ -99,7 +100,7 @@ class TwoTheatres(Stage, files="two_theatres"):
             quorum=quorum,
             view=view,
             title=title,
-            settings=settings,
+            settings=" · ".join(filter(None, (settings, timeouts_of(story)))),
             caption=caption or f"seed {take.seed}",
         )
 
@@ -123,7 +124,8 @@ class TwoTheatres(Stage, files="two_theatres"):
     def svg(self, width: int = 720) -> str:
         """The instant at the playhead in both runs, A above B, as a static SVG."""
         shown = {"quorum": self.quorum, "view": self.view}
-        return svg(still("two_theatres", width=width - 2 * MARGIN, **shown, **self._now))
+        picture = still("two_theatres", width=width - 2 * MARGIN, **shown, **self._now)
+        return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
         """The same picture in text form."""

@@ -9,6 +9,7 @@ from typing import Any
 from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.viz.timeouts import SHORTENED
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Piece
 from minikafka.viz.views.run import Missing, Run, counted, left_out
 from minikafka.viz.views.timing import (
@@ -68,6 +69,7 @@ class Fetching(TimedView, files="fetching"):
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
         knobs = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
+        self.settings = f"{SHORTENED} fetch.max.wait.ms (Kafka: 500 ms)."
         self._play(None, kafka, a=knobs, arrivals=arrivals, sliders=[*STOPS])
         self.stops = STOPS
 

@@ -68,6 +68,7 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
             return
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
+        self.settings = self._scripts[self.scene].timeouts(["eager"])
         scenes, films = {}, {}
         for scene in SCENES:
             self._play_scene(scene)
