@@ -242,9 +242,10 @@ Failover(sim, title="May broker 3 take over?")
 # [eligible](glossary.ipynb#eligible-replica): it can take over in a clean election. Change the
 # minimum to 1, and nobody takes over: the leader is -1.
 #
-# A broker that returns from a crash may have lost records that had not reached its disk, so it is
-# no longer eligible. If no in-sync or eligible replica is left, the controller waits for the *last
-# leader*, which probably has the most records.
+# Now replace `pause()` with `kill()`, and `resume()` with `restart()`. Nobody takes over. A broker
+# that did not stop cleanly may have lost records that had not reached its disk, so it is no longer
+# eligible when it returns. If no in-sync or eligible replica is left, the controller waits for the
+# *last leader*, which probably has the most records. Whatever that broker has lost is then gone.
 #
 # ## Playground
 #
@@ -407,9 +408,12 @@ show_rule("next_leader", folded=True)
 #
 # - **Eligible replicas are new.** They came with Kafka 4.0, and new clusters use them by default
 #   since 4.1.
-# - **Kafka always waits for the timeout of a crashed broker.** We asked for that with
-#   `fast_failover_enable=False`. By default, minikafka takes a shortcut. It does not wait for a
-#   node that `is_gone`, which means that its address refuses connections:
+# - **Kafka distrusts every broker that was killed.** We asked for that with
+#   `fast_failover_enable=False`. By default, minikafka keeps such a broker eligible if its machine
+#   has stayed up, because the operating system still has everything that the broker wrote.
+# - **Kafka always waits for the timeout of a crashed broker.** The same setting asks for that. By
+#   default, minikafka takes a shortcut. It does not wait for a node that `is_gone`, which means
+#   that its address refuses connections:
 
 # %%
 show_rule("max_silence_ms")
@@ -419,6 +423,7 @@ show_rule("max_silence_ms")
 #
 # The next leader is an in-sync or eligible replica, so it has every committed record. The producer
 # sends the unacknowledged records again, and the old leader truncates what the new one lacks. An
-# unclean election ends an outage sooner, but can lose records.
+# unclean election ends an outage sooner, but can lose records. So can the last leader, if no
+# in-sync or eligible replica is left.
 #
 # **Next:** [09 · Groups: who reads what](09_groups.ipynb)

@@ -44,6 +44,7 @@ from itertools import count
 
 import minikafka as mk
 from minikafka.lab import ask, museum, search, show_rule, sweep
+from minikafka.simulator.stories import play
 from minikafka.viz import Failover
 
 
@@ -124,8 +125,9 @@ rows.figure("p50_ms", title="What do linger.ms and acks add to the latency?")
 # story ended.
 #
 # Add `acts=["2 s: kill the leader of orders-0"]` to the sweep, and draw
-# `rows.figure("unavailable_s")`. `rows` is a list of dicts, so `pandas.DataFrame(rows)` and
-# `polars.DataFrame(rows)` work too.
+# `rows.figure("unavailable_s")`. For Apache Kafka's much longer outage, give the cluster
+# `fast_failover_enable=False`, and let the story run for 20 s. `rows` is a list of dicts, so
+# `pandas.DataFrame(rows)` and `polars.DataFrame(rows)` work too.
 #
 # A sweep can vary any setting of the story, such as the size of the cluster:
 
@@ -216,11 +218,24 @@ last
 Failover(last.play().theatre().sim, title="The last replica standing")
 
 # %% [markdown]
-# Broker 2 was killed first, but its disk has every acknowledged order. Broker 1 then lost power,
-# and with it orders that it had not flushed. It still becomes the leader. With our rule, the
-# controller waits for broker 2 instead.
+# Broker 2 was paused first, and left the ISR with every acknowledged order. Broker 1 then lost
+# power, and with it orders that it had not flushed. It still becomes the leader. With our rule, and
+# in Apache Kafka today, broker 2 is eligible, so the controller waits for it instead.
 #
-# `last.search()` finds such a schedule without help. The search finds five of the seven exhibits.
+# That does not prevent every such loss. The next run has the correct rules, but broker 2 is
+# *killed*. In both runs, `broker.session.timeout.ms` is shortened from 9 s to 1 s.
+
+# %%
+killing = [act.replace("pause", "kill").replace("resume", "restart") for act in last.acts]
+Failover(play(last.story, seed=7, acts=killing), title="Apache Kafka still loses these orders")
+
+# %% [markdown]
+# Broker 2 has every order when it returns. But Kafka cannot tell a kill from a power failure, so it
+# trusts neither broker, and chooses the last leader. This story has `fast_failover_enable=False`,
+# which gives Kafka's answer. By default, minikafka trusts a killed broker whose machine has stayed
+# up, and would keep the orders.
+#
+# `last.search()` finds such a loss without help. The search finds five of the seven exhibits.
 # Figure 8 needs two leaders to die between two particular messages, so it has a written
 # schedule. So does the delayed EndTxn, which the next chapter explains.
 
@@ -318,6 +333,8 @@ check("11.3", stuck_follower)
 #
 # - **Kafka simulates only parts of itself**, such as its Raft implementation. Its system tests
 #   start real brokers, and a failure there may not happen again in the next run.
+# - **Kafka waits for a killed broker's timeout, and distrusts its log.** So it can lose records
+#   where a search with our default finds no harm. `fast_failover_enable=False` predicts Kafka.
 # - **An exhibit is not Kafka's old code.** It restores one old decision inside today's protocol.
 # - **These latencies come from a model.** They show how settings compare, and do not predict the
 #   milliseconds of your cluster.

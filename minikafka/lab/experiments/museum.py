@@ -8,6 +8,8 @@
 
 A rule restores the old decision inside today's engine. It is not the code of that time.
 
+`kafka_shop` can lose records with our rules too, as Apache Kafka does (chaos/unclean.py).
+
 The last two exhibits have only their written schedule, so `search()` refuses them.
 """
 
@@ -18,7 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from inspect import getsource
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.searching import Finding, judge, search
@@ -26,10 +28,17 @@ from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
+from minikafka.viz.timeouts import shortened
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest
 
+if TYPE_CHECKING:
+    from minikafka.viz import Theatre
+
 LINK = "the link between broker-1 and broker-2"
+PRODUCER: dict[str, Any] = {"request_timeout_ms": 1_000}
+ADMIN: dict[str, Any] = {"default_api_timeout_ms": 1_000, **PRODUCER}
+SESSIONS = {"broker_session_timeout_ms": 1_000, "broker_heartbeat_interval_ms": 250}
 
 
 # --- the rules ---
@@ -70,12 +79,12 @@ def trust_same_epoch(transaction_version: int, **others: Any) -> str | None:
 
 
 # --- the stories ---
-def _open_shop(sim: Simulator, *tills: str) -> None:
+def _open_shop(sim: Simulator, *tills: str, **configs: Any) -> None:
     """Brokers 1 and 2 keep the orders, and each till sends ten a second with acks=all."""
-    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
+    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2, **configs)
     sim.admin().create_topics([NewTopic("orders", replication_factor=2)])
     for name in tills:
-        till = sim.producer(client_id=name, request_timeout_ms=1_000)
+        till = sim.producer(client_id=name, **PRODUCER)
         sim.arrivals(0.01, partial(till.send, "orders", name.encode()))
 
 
@@ -84,10 +93,16 @@ def shop(sim: Simulator) -> None:
     sim.run(6_000)
 
 
+def kafka_shop(sim: Simulator) -> None:
+    """The shop fails over as Apache Kafka does, but its brokers' sessions last 1 s, and not 9 s."""
+    _open_shop(sim, "till", fast_failover_enable=False, **SESSIONS)
+    sim.run(11_000)
+
+
 def changing_leaders(sim: Simulator) -> None:
     """An operator moves the leadership to the other broker every second."""
     _open_shop(sim, "till", "kiosk")
-    admin = sim.admin(default_api_timeout_ms=1_000, request_timeout_ms=1_000)
+    admin = sim.admin(**ADMIN)
     for replicas in [[2, 1], [1, 2]] * 3:
         sim.run(1_000)
         with suppress(KafkaError):
@@ -113,7 +128,7 @@ def figure_8(sim: Simulator) -> None:
     """Each fetch returns one batch, so this story can kill a leader between two of them."""
     hosts: list[Any] = sim.cluster(1, 3, controller_quorum_fetch_max_bytes=1)[1:]
     a, b, c = sorted(hosts, key=lambda host: not host.node.is_controller)
-    admin = sim.admin(default_api_timeout_ms=1_000, request_timeout_ms=1_000)
+    admin = sim.admin(**ADMIN)
     admin.create_topics([NewTopic("orders")])
     sim.run(500)
     b.node.quorum.move_timeouts(lambda time: time + 60_000_000, sim.now)  # b only votes
@@ -140,7 +155,7 @@ def delayed_end(sim: Simulator) -> None:
     """The network delays a commit. The producer repeats it, and begins its next transaction."""
     sim.broker(transaction_state_log_num_partitions=1)
     sim.admin().create_topics([NewTopic("ledger")])
-    bank = sim.producer(client_id="bank", transactional_id="bank", request_timeout_ms=1_000)
+    bank = sim.producer(client_id="bank", transactional_id="bank", **PRODUCER)
     trace = sim.trace
     assert trace is not None
 
@@ -163,6 +178,23 @@ def delayed_end(sim: Simulator) -> None:
     assert b"debit" not in seen, "the debit of an aborted transfer is committed, without its credit"
 
 
+_TIMEOUTS: dict[object, Mapping[str, int]] = {
+    shop: PRODUCER,
+    kafka_shop: PRODUCER | SESSIONS,
+    changing_leaders: ADMIN,
+    figure_8: ADMIN,
+    delayed_end: PRODUCER,
+}
+
+
+class _Exhibited(Finding):
+    """A finding whose theatre names the timeouts that the story shortens."""
+
+    def theatre(self, **options: Any) -> Theatre:
+        options.setdefault("settings", shortened(_TIMEOUTS.get(self.trial.story, {})))
+        return super().theatre(**options)
+
+
 @dataclass(frozen=True, repr=False)
 class Exhibit:
     """A bug, and a schedule that shows it: `story` with `acts`, for the seed 7."""
@@ -176,13 +208,15 @@ class Exhibit:
 
     def play(self, rules: Rules = None) -> Finding:
         """Play the schedule with the wrong rules, or with `rules` instead; `{}` gives ours."""
-        return judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
+        found = judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
+        return _Exhibited(**vars(found))
 
     def search(self, seeds: int = 500, **options: Any) -> Finding:
         """Search for a schedule with the wrong rules. `options` are those of `lab.search`."""
         if not self.acts:
             raise ValueError(f"{self.name} has a written schedule, so use play()")
-        return search(self.story, seeds=seeds, **{"rules": self.rules, **options})
+        found = search(self.story, seeds=seeds, **{"rules": self.rules, **options})
+        return _Exhibited(**vars(found))
 
     def __repr__(self) -> str:
         return f"Exhibit({self.name}; {self.source})"
@@ -232,10 +266,17 @@ _EXHIBITS = [
         "the last replica standing",
         "KIP-966, the default since Kafka 4.1",
         "Only the last member of the ISR could become the leader again. If it had lost unflushed "
-        "records in a power failure, the other replicas deleted their copies too.",
+        "records in a power failure, the other replicas deleted their copies too. Today, Kafka "
+        "waits for an eligible replica. But a replica that was killed is no longer eligible when "
+        "it returns, so Kafka can still lose records in this way.",
         {"eligible_replicas": nobody_is_eligible},
-        shop,
-        ["3 s: kill broker-2", "3.5 s: power off broker-1", "4 s: restart broker-1"],
+        kafka_shop,
+        [
+            "3 s: pause broker-2",
+            "4.5 s: power off broker-1",
+            "6 s: restart broker-1",
+            "7.5 s: resume broker-2",
+        ],
     ),
     Exhibit(
         "no pre-vote",
