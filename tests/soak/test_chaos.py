@@ -10,6 +10,7 @@ import pytest
 from minikafka.cli.chaos import play
 from minikafka.lab.chaos.schedules import (
     HANDOVER_SEED,
+    LAST_STANDING_SEED,
     MEMBERSHIP_SEED,
     REPLAY_SEED,
     SHORTAGE_SEED,
@@ -26,7 +27,7 @@ COVERED = {"raft metadata controller": 85, "replica": 85, "group": 80, "log": 80
 PLAY = "from minikafka.cli.chaos import play\nfor seed in {seeds}: play(seed, True)"
 
 
-@pytest.mark.search("seed", range(5_000, 5_900), weight=16)
+@pytest.mark.search("seed", range(5_000, 6_000), weight=16)
 def test_a_swarm_seed_passes(seed):
     assert play(seed, True) == (seed, None), f"minikafka chaos --swarm --seeds {seed}"
 
@@ -94,6 +95,7 @@ def play_with(name, seed):
         ("late_commit", " consumer-1 @coordinator for 9000"),
         ("missed_topic", " create later"),
         ("truncated_voters", " 2100 remove-voter "),
+        ("trusted_after_kill", " kill "),
     ],
 )
 def test_the_search_finds(name, step):
@@ -102,6 +104,7 @@ def test_the_search_finds(name, step):
     firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
     firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
     firsts |= dict.fromkeys(("late_commit", "missed_topic", "truncated_voters"), MEMBERSHIP_SEED)
+    firsts["trusted_after_kill"] = LAST_STANDING_SEED
     first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [
         seed

@@ -24,10 +24,11 @@ The search has these limits:
 - An operator can give up a partition's records: by allowing unclean elections, or by leaving it
   with one complete replica, which then loses data. It may need an unclean election, and its
   replicas must agree in the end. The same applies to `scratch`.
+- With `fast.failover.enable=false`, the last leader may lose the end of a partition (unclean.py).
 - Retention by size must keep a minimum of the newest records of `orders`. Other retention may
   delete any prefix.
-- Commits are not checked once they may have expired, or if the operator has given up
-  `__consumer_offsets`.
+- Commits are not checked once they may have expired, or if records of `__consumer_offsets` were
+  given up. Transactions are not checked if records of one of their topics were given up.
 - An operator's step may fail, and its answer is not checked. Latency is not checked either.
 - A producer's requests are duplicated only after it has written to each partition. As in Kafka, a
   copy could otherwise overtake its first batch.
@@ -50,7 +51,7 @@ from minikafka.engine.group.coordinator import TOPIC as GROUP_TOPIC
 from minikafka.engine.producer.producer import DeliveryFuture
 from minikafka.lab.chaos.clerks import Clerks
 from minikafka.lab.chaos.faults import CHECK_MS, MIN_ISR, Machines
-from minikafka.lab.chaos.invariants import Promises, Violation, read_batches
+from minikafka.lab.chaos.invariants import Violation, read_batches
 from minikafka.lab.chaos.operations import Operator
 from minikafka.lab.chaos.schedules import (
     CLERK_STEPS,
@@ -73,6 +74,7 @@ from minikafka.lab.chaos.schedules import (
     shrink,
 )
 from minikafka.lab.chaos.secured import SecuredSimulator
+from minikafka.lab.chaos.unclean import UncleanStops
 from minikafka.lab.chaos.workload import GROUP, WRITES_PER_MS, Workload
 from minikafka.record.records import decode
 from minikafka.ruleset import RuleError, Rules
@@ -138,7 +140,7 @@ class Chaos(Workload):
             controllers=int(self.setup.get("controllers", controllers)),
             **usual | self.keywords("cluster"),
         )
-        self.invariants = Promises(hosts)
+        self.invariants = UncleanStops(hosts)
         self.machines = Machines(self.sim, hosts, self.invariants)
         self.hosts = self.machines.hosts
         self.operator = Operator(self, self.machines)
@@ -394,7 +396,9 @@ class Chaos(Workload):
         history.unprotected = unprotected | {
             tp for tp in (*history.acknowledged, *history.polled) if tp[0] == SCRATCH
         }
-        if any(topic == GROUP_TOPIC for topic, _ in unprotected):
+        for key, losses in invariants.losses.items():
+            history.given_up[key[:2]] = {offset for each in losses for offset in each.offsets}
+        if invariants.has_given_up(GROUP_TOPIC):
             history.forget_commits()
         for topic, index, image in invariants.image.partitions():
             tp: Any = topic.name, index

@@ -201,8 +201,8 @@ class Clerks:
     # --- the verdict ---
     @property
     def is_protected(self) -> bool:
-        """False if the operator has given up records that the transactions depend on."""
-        return not any(key[0] in TOPICS for key in self.invariants.unprotected)
+        """False if records that the transactions depend on have been given up."""
+        return not any(map(self.invariants.has_given_up, TOPICS))
 
     def unprocessed(self) -> Iterator[str]:
         """Describe the requests that the auditor has not seen yet."""

@@ -53,6 +53,8 @@ class History:
         self.deleted: dict[Partition, int] = {}  # records below these offsets may be gone
         self.unprotected: set[Partition] = set()
         """Partitions whose records the operator has given up. Their replicas must still agree."""
+        self.given_up: defaultdict[Partition, set[int]] = defaultdict(set)
+        """The offsets of a loss that Kafka allows (unclean.py). Other records may take them."""
 
     def send(self, topic: str, record: Record) -> None:
         self._sent[topic, record] = len(self._sent)
@@ -74,7 +76,7 @@ class History:
         self.commits[tp] = max(self.commits.get(tp, 0), offset)
 
     def forget_commits(self) -> None:
-        """Check no commits, because the operator has given up the group's offsets."""
+        """Check no commits, because the group's offsets have been given up."""
         self.commits.clear()
         for run in (run for runs in self._runs.values() for run in runs):
             run.committed = 0
@@ -86,6 +88,7 @@ class History:
         for tp in sorted({*self.acknowledged, *self.polled, *self.replicas}):
             is_protected = tp not in self.unprotected
             seen = [*self.acknowledged[tp], *self.polled[tp]] if is_protected else []
+            seen = [each for each in seen if each[0] not in self.given_up[tp]]
             seen += [each for log in self.replicas[tp].values() for each in log.items()]
             known = dict(reversed(seen))  # the first sighting counts
             kept = self._kept(tp, known)
@@ -132,18 +135,21 @@ class History:
 
     def _check_consumers(self, tp: Partition, kept: list[int]) -> Iterator[str]:
         name, deleted = f"{tp[0]}-{tp[1]}", self.deleted.get(tp, 0)
+        lost = self.given_up[tp]  # a consumer that has read one of these may go back
+        kept = [offset for offset in kept if offset not in lost]
         for run in self._runs[tp]:
             who = f"{run.consumer} read {name}"
-            if run.offsets and run.offsets[0] < run.committed > deleted:
+            is_binding = run.committed > deleted and run.committed - 1 not in lost
+            if run.offsets and run.offsets[0] < run.committed and is_binding:
                 yield f"lost-commit: {who} from {run.offsets[0]} after a commit of {run.committed}"
             for offset, next_offset in pairwise(run.offsets):
                 after = bisect_right(kept, offset)
-                if next_offset <= offset >= deleted:
+                if next_offset <= offset >= deleted and offset not in lost:
                     yield f"nonmonotonic-poll: {who} at {offset}, and then at {next_offset}"
                 elif after < len(kept) and kept[after] < next_offset:
                     yield f"poll-skip: {who} at {offset}, and then at {next_offset}"
         stored, committed = self.stored_commits.get(tp), self.commits.get(tp, -1)
-        if stored is not None and stored < committed:
+        if stored is not None and stored < committed and committed - 1 not in lost:
             yield f"lost-commit: the offset of {name} is {stored} after a commit of {committed}"
         if tp[0] in self.subscribed:
             unread = {*kept} - {offset for offset, _ in self.polled[tp]}

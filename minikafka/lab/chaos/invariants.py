@@ -23,7 +23,8 @@ Kafka's Raft simulation test.
 
 The operator can give up a partition's records, by allowing unclean elections, or by weakening the
 cluster until a single data loss hits all complete replicas. Such a partition is *unprotected*, and
-only SingleLeader, MonotonicEpoch and LeaderInIsr apply to it.
+only SingleLeader, MonotonicEpoch and LeaderInIsr apply to it. unclean.py describes the one other
+loss that Kafka allows.
 
 Little changes in one turn, so only the differences from a broker's previous state are checked.
 """
@@ -116,6 +117,10 @@ class Invariants:
             if each.matches(each.node_id, self.members[each.node_id].identity.directory_uuid)
             and self.hosts[each.node_id].files.exists(META_PROPERTIES)
         }
+
+    def has_given_up(self, topic: str) -> bool:
+        """Whether this topic may have lost committed records without breaking a promise."""
+        return any(key[0] == topic for key in self.unprotected)
 
     def distrust(self, node_id: int) -> None:
         """Note that this node may have lost data."""

@@ -164,7 +164,7 @@ SWARM_CHOICES = """
 """
 """A seed uses about half of these lines, and picks one value for each setting in them."""
 KAFKA_TIMING_SEED = 2_000
-"""From this seed on, half of the seeds fail over with Kafka's timing. Earlier seeds are known by
+"""From this seed on, half of the seeds fail over as Apache Kafka does. Earlier seeds are known by
 number, so their schedules do not change."""
 TRANSACTION_SEED = 3_000
 """From this seed on, a schedule also has transactional programs."""
@@ -178,14 +178,17 @@ REPLAY_SEED = 5_700
 """From this seed on, every fifth schedule also has the steps of `_replays`."""
 MEMBERSHIP_SEED = 5_800
 """From this seed on, three schedules in 50 are `_expulsion`, `_slow_sync` and `_lost_removal`."""
+LAST_STANDING_SEED = 5_900
+"""From this seed on, one schedule in 25 is `_last_standing`."""
 DEFAULT_SWARM_SEEDS = (
     *range(20),
     *range(KAFKA_TIMING_SEED, KAFKA_TIMING_SEED + 20),
     *range(TRANSACTION_SEED, TRANSACTION_SEED + 20),
-    *range(SHORTAGE_SEED, SHORTAGE_SEED + 15),
+    *range(SHORTAGE_SEED, SHORTAGE_SEED + 14),
     *range(HANDOVER_SEED, HANDOVER_SEED + 5),
     *range(REPLAY_SEED, REPLAY_SEED + 10),
     *range(MEMBERSHIP_SEED, MEMBERSHIP_SEED + 10),
+    LAST_STANDING_SEED + 2,
 )
 """A hundred seeds that use every feature. Offsets expire only in seeds without clerks."""
 CLERK_SETUP = """
@@ -315,6 +318,8 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
     membership_steps = {3: _expulsion, 7: _slow_sync, 9: _lost_removal}.get(seed % 50)
     if seed >= MEMBERSHIP_SEED and membership_steps is not None:
         return setup, sorted(membership_steps(random, setup))
+    if seed >= LAST_STANDING_SEED and seed % 25 == 2:
+        return setup, sorted(_last_standing(random, setup))
     kinds = random.sample(list(MACHINE_STEPS), random.randint(1, 3))
     kinds += random.sample(("kill", "stop", "pause"), 1)  # most operator mistakes need an outage
     kinds += random.sample(list(OPERATOR_STEPS), random.randint(0, 4))
@@ -405,6 +410,20 @@ def _lost_removal(random: Random, setup: Setup) -> Iterator[Fault]:
     for voter in voters:
         yield Fault(2_000, "cut", "@controller", voter, random.randint(4_000, 7_000))
     yield Fault(2_100, "remove-voter", random.choice(voters))
+
+
+def _last_standing(random: Random, setup: Setup) -> Iterator[Fault]:
+    """Two brokers fail in turn, and the third loses data. They return in any order (unclean.py)."""
+    setup |= _draw(random, "brokers=3 controllers=1|3 tail.ms=11000")
+    setup["cluster.fast.failover.enable"] = "false"
+    setup["cluster.broker.session.timeout.ms"] = "2000"
+    setup["cluster.broker.heartbeat.interval.ms"] = "500"
+    kinds = random.choices(("kill", "kill", "kill", "stop", "pause"), k=2)
+    kinds.append(random.choice(("power", "power", "blackout", "lose-disk")))
+    at_ms = 2_000
+    for what, number in zip(kinds, random.sample("123", 3), strict=True):
+        at_ms += random.choice((0, 500, 3_000, 3_000))
+        yield Fault(at_ms, what, f"broker-{number}", "", random.randint(11_100, 16_000) - at_ms)
 
 
 def _shortage(random: Random, setup: Setup, at_ms: int) -> Iterator[Fault]:

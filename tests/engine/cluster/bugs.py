@@ -130,6 +130,16 @@ def forgotten_leader(patch):
     patch.setattr(elections, "_last_leader", last_leader)
 
 
+def trusted_after_kill(patch):
+    """A killed broker stays eligible, although `fast.failover.enable` is false."""
+
+    def register(self, now, original=Member._register):
+        self.replicas.logs.had_clean_shutdown = True
+        original(self, now)
+
+    patch.setattr(Member, "_register", register)
+
+
 def forgotten_vote(patch):
     """A voter forgets its vote when it follows a leader, or looks for one, in the same epoch."""
 
@@ -240,6 +250,7 @@ FOUND_AS = {
     "forgotten_marker": "torn-transaction",
     "epoch_not_raised": "zombie-commit",
     "lost_index_entry": "wrong-index",
+    "trusted_after_kill": "UncleanIsNotEligible",
 }
 """The check that fails in each bug's story, in tests/scenarios/chaos/."""
 
