@@ -230,6 +230,9 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
     if all(any(it.documentation == NO_EFFECT for it in each.values()) for each in entries.values()):
         for configs in first, *others:  # minikafka reports this config only if it was set
             configs.setdefault(FAST_FAILOVER, "true")
+    else:
+        for configs in first, *others:  # at least one broker is Apache Kafka's
+            configs.pop(FAST_FAILOVER, None)
     voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}
     placed = {id for topic in topics.values() for replicas in topic.replicas for id in replicas}
     registered = admin.describe_cluster(include_fenced=True)  # also those that are down

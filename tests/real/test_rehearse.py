@@ -284,3 +284,15 @@ def test_spaces_around_a_rack_do_not_make_another_rack():
     snapshot = Snapshot(nodes, {"orders": TopicLayout([[0, 1]])})
     assert failures(snapshot)["rack north hall"] == (0, 1)
     assert rehearse(snapshot)["rack north hall"].outcomes["orders"].no_reads_ms == inf
+
+
+def test_a_cluster_with_one_broker_of_apache_kafka_is_copied_with_kafkas_failover(monkeypatch):
+    def describe_configs(self, resources, original=mk.Admin.describe_configs):
+        found = original(self, resources)
+        return {key: {} if key == ("broker", "2") else each for key, each in found.items()}
+
+    sim = mk.Simulator()
+    sim.cluster(3)
+    assert not Snapshot.of(sim.admin()).has_kafkas_timing
+    monkeypatch.setattr(mk.Admin, "describe_configs", describe_configs)
+    assert Snapshot.of(sim.admin()).has_kafkas_timing
