@@ -81,8 +81,6 @@ def in_jupyterlab(browser: Browser, source: str) -> Iterator[Page]:
         (folder / "one.ipynb").write_text(_notebook(source), encoding="utf-8")
         with jupyterlab(folder, Path(home)) as address:
             tab = browser.new_page(viewport={"width": 1440, "height": 1100})
-            # anywidget gives a widget 2 s to load, which is too little on a busy machine.
-            tab.add_init_script("AbortSignal.timeout = () => new AbortController().signal")
             tab.goto(address.format(path="one.ipynb"))
             tab.get_by_text("Python 3 (ipykernel) | Idle").wait_for(timeout=STARTS_S * 1_000)
             tab.evaluate("() => window.jupyterapp.commands.execute('notebook:run-all-cells')")

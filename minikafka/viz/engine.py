@@ -36,7 +36,9 @@ class NoQuickJS(ImportError):
 
 def module(widget: str) -> str:
     """The source of a widget as anywidget needs it: one ES module without imports."""
-    return f'{linked(widget)}\nexport default $modules["{widget}"].default;\n'
+    loading = modules_of("loading")["loading"].script
+    default = f'$modules["loading"].whenConnected($modules["{widget}"].default)'
+    return f"{linked(widget)}\n{loading}\nexport default {default};\n"
 
 
 def style_sheet(widget: str) -> str:

@@ -93,7 +93,6 @@ def test_two_views_stand_side_by_side_and_are_saved(session):
 @pytest.mark.parametrize("number", ["02", "04", "05", "06", "07", "08", "09"])
 def test_a_chapters_first_screen_has_its_whole_view(browser, lab, number):
     page = browser.new_page(viewport={"width": 1366, "height": 768})
-    page.add_init_script("AbortSignal.timeout = () => new AbortController().signal")
     page.goto(lab.format(path=next(it.file for it in CHAPTERS if it.file.startswith(number))))
     page.get_by_text("Python 3 (ipykernel) | Idle").wait_for(timeout=60_000)
     panel = page.locator(".jp-NotebookPanel:visible")

@@ -1,6 +1,6 @@
 """A notebook after its first run: reruns, a reload, a restart, and the next morning.
 
-Nothing in the page is patched, and the server has none of our code, like a reader's own.
+The server has none of our code, like a reader's own.
 """
 
 from __future__ import annotations
@@ -86,7 +86,6 @@ def write(path: Path, *cells: str) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.alone  # anywidget's limit of 2 s applies, because the page is not patched
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {

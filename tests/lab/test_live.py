@@ -2,6 +2,7 @@
 
 import gc
 import weakref
+from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from xml.etree import ElementTree
 
@@ -16,11 +17,16 @@ from ipywidgets.widgets.widget import _instances as open_widgets
 import minikafka as mk
 from minikafka.lab import LiveChart
 from minikafka.lab.course.live_stage import Stage
-from minikafka.viz import Offsets
+from minikafka.viz import Offsets, Pipelines
 
 
 def bars(count, kind=go.Bar, is_large=False):
     return go.Figure([kind(y=[6 // count]) for _ in range(count or 1)], {"title": f"{count} bars"})
+
+
+def plotted(holder):
+    (output,) = holder.outputs
+    return output["data"]["application/vnd.plotly.v1+json"]
 
 
 @pytest.mark.slow
@@ -30,10 +36,10 @@ def test_each_control_redraws_the_figure_and_an_error_is_shown():
         LiveChart(bars, count=count, kind=kind, is_large=Checkbox())
     ).children
     count.value = 0
-    assert "ZeroDivisionError" in problem.value and len(figure.data) == 2
+    assert "ZeroDivisionError" in problem.value and len(plotted(figure)["data"]) == 2
     count.value, kind.value = 3, go.Scatter
-    assert [(trace.type, trace.y) for trace in figure.data] == [("scatter", (2,))] * 3
-    assert (figure.layout.title.text, problem.value) == ("3 bars", "")
+    assert plotted(figure)["data"] == [{"type": "scatter", "y": [2]}] * 3
+    assert (plotted(figure)["layout"]["title"]["text"], problem.value) == ("3 bars", "")
 
 
 def test_without_jupyter_it_is_the_figure_for_the_values():
@@ -77,6 +83,22 @@ def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
     assert screen.story["lanes"][0]["log_end"]["value"][-1] == 4
     stage.close()
     assert {*open_widgets} == before
+
+
+def test_a_slider_closes_what_its_function_has_made_but_nothing_of_another_thread():
+    own, others = [], []
+
+    def draw(count):
+        own.append(Pipelines())
+        with ThreadPoolExecutor(1) as cell:
+            others.extend(cell.submit(kind).result() for kind in (IntSlider, Pipelines))
+        return Label(str(count))
+
+    count = IntSlider(2)
+    Stage(LiveChart(draw, count=count))
+    count.value = 3
+    assert [each.comm is None for each in own] == [True, False]
+    assert all(each.comm and each.layout.comm for each in others)
 
 
 def test_a_function_may_return_an_earlier_box_again():

@@ -40,7 +40,7 @@ def choose(widget: Any, value: float) -> None:
 
 
 class PageStage(Stage):
-    """The page has its own plotly.js, so a figure needs no FigureWidget."""
+    """The page draws a figure with its own plotly.js."""
 
     def _plot(self, figure: Any) -> Any:
         holder = self._keep("figure", ipywidgets.Output)

@@ -11,22 +11,18 @@ from minikafka.extras import needs
 from minikafka.lab.course.live import LiveChart
 from minikafka.viz.plots import Chart, css
 from minikafka.viz.widgets import boxes, cells
-from minikafka.viz.widgets.base import Widget, publish, saved_forms, unopened
+from minikafka.viz.widgets.base import ONE_OF_TWO, Widget, publish, saved_forms, unopened
 from minikafka.viz.widgets.cells import is_jupyterlab
 from minikafka.viz.widgets.sharing import share
 
 with needs("a live chart", "lab"):
-    from ipywidgets import HTML, Box, DOMWidget, HBox, Label, VBox
-    from ipywidgets.widgets.widget import _instances as open_widgets
-    from plotly import graph_objects
+    from ipywidgets import HTML, Box, DOMWidget, HBox, Label, Output, VBox
 
     from minikafka.viz.views.view import FirstView
 
-ONE_OF_TWO = """
-.jp-OutputArea-child:has(.mk-live) + .jp-OutputArea-child,
-.jp-OutputArea-child:has(.mk-before-live) + .jp-OutputArea-child:not(:has(.mk-live)) {display:none}
-"""
-"""Hides the saved figure below a live one, and the output of a live one that did not load."""
+PLOT_HEIGHT_PX = 360
+"""The height that Jupyter gives a figure whose layout has none."""
+NO_PLOTLY = "To see this chart, install plotly where the Jupyter server runs, and reload the page."
 
 
 def picture_of(chart: LiveChart) -> Any:
@@ -55,7 +51,7 @@ def display(chart: LiveChart) -> None:
     if not isinstance(stage.picture, Chart):
         publish(live | saved, {})
         return
-    style = f'<style class="mk-chart mk-before-live">{css()}{ONE_OF_TWO * is_jupyterlab()}</style>'
+    style = f'<style class="mk-chart mk-before-live">{css()}</style>{ONE_OF_TWO * is_jupyterlab()}'
     # JupyterLab never falls back to another form of the same output (viz/widgets/base.py).
     for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
         publish_display_data(data)  # type: ignore[no-untyped-call]
@@ -72,6 +68,8 @@ class Stage(VBox):  # type: ignore[misc]
         self._row = HBox([*chart.controls.values()], layout={"flex_flow": "row wrap"})
         self._problem = Label(layout={"height": "auto"})
         self._draw()
+        if not self.has_still:
+            self.add_class(boxes.NO_STILL)
         for control in chart.controls.values():
             control.observe(self._on_value, "value")
         cells.use(self.add_class("mk-live"))
@@ -91,6 +89,7 @@ class Stage(VBox):  # type: ignore[misc]
         super().close()
 
     def _on_value(self, _: object) -> None:
+        self.add_class(boxes.NO_STILL)
         try:
             self._draw()
             self._problem.value = ""
@@ -98,9 +97,7 @@ class Stage(VBox):  # type: ignore[misc]
             self._problem.value = f"{self._chart!r} raised {error!r}"
 
     def _draw(self) -> None:
-        before = {*open_widgets}
-        self.picture = picture_of(self._chart)
-        made = [widget for name, widget in [*open_widgets.items()] if name not in before]
+        self.picture, made = cells.made_by(partial(picture_of, self._chart))
         while self._undo:
             self._undo.pop()()
         self._undo += [partial(cells.discard, widget) for widget in made]
@@ -132,14 +129,11 @@ class Stage(VBox):  # type: ignore[misc]
         return screen
 
     def _plot(self, figure: Any) -> Any:
-        if "figure" not in self._kept:
-            return self._keep("figure", partial(graph_objects.FigureWidget, figure))
-        shown = self._kept["figure"]
-        figure.layout.template = None  # the widget keeps its own
-        shown.data = ()
-        shown.add_traces(figure.data)
-        shown.update_layout(figure.layout.to_plotly_json())
-        shown._repr_mimebundle_()  # updates the state that a reloaded page starts from
+        """An ordinary output. A FigureWidget stays empty if it needs more than 2 s to load."""
+        shown = self._keep("figure", lambda: Output(_dom_classes=["mk-plot"]))
+        shown.layout.min_height = f"{figure.layout.height or PLOT_HEIGHT_PX}px"  # between figures
+        data = saved_of(self._chart, figure) | {"text/plain": NO_PLOTLY}
+        shown.outputs = ({"output_type": "display_data", "data": data, "metadata": {}},)
         return shown
 
     def _keep(self, key: object, make: Callable[[], Any]) -> Any:

@@ -8,17 +8,19 @@ The browser gets a widget's story once and plays it. The kernel only learns the 
 
 JupyterLab never falls back from a widget to another form of the same output: without the kernel,
 it shows "model not found". There, the picture is therefore a second output, and a style sheet
-shows only one of the two.
+hides it when the live picture is there (one_of_two.css).
 """
 
 from __future__ import annotations
 
 import html
+import re
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, ClassVar
+from uuid import uuid4
 
 import anywidget
 import IPython
@@ -27,18 +29,16 @@ from ipywidgets import DOMWidget, HBox, VBox
 
 from minikafka.numeric import plain_scalar, with_plain_arguments
 from minikafka.viz.engine import NoQuickJS, module, style_sheet
+from minikafka.viz.linker import WIDGETS
 from minikafka.viz.static import themed, with_line_below
 from minikafka.viz.widgets import boxes, cells
 
 LookFor = tuple[str, str, str]
 """A "Look for" item: the anchor of its call-out, its first words, and the rest."""
 
-ONE_OF_TWO = """<style>
-.jp-OutputArea-child:has(.mk-widget, .widget-box) + .jp-OutputArea-child:has(.mk-saved),
-.jp-OutputArea-child:not(:has(.mk-widget, .widget-box)):has(+ .jp-OutputArea-child .mk-saved)
-{ display: none }
-</style>"""
-"""Hides the picture below a live widget, and the output of a widget that did not load."""
+_RULES = (WIDGETS / "one_of_two.css").read_text(encoding="utf-8")
+ONE_OF_TWO = "<style>" + re.sub(r"(?s)(/\*.*?\*/|\s)+", " ", _RULES) + "</style>"
+"""Chooses between a live widget and its picture. Each output has a copy, without the comments."""
 
 _opens = ContextVar("opens", default=True)
 
@@ -63,6 +63,7 @@ class _Announced(DOMWidget):  # type: ignore[misc]
     """
 
     _is_view = False
+    _model_id: str | None
 
     def __init__(self, **traits: Any) -> None:
         if _opens.get() or self._is_view:
@@ -84,6 +85,8 @@ class Widget(anywidget.AnyWidget, _Announced):
     caption = traitlets.Unicode().tag(sync=True)
     more = traitlets.Bool(False).tag(sync=True)
     """Whether the reader has opened the details. A widget starts with its picture alone."""
+    _own_id = traitlets.Unicode().tag(sync=True)
+    """With this id, loading.js finds the model that anywidget hides from it."""
     files: ClassVar[str]
     invitation = "Run this cell to play"
     """The text below the still picture, which a reader sees without a kernel."""
@@ -106,6 +109,8 @@ class Widget(anywidget.AnyWidget, _Announced):
         if not _opens.get():
             return
         self.layout.open()
+        self._own_id = self._model_id = self._model_id or uuid4().hex
+        self.add_class("mk-host")  # the element is empty until the widget is drawn
         super().open()
         cells.use(self)
         if shell := IPython.get_ipython():  # a box of ipywidgets would be saved without a picture
@@ -187,6 +192,7 @@ def _display_box(box: Any) -> None:
     if hasattr(box, "_ipython_display_"):  # a subclass with its own way
         box._ipython_display_()
     elif boxes.pictures_in(box) and not cells.running_interact():
+        boxes.hide_still_on_change(box)
         publish(box._repr_mimebundle_() | saved_forms(box), {})
     else:
         raise NotImplementedError  # IPython then displays it as usual

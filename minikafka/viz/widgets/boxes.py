@@ -13,6 +13,8 @@ from minikafka.viz.theme import LIGHT
 
 NARROWEST = 420
 TITLE_PX = 20
+NO_STILL = "mk-no-still"
+"""The class of a box that its saved picture does not match (one_of_two.css)."""
 
 
 def pictures_in(widget: Any) -> list[Any]:
@@ -20,6 +22,14 @@ def pictures_in(widget: Any) -> list[Any]:
     if isinstance(widget, Box):
         return [each for child in widget.children for each in pictures_in(child)]
     return [widget] if hasattr(widget, "invitation") else []
+
+
+def hide_still_on_change(widget: Any) -> None:
+    """An outdated still picture must not return while the new children of a box load."""
+    if isinstance(widget, Box):
+        widget.observe(lambda _: widget.add_class(NO_STILL), "children")
+        for child in widget.children:
+            hide_still_on_change(child)
 
 
 def text_of(widget: Any) -> str:

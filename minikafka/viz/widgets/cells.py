@@ -6,11 +6,16 @@
 ipywidgets keeps every widget until it is closed, and a theatre holds whole simulations. A closed
 widget opens again when it is displayed (base.py). Nothing is closed if the front end does not say
 which cell it runs. Each call that `ipywidgets.interact` makes counts as a run of a cell.
+
+JupyterLab can call a slider's function on a second thread, while *Run All* continues on the first.
+A widget that opens during that call may therefore belong to another cell.
 """
 
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any
 
 import IPython
@@ -19,10 +24,12 @@ from ipywidgets.widgets.widget import _instances as open_widgets
 
 _used: dict[str, list[Any]] = {}
 """For each cell's id, the widgets that its last run created or displayed."""
+_used_by_call: ContextVar[list[Any]] = ContextVar("used_by_call")
 
 
 def use(widget: Any) -> None:
     """Record that the running cell creates or displays a widget."""
+    _used_by_call.get([]).append(widget)
     if sliders := running_interact():
         if sliders.model_id not in _used:
             _close_replaced(sliders)
@@ -31,6 +38,20 @@ def use(widget: Any) -> None:
         if _release not in _shell().events.callbacks["pre_run_cell"]:
             _shell().events.register("pre_run_cell", _release)
         _used.setdefault(cell, []).append(widget)
+
+
+def made_by(draw: Callable[[], Any]) -> tuple[Any, list[Any]]:
+    """Call `draw`. Returns its result, and the widgets that this call has opened."""
+    before = {*open_widgets}
+    used: list[Any] = []
+    token = _used_by_call.set(used)
+    try:
+        picture = draw()
+    finally:
+        _used_by_call.reset(token)
+    own = {id(part) for each in (picture, *used) for part in _with_contents(each)}
+    opened = [widget for name, widget in [*open_widgets.items()] if name not in before]
+    return picture, [widget for widget in opened if id(widget) in own]
 
 
 def discard(widget: Any) -> None:
@@ -42,8 +63,10 @@ def discard(widget: Any) -> None:
 
 def running_interact() -> Any:
     """The sliders whose function is running, and whose output it replaces, or None."""
+    request_id = _message().get("header", {}).get("msg_id")
     for each in [*open_widgets.values()]:
-        if isinstance(each, interactive) and hasattr(each, "out") and each.out.msg_id:
+        is_running = isinstance(each, interactive) and hasattr(each, "out") and each.out.msg_id
+        if is_running and request_id in (None, each.out.msg_id):
             return each if each.clear_output else None
     return None
 
@@ -67,6 +90,11 @@ def _with_parts(widget: Any) -> list[Any]:
     """Any widget of ipywidgets, and the widgets that hold its layout and its style."""
     parts = widget, getattr(widget, "layout", None), getattr(widget, "style", None)
     return [each for each in parts if hasattr(each, "comm")]
+
+
+def _with_contents(widget: Any) -> list[Any]:
+    inside = [part for each in getattr(widget, "children", ()) for part in _with_contents(each)]
+    return inside + _with_parts(widget)
 
 
 def _close_replaced(sliders: Any) -> None:
@@ -100,9 +128,14 @@ def _shell() -> Any:
     return IPython.get_ipython()
 
 
+def _message() -> dict[str, Any]:
+    """The front end's message that this thread is handling."""
+    return getattr(_shell(), "parent_header", {})
+
+
 def _request() -> dict[str, Any]:
     """The metadata that the front end has sent with the running cell."""
-    return getattr(_shell(), "parent_header", {}).get("metadata") or {}
+    return _message().get("metadata") or {}
 
 
 def _release(_: object) -> None:
