@@ -176,6 +176,14 @@ def test_the_metadata_log_names_an_eligible_replica_and_no_unchanged_leader() ->
 
 
 @pytest.mark.slow
+def test_a_killed_broker_3_is_no_longer_eligible(capsys: pytest.CaptureFixture[str]) -> None:
+    (cell,) = [each for each in script("08").split("# %%") if "May broker 3" in each]
+    exec(cell.replace("pause()", "kill()").replace("resume()", "restart()"), dict(variables("08")))
+    *_, returned, last = capsys.readouterr().out.splitlines()
+    assert returned.endswith("{'eligible_leader_replicas': []}") and last.endswith("'leader': -1}")
+
+
+@pytest.mark.slow
 def test_a_first_split_vote_is_common_and_a_second_is_rare() -> None:
     (cell,) = [each for each in script("07").split("# %%") if "def election" in each]
     names = dict(variables("07"))

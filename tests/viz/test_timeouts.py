@@ -8,6 +8,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka import tiny, viz
+from minikafka.engine.client.node import ClientNode
 from minikafka.lab.experiments.museum import EXHIBITS
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.viz.replay import STORIES
@@ -23,8 +24,7 @@ PICTURES |= {name: lambda it=it: it.play().theatre() for name, it in EXHIBITS.it
 TIMEOUT = re.compile(r"(?!.*_min_).*(timeout|max_poll_interval|lag_time_max|max_wait)_ms")
 
 
-def shorter_than_default(node):
-    config = getattr(node, "config", None)
+def shorter_than_default(config):
     for name in filter(TIMEOUT.fullmatch, dir(config)):
         value, usual = getattr(config, name), getattr(type(config)(), name)
         if value != usual and value < usual:
@@ -38,8 +38,13 @@ def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypa
 
     def boot(self, original=SimulatedHost.boot):
         original(self)
-        found.update(shorter_than_default(self.node))
+        found.update(shorter_than_default(getattr(self.node, "config", None)))
 
+    def make_client(self, config, *more, original=ClientNode.__init__):
+        original(self, config, *more)
+        found.update(shorter_than_default(config))
+
+    monkeypatch.setattr(ClientNode, "__init__", make_client)
     monkeypatch.setattr(SimulatedHost, "boot", boot)
     picture = PICTURES[name]()
     if name in ("Groups", "GroupView"):  # they call it session.timeout.ms for both protocols

@@ -86,6 +86,8 @@ def metadata_log(broker: SimulatedBroker) -> Iterator[str]:
     for record in quorum.log.read_committed(0, quorum.high_watermark)[0]:
         entry = decode_record(record.value or b"")
         fields = {name: getattr(entry, name) for name in names if getattr(entry, name, None)}
+        if fields == {"leader": -2}:  # the change has only emptied a list
+            fields |= {name: [] for name in names if getattr(entry, name, None) == []}
         if fields.get("leader") == -2:  # unchanged
             del fields["leader"]
         yield f"{record.offset} {type(entry).__name__.removesuffix('Record')} {fields}"
