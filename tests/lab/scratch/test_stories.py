@@ -161,7 +161,7 @@ def test_each_stage_can_hold_without_the_later_ones(name):
             assert old in code
             code = code.replace(old, new)
         why = verdict_of(name, code).why
-        assert why.count("✓ Stage") == missing - 1 and f"✗ Stage {missing} fails" in why, why
+        assert why.count("✓ Stage") == missing - 1 and f"→ Stage {missing} is next" in why, why
 
 
 def test_a_picture_shows_who_has_sent_what():
