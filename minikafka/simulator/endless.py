@@ -13,13 +13,10 @@ from __future__ import annotations
 
 from collections import Counter
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.node import MS, Node
 from minikafka.trace import warn_caller
-
-if TYPE_CHECKING:
-    from minikafka.simulator.simulator import Simulator
 
 FEW_CALLS = 10
 """After this many calls at one instant, there is a warning. It must come early, because the loop
@@ -64,7 +61,7 @@ def longest_timeout_ms(node: Node) -> float:
 class LoopGuard:
     """Watches how the user's code calls one client."""
 
-    def __init__(self, sim: Simulator, name: str) -> None:
+    def __init__(self, sim: Any, name: str) -> None:
         self._sim = sim
         self._name = name
         self._warned: list[str] = []
