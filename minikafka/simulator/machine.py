@@ -219,7 +219,8 @@ class SimulatedHost:
     def lock(self, is_send: bool = True) -> int:
         """Start a new chain of causes in the trace. With one thread, no real lock is needed."""
         sim = self._sim
-        sim.sends += is_send
+        if is_send:
+            self.guard.on_send()
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return sim.now

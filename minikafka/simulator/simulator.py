@@ -256,6 +256,8 @@ class Simulator(Transport):
         """
         from minikafka.engine.broker.broker import Broker
 
+        if isinstance(node_id, dict):
+            raise TypeError("the first argument is node_id; pass a dict as sim.broker(**configs)")
         address = f"broker-{plain(node_id)}:9092"
         self._require_free(address)
         config = BrokerConfig.of(node_id=node_id, **configs)

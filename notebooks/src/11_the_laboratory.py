@@ -62,7 +62,7 @@ search(shop, seeds=10)
 # %% [markdown]
 # The search looks for acknowledged records that are lost, records that are written twice, brokers
 # that contradict each other, and any `assert` of the story that fails. Finding nothing proves
-# nothing, so it says what it has tried. Try `seeds=500`: it uses all your cores.
+# nothing, so `.tried` lists what it has tried. Try `seeds=500`: it uses all your cores.
 #
 # ## Break a rule
 #

@@ -140,3 +140,52 @@ def test_a_mock_of_time_sleep_stays_in_place(sim):
     with patch("time.sleep") as mock:
         sim.run(10)
     mock.assert_called_once_with(1)
+
+
+def test_a_loop_that_only_waits_ends(sim):
+    consumer = reader(sim, group_id="billing")
+    future = sim.producer().send("other", b"tea")
+    with pytest.raises(Deadlock, match="only in poll"):
+        while not consumer.assignment():
+            time.sleep(0.001)
+    with pytest.raises(Deadlock, match=r"future\.result\(\)"):
+        while not future.done():
+            time.sleep(0.001)
+    with pytest.raises(Deadlock, match="while records :="):
+        while True:
+            consumer.poll(MINUTE_MS)
+
+
+def test_a_loop_with_a_way_out_is_not_ended(sim):
+    consumer, rounds = reader(sim), 0
+    with pytest.warns(UserWarning, match="no record"):
+        while True:
+            consumer.poll(MINUTE_MS)
+            if (rounds := rounds + 1) == 30:
+                break
+
+
+def test_polls_without_a_timeout_get_an_assignment(sim):
+    consumer = reader(sim, group_id="billing")
+    with pytest.warns(UserWarning, match="keeps polling"):
+        while not consumer.assignment():
+            consumer.poll()
+    assert consumer.assignment() == [("orders", 0)]
+
+
+def test_a_loop_that_sleeps_is_warned_at_once_and_gets_its_record_soon(sim):
+    producer, consumer = sim.producer(), reader(sim, group_id="billing")
+    with pytest.warns(UserWarning, match=r"sim\.run\(1_000\)"):
+        for _ in range(3):
+            producer.send("orders", b"tea")
+            time.sleep(0)
+    with pytest.warns(UserWarning, match="keeps polling"), patch("time.sleep") as sleep:
+        while not consumer.poll():
+            time.sleep(1)
+    assert sleep.call_count == 10
+
+
+def test_a_send_to_a_dead_broker_names_it(sim):
+    sim.broker_hosts()[0].kill()
+    with pytest.raises(mk.KafkaError, match="broker-1:9092 cannot be reached"):
+        sim.producer().send("orders", b"tea")

@@ -236,6 +236,8 @@ def as_keywords(kind: str, given: object, keywords: Mapping[str, Any]) -> dict[s
 
     Such a call has defaults for two configs, so these get one spelling.
     """
+    if not isinstance(given, Mapping | str | list | tuple | None):
+        raise TypeError(f"{kind}() takes a dict of configs, and not a {type(given).__name__}")
     if isinstance(given, str | list | tuple) and ":" not in str(given):
         about = _about_topics(kind, given)
         raise TypeError(f"{kind}() takes configs, as a dict or by name, and not {given!r}; {about}")

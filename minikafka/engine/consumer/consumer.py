@@ -373,6 +373,8 @@ class Consumer(Lookups):
 
     def assignment(self) -> list[TopicPartition]:
         """The partitions that this consumer reads."""
+        if not self._node.partitions and self._guard is not None and self._app is None:
+            self._guard.on_pending("assignment()")
         return sorted(self._node.partitions)
 
     def seek(

@@ -50,7 +50,7 @@ class DeliveryFuture:
         """Whether the record is acknowledged or has failed."""
         batch, _ = self._batch.find(self._index)
         if not batch.done and (guard := getattr(batch.owner, "_guard", None)):
-            guard.on_pending(self)
+            guard.on_pending("future.done()", self)
         return batch.done
 
     def error(self) -> KafkaError | None:

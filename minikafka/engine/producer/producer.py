@@ -332,6 +332,8 @@ class Producer(Facade):
                 if info is not None and self.config.max_block_ms:
                     metadata.forget(topic)
                 what = f"topic {topic} is unknown"
+                if self._trouble.unreachable and self._trouble.warn is None:  # or it says so itself
+                    more = f"; {', '.join(self._trouble.unreachable)} cannot be reached"
             elif (missing := metadata.missing(topic, partition or 0)) is not None:
                 what = missing.message
             else:

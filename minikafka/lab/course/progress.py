@@ -170,7 +170,7 @@ def _decoded(data: bytes) -> tuple[str, bool]:
     """A file's text, and whether every letter could be read.
 
     Editors on Windows may add a byte-order mark, or save as UTF-16 or, in Korea, as CP949. Text in
-    other encodings can be valid CP949 too, but its letters are then seldom all Hangul.
+    other encodings can be valid CP949 too, but its letters are then seldom nearly all Hangul.
     """
     encoding = json.detect_encoding(data)
     with suppress(UnicodeError):
@@ -179,7 +179,7 @@ def _decoded(data: bytes) -> tuple[str, bool]:
         text = data.decode("cp949")
         letters = "".join(each for each in text if each.isalpha() and not each.isascii())
         common = letters.encode("iso2022_kr", errors="ignore")  # it lacks CP949's rare syllables
-        if common and re.fullmatch("[가-힣ㄱ-ㅣ]+", letters):
+        if common and len(re.findall("[가-힣ㄱ-ㅣ]", letters)) > 0.8 * len(letters):
             return text, True
     return data.decode(encoding, errors="replace"), False
 
