@@ -55,6 +55,7 @@ class UncleanStops(Promises):
         self._had_elr = False  # in the previous metadata
         self._complete: dict[Key, Sequence[int]] = {}  # when there were last two or more
         self._distrusted: defaultdict[Key, set[int]] = defaultdict(set)  # of these, since then
+        self._with_gaps: set[Partition] = set()
         self._last_leaders: dict[Key, int] = {}
         self._commit_epochs: dict[Key, int] = {}
 
@@ -136,13 +137,26 @@ class UncleanStops(Promises):
         self, member: Member, partition: Partition, view: View, before: View | None
     ) -> None:
         key = partition.topic, partition.index, member.replicas.topic_id(partition)
-        for offsets, epoch in self.losses.get(key, ()):
-            first = next(read_batches(partition.log, offsets.start, view.high_watermark), None)
-            if first and first[2].partition_leader_epoch <= epoch:  # it has not truncated yet
-                view = self._views[partition] = _before_truncation(partition, view, offsets.start)
+        for loss in self.losses.get(key, ()):
+            if _still_counts(partition, loss):
+                view = _before_truncation(partition, view, loss.offsets.start)
+                self._views[partition] = view
+                before = before and _before_truncation(partition, before, loss.offsets.start)
+        if partition.log.missing:  # a last leader hands over, and copies its log (directories.py)
+            self._with_gaps.add(partition)
+        elif partition in self._with_gaps:
+            self._with_gaps.remove(partition)
+            before = before and before._replace(high_watermark=0)
         if view.high_watermark > self.committed.get(key, 0):
             self._commit_epochs[key] = view.epoch
         super()._check_partition(member, partition, view, before)
+
+
+def _still_counts(partition: Partition, loss: Loss) -> bool:
+    """Whether a replica's high watermark still includes the lost records."""
+    for _, _, header in read_batches(partition.log, loss.offsets.start, partition.high_watermark):
+        return header.partition_leader_epoch <= loss.epoch
+    return partition.high_watermark - 1 in loss.offsets  # retention has deleted them
 
 
 def _before_truncation(partition: Partition, view: View, end: int) -> View:
@@ -150,4 +164,5 @@ def _before_truncation(partition: Partition, view: View, end: int) -> View:
 
     These may have replaced older records of a compacted log, so it may fetch the whole log again.
     """
-    return view._replace(high_watermark=0 if partition.log.config.compact else end)
+    kept = 0 if partition.log.config.compact else end
+    return view._replace(high_watermark=min(view.high_watermark, kept))

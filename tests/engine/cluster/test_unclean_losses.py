@@ -7,7 +7,7 @@ from minikafka.lab import museum
 from minikafka.lab.chaos.chaos import Chaos
 from minikafka.lab.chaos.schedules import read_schedule
 from minikafka.lab.experiments.searching import judge
-from tests.engine.cluster.test_swarm import STORIES
+from tests.engine.cluster.test_swarm import STORIES, of_seed
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
@@ -59,6 +59,15 @@ def test_no_replica_but_the_last_leader_may_lose_records():
         return next((each for each in alive if each in (isr or eligible or [3])), None)
 
     assert story(rules={"next_leader": broker_3}).outcome().startswith("StrongIsr")
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [3971, 5478, 6702, 6852],
+    ids=["retention", "a gap in its log", "a new disk", "compaction"],
+)
+def test_the_replicas_may_recover_from_a_last_leader_with(seed):
+    assert of_seed(seed).outcome() is None
 
 
 def test_a_users_search_reports_the_loss_that_kafka_allows():
