@@ -24,7 +24,7 @@
 # - explain bugs that Apache Kafka once had.
 #
 # **You need:** chapters [06](06_replication.ipynb), [07](07_who_leads.ipynb) and
-# [08](08_failover.ipynb). **Time:** 40 minutes.
+# [08](08_failover.ipynb). **Time:** 45 minutes.
 #
 # ## A story
 #
