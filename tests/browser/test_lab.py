@@ -329,6 +329,9 @@ def test_a_reader_reads_a_rule_and_writes_one(
     page = session.page
     page.evaluate(SHOW, 'check("10.2"')
     cell = page.locator(".jp-CodeCell", has_text='check("10.2"')
+    cell.locator(".mk-verdict", has_text="Your turn").wait_for()
+    page.evaluate(EDIT, ['check("10.2"', 'check("10.2", rule=lambda *given: None)'])
+    session.command("notebook:run-cell")
     cell.get_by_text("the record for tea at offset 0 is obsolete").wait_for()
     cell.locator(".mk-widget").get_by_text("What your rule did").first.wait_for()
 
@@ -392,7 +395,7 @@ def move_a_slider(session: Session) -> None:
     title.filter(has_text="gets 500 orders").wait_for()
     cell.get_by_role("slider").first.press("End")
     title.filter(has_text=re.compile(r"gets 2\d\d orders")).wait_for()
-    assert cell.locator(".jp-OutputArea-child:visible:has(.js-plotly-plot, .plot-img)").count() == 1
+    assert cell.locator(".jp-RenderedPlotly:visible").count() == 1
 
 
 EDIT = """([old, source]) => {

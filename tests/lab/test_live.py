@@ -11,13 +11,14 @@ import pytest
 pytest.importorskip("plotly", reason="needs the lab extra")
 
 import plotly.graph_objects as go
-from ipywidgets import Checkbox, Dropdown, HBox, IntSlider, Label, VBox
+from ipywidgets import Checkbox, Dropdown, HBox, IntSlider, Label, VBox, interactive
 from ipywidgets.widgets.widget import _instances as open_widgets
 
 import minikafka as mk
 from minikafka.lab import LiveChart
 from minikafka.lab.course.live_stage import Stage
 from minikafka.viz import Offsets, Pipelines
+from minikafka.viz.widgets import cells
 
 
 def bars(count, kind=go.Bar, is_large=False):
@@ -99,6 +100,16 @@ def test_a_slider_closes_what_its_function_has_made_but_nothing_of_another_threa
     count.value = 3
     assert [each.comm is None for each in own] == [True, False]
     assert all(each.comm and each.layout.comm for each in others)
+
+
+def test_a_cell_that_runs_beside_interact_is_not_a_part_of_its_call(monkeypatch):
+    sliders = interactive(lambda: None)
+    monkeypatch.setattr(sliders.out, "msg_id", "slider")
+    header = {"msg_id": "cell"}
+    monkeypatch.setattr(cells, "_message", lambda: {"header": header})
+    assert cells.running_interact() is None
+    header["msg_id"] = "slider"
+    assert cells.running_interact() is sliders
 
 
 def test_a_function_may_return_an_earlier_box_again():

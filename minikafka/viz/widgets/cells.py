@@ -7,7 +7,7 @@ ipywidgets keeps every widget until it is closed, and a theatre holds whole simu
 widget opens again when it is displayed (base.py). Nothing is closed if the front end does not say
 which cell it runs. Each call that `ipywidgets.interact` makes counts as a run of a cell.
 
-JupyterLab can call a slider's function on a second thread, while *Run All* continues on the first.
+Some kernels, such as ipykernel 7.1, can call a slider's function on a thread beside a running cell.
 A widget that opens during that call may therefore belong to another cell.
 """
 
