@@ -5,11 +5,20 @@ It does not keep the exception itself, because a traceback keeps all of the prog
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
 from traceback import walk_tb
 
 from minikafka.origins import SCRIPT_MARK, is_users, package_of
 from minikafka.simulator.lines import line_of_error, summary
+
+FENCING = re.compile(
+    "CommitFailed|Rebalance_?In_?Progress|Illegal_?Generation|Unknown_?Member_?Id|Member_?Epoch"
+    "|Fenced_?Instance|Unreleased_?Instance|not assigned|No current assignment"
+    "|Producer_?Fenced|Invalid_?Producer_?(Epoch|Id)|Invalid_?Txn_?State|Concurrent_?Transactions",
+    re.IGNORECASE,
+)
+"""The errors of fencing and of rebalances. kafka-python may quote one in a plain KafkaError."""
 
 
 class Death:
@@ -21,8 +30,11 @@ class Death:
         self.summary = summary(error)
         self.line = line_of_error(error)
         self.is_kafka_error = is_kafka_error(error)
-        if isinstance(error, SystemExit) and error.__context__:
-            error = error.__context__
+        self.is_fencing = self.is_kafka_error and any(
+            FENCING.search(summary(each)) for each in _chain(error)
+        )
+        if hidden := _hidden_by(error):
+            error = hidden
             self.summary += f", after {summary(error)}"
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
@@ -35,6 +47,22 @@ class Death:
 
     def __repr__(self) -> str:
         return f"{self.summary}, at {self.line}" if self.line else self.summary
+
+
+def _chain(error: BaseException | None) -> Iterator[BaseException]:
+    """An error, and then the earlier ones that have led to it."""
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        error = error.__cause__ or error.__context__
+
+
+def _hidden_by(error: BaseException | None) -> BaseException | None:
+    """The error before an exit, or before a CancelledError such as aiokafka's `stop` can raise."""
+    if type(error).__name__ == "CancelledError":
+        return next((each for each in _chain(error) if type(each) is not type(error)), None)
+    return error.__context__ if isinstance(error, SystemExit) else None
 
 
 def is_in_users_code(error: BaseException) -> bool:
@@ -56,7 +84,7 @@ def is_kafka_error(error: BaseException | None) -> bool:
         return all(map(is_kafka_error, error.exceptions))
     if any(kind.__name__ == "KafkaError" for kind in type(error).__mro__):
         return True
-    if isinstance(error, SystemExit) and (handled := error.__context__):
+    if handled := _hidden_by(error):
         return is_kafka_error(handled) or is_kafka_error(handled.__context__)
     if error is None or isinstance(error, AssertionError) or error.__cause__ is error:
         return False

@@ -14,7 +14,7 @@ from minikafka.lab.experiments.searching import judge
 ONCE = {"seeds": 1, "workers": 1}
 GROUP = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
 BROKER = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1}
-ORDERS = [b'{"id": "order-%d"}' % number for number in range(6)]
+ORDERS = [b'{"id": "order-%d", "n": %d, "qty": 1}' % (number, number) for number in range(6)]
 
 
 def shop(sim, mistake, copies=1):
@@ -75,7 +75,7 @@ def test_the_errors_that_follow_from_a_failure_name_it():
         ("Kafka", 1, [], True),
         ("Kafka", 1, ["5 s: pause broker-1"], True),
         ("Kafka", 1, ["0.8 s: pause broker-1", "0.9 s: resume broker-1"], False),
-        ("Kafka", 2, [], False),
+        ("Kafka", 2, [], True),
         ("own", 2, ["0.8 s: pause broker-1", "0.9 s: resume broker-1"], True),
         ("none", 1, ["1 s: kill bill-1"], False),
     ],
@@ -141,6 +141,77 @@ def test_a_function_gets_three_partitions_too():
     assert "KeyError" in found.harm.words and "3 partitions" in found.harm.details
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("habit", "words"),
+    [
+        ("none", "No harm found. Tried"),
+        ("asserts", "At "),
+        ("skips", repr(ORDERS[1])),
+        ("copies the partition", "No harm found. But with three partitions"),
+        ("joins", "No harm found. But with three partitions"),
+    ],
+)
+def test_a_function_with_other_topics_gets_three_partitions(habit, words):
+    async def bill(app):
+        orders, bills = app.consumer(**GROUP), app.producer()
+        orders.subscribe(["orders", "prices"] if habit == "joins" else "orders")
+        while True:
+            for order in await orders.poll(5_000):
+                assert habit != "asserts" or order.partition == 0
+                partition = order.partition if habit == "copies the partition" else None
+                if habit not in ("skips", "joins") or order.partition == 0:
+                    await bills.send("bills", order.value, partition=partition)
+
+    def story(sim):
+        sim.broker(**BROKER, log_flush_interval_messages=1)
+        sim.admin().create_topics([mk.NewTopic("bills"), mk.NewTopic("prices")])
+        feed(sim, bill, "orders", ORDERS, "bills", may_repeat=True)
+
+    assert str(search(story, seeds=[1], workers=1)).startswith(words)
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_second_member_excuses_an_error_of_a_rebalance(copies):
+    async def bill(app):
+        orders = app.consumer(**GROUP, max_poll_interval_ms=4_000)
+        orders.subscribe("orders")
+        while not await orders.poll(100) or any(errors):
+            pass
+        await app.sleep(5_000)
+        await orders.commit()
+
+    def story(sim):
+        sim.broker(**BROKER)
+        sim.producer().send("orders", b"tea").result()
+        errors[:] = [mk.supervise(sim, sim.process(bill)) for _ in range(copies)]
+        sim.run(15_000)
+
+    errors = []
+    assert bool(judge(story)) == (copies == 1) and any(errors)
+
+
+@pytest.mark.parametrize("is_setup", [True, False])
+def test_a_topics_change_is_a_fault_only_after_a_program_has_started(is_setup):
+    async def bill(app):
+        await app.sleep(1_000)
+        app.spawn(fail)
+        await app.sleep(9_000)
+
+    def story(sim):
+        sim.cluster(brokers=3)
+        admin = sim.admin()
+        admin.create_topics([mk.NewTopic("orders"), mk.NewTopic("old")])
+        if not is_setup:
+            sim.process(bill)
+        admin.delete_topics(["old"])
+        admin.create_partitions({"orders": 2})
+        sim.process(bill)
+        sim.run(2_000)
+
+    assert bool(judge(story)) == is_setup
+
+
 def skipping(sim, items, skips=1):
     """The program commits four of six records, and then hangs."""
 
@@ -162,7 +233,9 @@ def skipping(sim, items, skips=1):
     count_work(sim, items, billed)
 
 
-@pytest.mark.parametrize("items", [ORDERS, [f"order-{it}" for it in range(6)], range(100, 106)])
+@pytest.mark.parametrize(
+    "items", [ORDERS, [f"order-{it}" for it in range(6)], range(6), range(100, 106)]
+)
 @pytest.mark.parametrize("acts", [[], ["9 s: kill bill-1"]])
 def test_an_item_is_lost_once_the_commit_has_passed_it(items, acts):
     harm = judge(skipping, {"items": items}, acts=acts).harm

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from minikafka.lab.experiments.catching_up import GROUP_REQUESTS
@@ -32,11 +33,7 @@ def passed_by_commits(sim: Simulator, wanted: list[Any], missing: list[Any]) -> 
     assert sim.trace is not None
     inputs = _inputs(sim)
     records = [each for partition in inputs.values() for each in partition]
-    by_word: dict[bytes, list[_Input]] = defaultdict(list)
-    for record in records:
-        for word in {record.value, *re.findall(rb"[\w-]+", record.value)}:
-            by_word[word].append(record)
-    sources = {item: by_word[_as_bytes(item)] for item in wanted}
+    sources = _by_content(records, wanted)
     if not all(sources.values()):
         sent = _in_order_of_sends(sim.trace, inputs)
         has_gap = sum(each.is_passed for each in sent) > len(wanted) - len(missing)
@@ -44,6 +41,24 @@ def passed_by_commits(sim: Simulator, wanted: list[Any], missing: list[Any]) -> 
             return []
         sources = {item: [record] for item, record in zip(wanted, sent, strict=True)}
     return [item for item in missing if all(each.is_passed for each in sources[item])]
+
+
+def _by_content(records: list[_Input], wanted: list[Any]) -> dict[Any, list[_Input]]:
+    """The records that contain each item.
+
+    The item 1 is also in `{"id": 7, "qty": 1}`. So if some fields hold all items, only they count.
+    A field is known by its position, or by the word before it.
+    """
+    anywhere: dict[bytes, list[_Input]] = defaultdict(list)
+    fields: dict[int | bytes, dict[bytes, list[_Input]]] = defaultdict(lambda: defaultdict(list))
+    for record in records:
+        words = [record.value, *re.findall(rb"[\w-]+", record.value)]
+        for position, (before, word) in enumerate(pairwise([b"", *words])):
+            for index in anywhere, fields[position], fields[before]:
+                index[word].append(record)
+    ids = {*map(_as_bytes, wanted)}
+    chosen = [each for each in fields.values() if ids <= each.keys()] or [anywhere]
+    return {item: [it for index in chosen for it in index[_as_bytes(item)]] for item in wanted}
 
 
 def _as_bytes(item: object) -> bytes:

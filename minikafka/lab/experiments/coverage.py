@@ -20,8 +20,8 @@ from minikafka.lab.experiments.strikes import (
     Strike,
 )
 from minikafka.lab.experiments.traffic import events_of, has_records, is_commit, is_write
-from minikafka.lab.experiments.verdicts import Harm, failed_stops, lateness
-from minikafka.lab.experiments.widening import EXCUSE, fed_ends
+from minikafka.lab.experiments.verdicts import Harm, failed_stops, how_to_keep_one, lateness
+from minikafka.lab.experiments.widening import UNDECIDED, fed_ends
 from minikafka.simulator.acts import FOR_MESSAGES, WORDS, Act
 from minikafka.simulator.lines import Line
 from minikafka.simulator.losses import Tally
@@ -93,8 +93,9 @@ def describe(
         lines.append(f"{cut_short} {early}")
     cautions = [*_warnings_by_seed(reports), *_blind_spots(sim)]
     shown = cautions[:MAX_WARNINGS]
-    if narrow.startswith(EXCUSE):
-        shown.append(f"All records were in one partition, because {EXCUSE}.")
+    if narrow.startswith(UNDECIDED):
+        blame = "The cause may be the program or the test, so the other runs had one partition."
+        head = [f"But {narrow}.", blame, how_to_keep_one(sim), *head]
     return "\n".join([*head, *shown, NOT_EVERYTHING]), "\n".join([*head, *cautions, *lines])
 
 

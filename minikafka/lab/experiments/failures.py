@@ -7,8 +7,9 @@
       a thread, task, job or child dies unhandled   a finding           a warning
 
 In the last two rows, an error that the story has asked for counts as a fault: one from a script's
-stand-in, or a KafkaError that the story's own code raises. For a KafkaError, so does a second
-member of a group or a second producer with the same transactional id. A kill is never a failure.
+stand-in, or a KafkaError that the story's own code raises. For an error of fencing or of a
+rebalance, so does a second member of a group or a second producer with the same transactional id.
+A kill is never a failure.
 
 A `KafkaError` counts as the cause if the program raises it, raises another error `from` it, or
 calls `sys.exit` soon after it.
@@ -29,6 +30,9 @@ from minikafka.simulator.acts import Act
 from minikafka.simulator.deaths import Death
 from minikafka.simulator.process import Process
 from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Event, Trace
+from minikafka.wire.messages.create_partitions import CreatePartitionsRequest
+from minikafka.wire.messages.delete_topics import DeleteTopicsRequest
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 
 
@@ -50,7 +54,7 @@ def unprovoked(sim: Simulator, acts: Sequence[Act] = ()) -> Iterator[Harm]:
     fault_at = first_fault(sim, acts)
     rival_at = _first_rival(sim)
     for process, death in deaths:
-        has_rival = death.is_kafka_error and rival_at <= death.time
+        has_rival = death.is_fencing and rival_at <= death.time
         # Even a later fault can keep a program from asking for a result.
         until = sim.now if death.kind in ("task", "job", "child") else death.time
         if until < fault_at and not (_is_asked_for(process, death) or has_rival):
@@ -93,9 +97,21 @@ def first_fault(sim: Simulator, acts: Sequence[Act] = ()) -> int:
     servers = {host.name for host in sim.servers.values()}
     events = [each for each in faults_of(sim) if each.kind != "process_failed"]
     events += [each for each in sim.trace.of("stopped") if each.node in servers]
-    events += sim.trace.of("dropped", "topic_deleted", "partitions_created")
+    events += [*sim.trace.of("dropped"), *_topic_changes(sim.trace)]
     times = [act.at_ms * MS for act in acts if act.what != "widen"]  # a delay leaves no event
     return min([*times, *(each.time for each in events)], default=NEVER)
+
+
+def _topic_changes(trace: Trace) -> list[Event]:
+    """A change that is requested before any program starts is set-up, even if a broker lags."""
+    started_at = min((each.time for each in trace.of("process_started")), default=0)
+    for event in trace.of("sent"):
+        body = getattr(event.what, "body", None)
+        is_change = isinstance(body, CreatePartitionsRequest | DeleteTopicsRequest)
+        if is_change and event.time >= started_at:
+            changes = trace.of("topic_deleted", "partitions_created")
+            return [each for each in changes if each.time >= event.time]
+    return []
 
 
 def _first_rival(sim: Simulator) -> int:

@@ -34,8 +34,8 @@ INTERVAL_MS, START_MS = 200, 60_000
 BURSTS = 4, 1  # the numbers of records that are sent at once, in turn
 AUTO_COMMIT_MS = 5_000  # the default of auto.commit.interval.ms
 
-counts_offsets: WeakSet[Simulator] = WeakSet()
-"""The runs with more partitions whose items have turned out to be offsets."""
+doubtful_counts: WeakSet[Simulator] = WeakSet()
+"""The runs with more partitions whose items may be offsets or running totals."""
 without_bursts: WeakSet[Simulator] = WeakSet()
 """The runs whose records are sent one by one, so that they keep their order across partitions."""
 
@@ -118,10 +118,13 @@ def feed(
         key = dict(zip(items, zip(keys, places, strict=True), strict=True)).get
     work = count_work(sim, items, done, key=key, may_repeat=may_repeat)
     end = max(Counter(places).values())  # no partition has this offset, or a later one
+    is_derived = items != [value for _, value in pairs]
+    if width and is_derived and work.unexpected:
+        doubtful_counts.add(sim)
     if width and work.lost and work.lost == items[end:]:
-        names_end = wanted is not None and str(end) in repr(items[end])
-        if work.repeated or names_end:
-            counts_offsets.add(sim)
+        names_end = any(str(offset) in repr(items[end]) for offset in (end, end + 1))
+        if work.repeated or (wanted is not None and names_end):
+            doubtful_counts.add(sim)
     return work
 
 

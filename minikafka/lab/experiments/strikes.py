@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from minikafka.lab.experiments.catching_up import RESTART_MS
 from minikafka.lab.experiments.plans import Aim, Plan, Run
 from minikafka.lab.experiments.traffic import Commit, is_arrival, is_commit, is_write
-from minikafka.lab.experiments.widening import THREE_PARTITIONS, needs_one_partition
+from minikafka.lab.experiments.widening import THREE_PARTITIONS, may_need_one_partition
 from minikafka.node import MS
 from minikafka.simulator.acts import Act
 
@@ -115,7 +115,7 @@ def with_three_partitions(strike: Strike, plan: Plan, _: object) -> Run | None:
         return None
     wide = replace(plan, trial=replace(plan.trial, acts=(THREE_PARTITIONS,)))
     run = strike.play(wide, None)
-    if run is None or needs_one_partition(run.sim, run.harm):
+    if run is None or may_need_one_partition(run.sim, run.harm):
         return None
     return run if run.aimed_act or run.harm else None
 

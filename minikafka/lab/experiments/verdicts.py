@@ -15,6 +15,7 @@ from minikafka.lab.experiments.work import PATIENCE_MS
 from minikafka.node import MS
 from minikafka.simulator.process import GRACE_MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.stories import fed_topics
 
 WORK = {
     "lost work": "never done",
@@ -108,11 +109,19 @@ def explained(sim: Simulator, harm: Harm) -> Harm:
         sentences += _without_group(sim)
     sentences += [*_crashes(sim, harm), failed_login(sim)]
     for event in sim.trace.of("topic_widened"):
-        sentences.append(
-            f"The topic had {event.what['partitions']} partitions in this run. "
-            "If yours always has one, create it in the story."
-        )
+        sentences.append(f"The topic had {event.what['partitions']} partitions in this run.")
+        sentences.append(how_to_keep_one(sim))
     return harm._replace(details="\n".join(dict.fromkeys(filter(None, sentences))))
+
+
+def how_to_keep_one(sim: Simulator) -> str:
+    """The advice for a test that must not get three partitions."""
+    topics = ", ".join(f'mk.NewTopic("{name}", 1)' for name in dict.fromkeys(fed_topics(sim)))
+    return (
+        "If your topic always has one partition, or your test relies on unique offsets or on one "
+        f"order, call sim.admin().create_topics([{topics}]) before feed. "
+        "If the story has no broker, first call sim.broker(log_flush_interval_messages=1)."
+    )
 
 
 def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:

@@ -1,10 +1,12 @@
 """Plays the story of `feed` with three partitions, and decides who is to blame if that goes wrong.
 
-A program that crashes or loses work there is wrong. But some tests can judge only one partition:
+A program that crashes or loses work there is wrong. But some tests can judge only one partition,
+and a run cannot tell them from a wrong program. So in these cases, the search keeps one partition,
+and its verdict begins with what has happened with three:
 
-- Their items are offsets or running totals.
-- A stand-in asserts something, or raises an error only if records overtake each other.
-- The program copies a record's partition to another topic, which the story has left with one.
+- The items may be offsets or running totals.
+- A stand-in asserts something, or the story's code raises only if records overtake each other.
+- The story's other topics may need three partitions too.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ from dataclasses import replace
 from typing import Any
 
 from minikafka.lab.experiments.failures import unhandled, unprovoked
-from minikafka.lab.experiments.feeding import counts_offsets, without_bursts
+from minikafka.lab.experiments.feeding import doubtful_counts, without_bursts
 from minikafka.lab.experiments.traffic import events_of
 from minikafka.lab.experiments.verdicts import Harm
 from minikafka.simulator.acts import Act
@@ -25,7 +27,7 @@ from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.join_group import JoinGroupRequest
 
 THREE_PARTITIONS = Act(0, "widen", 3)
-EXCUSE = "the test relies on that"
+UNDECIDED = "with three partitions and no fault"
 
 
 def fed_ends(sim: Simulator) -> dict[int, int]:
@@ -44,10 +46,6 @@ def _why_not_wider(sim: Simulator) -> str:
     created = [each.what for each in sim.trace.of("topic_created") if each.what["topic"] in topics]
     if not created or created[0]["partitions"] > 1:
         return "the story chooses the partitions. With several, give the records different keys"
-    others = {each.what["topic"] for each in sim.trace.of("topic_created")} - {*topics}
-    has_script = any(each.script for each in sim.processes.values())
-    if not has_script and any(not name.startswith("__") for name in others):
-        return "the story's other topics may need the same number, as in a join"
     for name in sim.processes:
         kinds = {type(getattr(each.what, "body", None)) for each in events_of(sim, name, "sent")}
         if FetchRequest in kinds and not kinds & {JoinGroupRequest, ConsumerGroupHeartbeatRequest}:
@@ -62,8 +60,12 @@ def rehearse_wider(trial: Any, rehearsal: Simulator) -> Harm | str:
         return why
     trial = replace(trial, acts=(THREE_PARTITIONS,))
     sim, harm, _ = trial.play()
-    if harm and (needs_one_partition(sim, harm) or _needs_one_order(trial, sim)):
-        return f"{EXCUSE}. With three, even without faults, {harm.words}"
+    if harm and (
+        may_need_one_partition(sim, harm)
+        or _may_need_equal_topics(rehearsal, sim)
+        or _needs_one_order(trial, sim)
+    ):
+        return f"{UNDECIDED}, {harm.words}"
     if isinstance(harm, Harm):
         return harm
     if len(fed_ends(sim)) == 1:
@@ -73,18 +75,29 @@ def rehearse_wider(trial: Any, rehearsal: Simulator) -> Harm | str:
     return ""
 
 
-def needs_one_partition(sim: Simulator, harm: Harm | None) -> bool:
-    """Whether the story itself cannot judge a run with three partitions."""
+def may_need_one_partition(sim: Simulator, harm: Harm | None) -> bool:
+    """Whether the story itself may be unable to judge a run with three partitions."""
     assert sim.trace is not None
-    deaths = [death for each in sim.processes.values() for death in each.deaths]
+    deaths = [death for each in sim.processes.values() if each.script for death in each.deaths]
     if any(each.is_from_story and each.is_assertion for each in deaths):
         return True
     if any("Unrecognized partition" in each.summary for each in deaths):  # both clients say so
         return True
     if (harm and harm.kind == "failed") or any(unprovoked(sim)):
         return False
-    counts = sim.trace.of("work_counted")
-    return not counts or counts[0].what["unexpected"] > 0 or sim in counts_offsets
+    return not sim.trace.of("work_counted") or sim in doubtful_counts
+
+
+def _may_need_equal_topics(rehearsal: Simulator, wide: Simulator) -> bool:
+    """Whether a function reads a second topic, as in a join, or a library may have refused one."""
+    assert rehearsal.trace is not None
+    topics = {each.what["topic"] for each in rehearsal.trace.of("topic_created")}
+    others = {name for name in topics if not name.startswith("__")} - {*fed_topics(rehearsal)}
+    if not others or any(each.script for each in wide.processes.values()):
+        return False
+    reads = (each for name in wide.processes for each in events_of(wide, name, "position"))
+    is_refused = any(death.is_from_library for _, death in unhandled(wide))
+    return is_refused or any(each.what["topic"] in others for each in reads)
 
 
 def _needs_one_order(trial: Any, wide: Simulator) -> bool:

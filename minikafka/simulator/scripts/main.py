@@ -17,9 +17,9 @@ from minikafka.simulator.aio.loop import Loop
 from minikafka.simulator.databases import opener
 from minikafka.simulator.scripts.files import Files
 from minikafka.simulator.scripts.surroundings import Command, Surroundings
-from minikafka.simulator.scripts.threads import Threads
+from minikafka.simulator.scripts.threads import Threads, is_teardown
 
-ERRORS = Exception, SystemExit, KeyboardInterrupt
+ERRORS = Exception, SystemExit, KeyboardInterrupt, asyncio.CancelledError
 
 
 @dataclass
@@ -55,7 +55,9 @@ class Main:
                 error = SystemExit(130) if threads.signal_count else raised
             except SystemExit as raised:
                 error = threads.with_cause(raised)
-            except Exception as raised:
+            except BaseException as raised:  # a CancelledError is no Exception
+                if is_teardown(raised, loop):
+                    raise
                 error = raised
                 loop.note_death("main thread", error)  # another thread may keep the process alive
             _shut_down(threads, around)

@@ -87,6 +87,8 @@ class Threads:
         self.signal_count = 0
         self._handlers: list[Callable[[Any], object]] = []  # of the signals that have arrived
         self._caught: tuple[int, int, BaseException | None] = 0, 0, None
+        self.checked_errors: set[object] = set()
+        """The type and the line of each job's error that the script has asked for."""
 
     def spawn(self, thread: threading.Thread, run: Callable[[], object], has_steps: bool) -> None:
         strand = self.strands[thread] = Strand(run)
@@ -381,6 +383,12 @@ def in_script(real: Any, simulated: Callable[..., Any]) -> Any:
     return either
 
 
+def is_teardown(error: BaseException, loop: Loop) -> bool:
+    """Whether the simulator has raised this to end a thread."""
+    is_ending = loop.is_closed() or loop.fatal is not None
+    return isinstance(error, GreenletExit) or (is_ending and not isinstance(error, Exception))
+
+
 def _start(me: Strand, thread: threading.Thread) -> None:
     if thread in me.threads.strands:
         raise RuntimeError("threads can only be started once")
@@ -388,11 +396,14 @@ def _start(me: Strand, thread: threading.Thread) -> None:
     def run() -> None:
         try:
             thread.run()
-        except (Exception, SystemExit) as error:  # it ends this thread, and not the process
+        except SystemExit:
+            pass
+        except BaseException as error:  # it ends this thread, and not the process
+            if isinstance(error, KeyboardInterrupt) or is_teardown(error, me.threads.loop):
+                raise
+            me.threads.loop.note_death("thread", error)
             details = type(error), error, error.__traceback__, thread
-            if isinstance(error, Exception):
-                me.threads.loop.note_death("thread", error)
-                threading.excepthook(threading.ExceptHookArgs(details))
+            threading.excepthook(threading.ExceptHookArgs(details))
 
     code = getattr(thread, "_target", None) or thread.run
     is_clients = str(getattr(code, "__module__", "")).startswith("kafka.")
@@ -406,8 +417,15 @@ def _join(me: Strand, thread: threading.Thread, timeout: float | None = None) ->
 
 
 def _fail(me: Strand, future: Any, exception: Any, real: Any = Future.set_exception) -> None:
-    """An executor keeps a job's error to itself, unless somebody asks for the result."""
-    future.death = me.threads.loop.note_death("job", exception)
+    """An executor keeps a job's error to itself, unless somebody asks for the result.
+
+    A loop over several results ends at the first error, so that one stands for all of its kind.
+    """
+    if not hasattr(future, "is_unwanted"):
+        death = future.death = me.threads.loop.note_death("job", exception)
+        origin = future.origin = type(exception).__name__, death.line
+        checked = me.threads.checked_errors
+        death.is_unhandled = lambda: origin not in checked
     real(future, exception)
 
 
@@ -415,8 +433,16 @@ def _retrieve(real: Any, me: Strand, future: Any, timeout: float | None = None) 
     try:
         return real(future, timeout)
     finally:
-        if death := getattr(future, "death", None):
-            death.is_unhandled = lambda: False
+        if hasattr(future, "death"):
+            me.threads.checked_errors.add(future.origin)
+
+
+def _cancel(me: Strand, future: Any, real: Any = Future.cancel) -> Any:
+    """The script gives up a result, as `Executor.map` does after an error or a timeout."""
+    future.is_unwanted = True
+    if death := getattr(future, "death", None):
+        death.is_unhandled = lambda: False
+    return real(future)
 
 
 def _living(me: Strand) -> list[threading.Thread]:
@@ -430,6 +456,7 @@ def replacements() -> Iterator[Patch]:
     simulated: dict[tuple[Any, str], Callable[..., Any]] = {
         (threading.Thread, "start"): _start,
         (Future, "set_exception"): _fail,
+        (Future, "cancel"): _cancel,
         (Future, "result"): partial(_retrieve, Future.result),
         (Future, "exception"): partial(_retrieve, Future.exception),
         (threading.Thread, "join"): _join,

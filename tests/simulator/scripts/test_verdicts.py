@@ -18,6 +18,7 @@ from .services import HEAD, ORDERS, SCRIPTS, written
 
 pytestmark = pytest.mark.slow
 RIGHT = HEAD + SCRIPTS["idempotent"]
+UNDECIDED = "No harm found. But with three partitions and no fault, "
 RESTART = ["2 s: kill shop-1", "3 s: repair shop-1"]
 
 
@@ -116,10 +117,12 @@ def test_a_script_that_assigns_its_partition_gets_only_that(shop):
 
 
 @pytest.mark.parametrize("add", ["add", "add_once"])
-def test_a_story_that_counts_offsets_gets_one_partition(shop, add):
-    text = RIGHT.replace("add_once(record.value)", f"{add}(record.offset)")
-    found = search(billing, shop(text, wanted=range(20), may_repeat=True), seeds=[4], workers=1)
-    assert not found and "one partition, because the test relies on that" in found.tried, found
+@pytest.mark.parametrize("first", [0, 1])
+def test_a_story_that_counts_offsets_gets_one_partition(shop, add, first):
+    text = RIGHT.replace("add_once(record.value)", f"{add}(record.offset + {first})")
+    settings = shop(text, wanted=range(first, first + 20), may_repeat=True)
+    found = search(billing, settings, seeds=[4], workers=1)
+    assert str(found).startswith(f"{UNDECIDED}{first + 7} and 12 other items were never done")
 
 
 @pytest.mark.parametrize(("group", "why"), [("None", "no group_id"), ("'g'", "had no commit")])
@@ -170,7 +173,7 @@ except ZeroDivisionError: time.sleep(9999)"""
     assert found.harm.words.endswith("fails with SystemExit: 1")
 
 
-@pytest.mark.parametrize(("key", "why"), [(None, "the test relies"), (b"ann", "their keys lead")])
+@pytest.mark.parametrize(("key", "why"), [(None, "another order"), (b"ann", "their keys lead")])
 def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop, key, why):
     [path] = shop(RIGHT)["command"]
 
@@ -320,6 +323,7 @@ for record in consumer:
         ("assert record.partition == 0", "failed"),
         ("if record.partition: sys.exit(2)", "failed"),
         ("if record.partition: consumer.commit(); continue", "lost work"),
+        ("if record.partition: ledger.add_once(None); continue", "lost work"),
         ("if record.offset in seen or seen.add(record.offset): continue", "lost work"),
     ],
 )
@@ -345,14 +349,14 @@ def test_a_stand_in_that_raises_excuses_only_another_order(shop, field, is_harm)
         feed(sim, mk.script(path, modules={"ledger": ledger}), "orders", ORDERS, lambda: [*billed])
 
     found = search(story, seeds=1, workers=1)
-    assert bool(found) == is_harm and ("the test relies" in str(found)) != is_harm, found
+    assert bool(found) == is_harm and (UNDECIDED in str(found)) != is_harm, found
 
 
 def test_a_script_may_copy_the_partition_to_a_topic_that_has_only_one(shop):
     send = "producer.send('copies', b'', partition=record.partition)"
     text = with_line(send).replace("seen = set()", "producer = KafkaProducer()")
     found = search(billing, shop(text), seeds=[1], workers=1)
-    assert not found and "the test relies" in str(found), found
+    assert not found and UNDECIDED in str(found), found
 
 
 @pytest.mark.parametrize("handler", ["lambda *_: None", "signal.SIG_IGN", "lambda *_: sys.exit()"])
@@ -382,6 +386,9 @@ BACKGROUND = """import asyncio, contextlib, ledger, time
 from concurrent.futures import ThreadPoolExecutor
 from threading import Thread
 def fail(): {}["id"]
+def parse(text): time.sleep(len(text)); return int(text)
+def cancel(): raise asyncio.CancelledError
+pool, handled = ThreadPoolExecutor(3), contextlib.suppress(ValueError)
 async def main(awaits):
     job = asyncio.get_running_loop().run_in_executor(None, fail)
     with contextlib.suppress(KeyError): await (job if awaits else asyncio.sleep(99))
@@ -397,6 +404,10 @@ async def main(awaits):
         ("asyncio.run(main(awaits=False))", "a job"),
         ("asyncio.run(main(awaits=True))", None),
         ("ThreadPoolExecutor().submit(fail).exception()", None),
+        ("with handled: [*pool.map(parse, ['a', [], [1, 2]])]", None),
+        ("with handled: [it.result() for it in [pool.submit(parse, x) for x in 'ab']]", None),
+        ("pool.map(lambda _: fail(), 'ab')", "a job"),
+        ("pool.submit(fail); pool.submit(parse, 'a').exception()", "a job"),
     ],
 )
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
@@ -424,3 +435,73 @@ def test_the_offsets_of_an_hour_ago_name_our_clock_and_the_advice_helps(shop, wa
     times = "{it: (time.time() - 3600) * 1000 for it in consumer.assignment()}"
     found = judge(story, shop("import time" + with_line(f"consumer.offsets_for_times({times})")))
     assert not found if wait_ms else "1 January 1970" in found.harm.words, found
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("cancel()", "the program shop-1 fails with CancelledError"),
+        ("raise BaseException", "the program shop-1 fails with BaseException"),
+        ("Thread(target=cancel).start()", "a thread of the program shop-1 fails with Cancelled"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_an_error_that_is_no_exception_is_a_failure_too(shop, line, words):
+    assert judge(alone, shop(BACKGROUND + line)).harm.words.startswith(words)
+
+
+def test_a_cancelled_cleanup_does_not_hide_our_clock(shop):
+    text = """import aiokafka, asyncio
+async def main():
+    consumer = aiokafka.AIOKafkaConsumer()
+    await consumer.start()
+    try: await consumer.offsets_for_times({aiokafka.TopicPartition("orders", 0): -3_600_000})
+    finally: await consumer.stop()
+asyncio.run(main())"""
+    assert "1 January 1970" in judge(alone, shop(text)).harm.words
+
+
+def test_a_script_may_be_fenced_by_its_second_copy(shop):
+    text = """import kafka, time
+producer = kafka.KafkaProducer(transactional_id="shop")
+producer.init_transactions()
+while True:
+    producer.begin_transaction()
+    producer.send("bills", b"tea")
+    time.sleep(0.5)
+    producer.commit_transaction()"""
+
+    def story(sim, command):
+        sim.broker(transaction_state_log_num_partitions=1)
+        errors = mk.supervise(sim, sim.process(mk.script(*command)))
+        sim.run(3_000)
+        sim.process(mk.script(*command))
+        sim.run(1_500)
+        assert errors
+
+    assert not judge(story, shop(text))
+
+
+@pytest.mark.parametrize("asserts", [False, True])
+def test_a_stand_in_that_needs_unique_offsets_gets_advice_that_helps(shop, asserts):
+    [path] = shop(RIGHT.replace("record.value", "record"))["command"]
+    advice = [
+        "sim.broker(log_flush_interval_messages=1)",
+        'sim.admin().create_topics([mk.NewTopic("orders", 1)])',
+    ]
+
+    def story(sim, setup=""):
+        exec(setup)
+        billed = {}
+
+        def add_once(record):
+            assert billed.setdefault(record.offset, record.value) == record.value or not asserts
+
+        program = mk.script(path, modules={"ledger": SimpleNamespace(add_once=add_once)})
+        feed(sim, program, "orders", ORDERS, lambda: [*billed.values()])
+
+    text = str(search(story, seeds=[1], workers=1))
+    assert text.startswith(f"{UNDECIDED}the program shop-1 fails with AssertionError") == asserts
+    assert all(line in text for line in advice)
+    found = search(story, {"setup": "\n".join(advice)}, seeds=[1], workers=1)
+    assert str(found).startswith("No harm found. Tried")
