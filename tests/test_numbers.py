@@ -150,7 +150,7 @@ def test_experiments_report_the_same():
 )
 def test_a_widget_has_the_same_state(make):
     def state(whole):
-        return json.dumps(make(whole).get_state() | {"layout": None})
+        return json.dumps(make(whole).get_state() | {"layout": None, "_own_id": None})
 
     assert state(np.int8) == state(int)
 

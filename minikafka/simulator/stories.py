@@ -45,6 +45,10 @@ FAST_FAILOVER_NOTE = (
     "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
     "session timeout, and distrusts its log. For that, use sim.cluster(fast_failover_enable=False)."
 )
+SHORT_STORY_NOTE = (
+    "This story may end too early to show what a failover does, because a dead broker is replaced "
+    "only after {timeout_s:g} s (broker.session.timeout.ms). Let it run for {enough_s:g} s or more."
+)
 SLOW_NETWORK_NOTE = (
     "A message takes 15 to 23 ms here, so that the theatre can show it. For a data centre, pass "
     'network="one region".'
@@ -94,6 +98,11 @@ def notes_on(
     notes = []
     if is_fast and len(nodes) > 1 and "max_silence_ms" not in sim.rules.replaced:
         notes.append(FAST_FAILOVER_NOTE)
+    if killed and not is_fast and len(nodes) > 1:
+        timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
+        has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))
+        if sim.now / 1e6 < 2 * timeout_s and (has_kills or not has_failed_over):
+            notes.append(SHORT_STORY_NOTE.format(timeout_s=timeout_s, enough_s=3 * timeout_s))
     if network is None:
         notes.append(SLOW_NETWORK_NOTE)
     return tuple(notes)

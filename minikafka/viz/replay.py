@@ -45,7 +45,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.viz.instruments.theatre.scene import Scene, scene
-from minikafka.viz.timeouts import shortened
+from minikafka.viz.timeouts import shortens
 from minikafka.viz.trust import own_function
 
 
@@ -76,6 +76,7 @@ def then_runs(ms: int) -> Callable[[Story], Story]:
 
 
 @then_runs(12_000)
+@shortens({"request_timeout_ms": 3_000})
 def failover(sim: Simulator) -> None:
     """A shop writes orders to three brokers, and billing reads them. Break something."""
     sim.cluster(brokers=3, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
@@ -112,11 +113,6 @@ def election(sim: Simulator) -> None:
 
 
 STORIES: dict[str, Story] = {each.__name__: each for each in (failover, kafka_failover, election)}
-
-
-def timeouts_of(story: object) -> str:
-    """What a picture says about the timeouts that a built-in story shortens."""
-    return shortened({"request_timeout_ms": 3_000}) if story is failover else ""
 
 
 MAX_TOKEN_LENGTH = 4_000

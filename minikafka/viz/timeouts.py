@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 SHORTENED = "Shortened here:"
 KAFKA_MS = {
     "broker.session.timeout.ms": 9_000,
+    "replica.lag.time.max.ms": 30_000,
     "request.timeout.ms": 30_000,
     "default.api.timeout.ms": 60_000,
     "session.timeout.ms": 45_000,
@@ -27,9 +30,33 @@ def shortened(configs: Mapping[str, Any]) -> str:
     parts = [
         f"{name} is {given[name] / 1_000:g} s (Kafka: {usual // 1_000} s)"
         for name, usual in KAFKA_MS.items()
-        if given.get(name, usual) < usual
+        if is_shortened(name, given.get(name))
     ]
     return f"{SHORTENED} {', '.join(parts)}." if parts else ""
+
+
+def shortens(configs: Mapping[str, Any]) -> Callable[[T], T]:
+    """Mark a built-in story, so that each theatre of it names these timeouts."""
+
+    def mark(story: T) -> T:
+        vars(story)["shortened_timeouts"] = configs
+        return story
+
+    return mark
+
+
+def timeouts_of(story: object) -> Mapping[str, Any]:
+    return getattr(story, "shortened_timeouts", {})
+
+
+def setting_text(name: str, value: Any) -> str:
+    """A setting of any run, such as "request.timeout.ms = 1000 (Kafka: 30000)"."""
+    text = f"{name} = {value}".lower()
+    return f"{text} (Kafka: {KAFKA_MS[name]})" if is_shortened(name, value) else text
+
+
+def is_shortened(name: str, value: Any) -> bool:
+    return name in KAFKA_MS and value is not None and value < KAFKA_MS[name]
 
 
 def shortened_in(settings: str) -> str:

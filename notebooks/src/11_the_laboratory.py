@@ -227,7 +227,7 @@ Failover(last.play().theatre().sim, title="The last replica standing")
 
 # %%
 killing = [act.replace("pause", "kill").replace("resume", "restart") for act in last.acts]
-Failover(play(last.story, seed=7, acts=killing), title="Apache Kafka still loses these orders")
+Failover(play(last.story, seed=7, acts=killing), title="After a kill, Kafka still loses orders")
 
 # %% [markdown]
 # Broker 2 has every order when it returns. But Kafka cannot tell a kill from a power failure, so it
@@ -235,7 +235,8 @@ Failover(play(last.story, seed=7, acts=killing), title="Apache Kafka still loses
 # which gives Kafka's answer. By default, minikafka trusts a killed broker whose machine has stayed
 # up, and would keep the orders.
 #
-# `last.search()` finds such a loss without help. The search finds five of the seven exhibits.
+# `last.search()` finds a loss with the wrong rule by itself.
+# The search finds five of the seven exhibits.
 # Figure 8 needs two leaders to die between two particular messages, so it has a written
 # schedule. So does the delayed EndTxn, which the next chapter explains.
 
@@ -267,7 +268,8 @@ check("11.1", settings)
 # ```
 #
 # `acks=all` waits for the in-sync replicas, `min.insync.replicas=2` makes sure that there are two
-# of them, and idempotence makes a retry harmless.
+# of them, and idempotence makes a retry harmless. Apache Kafka can still lose orders if one broker
+# is killed and the other then loses power, as you saw above. A third copy makes that much rarer.
 # </details>
 #
 # ### 2 · Write a schedule
@@ -334,7 +336,8 @@ check("11.3", stuck_follower)
 # - **Kafka simulates only parts of itself**, such as its Raft implementation. Its system tests
 #   start real brokers, and a failure there may not happen again in the next run.
 # - **Kafka waits for a killed broker's timeout, and distrusts its log.** So it can lose records
-#   where a search with our default finds no harm. `fast_failover_enable=False` predicts Kafka.
+#   where a search with our default finds no harm. `fast_failover_enable=False` predicts Kafka, in a
+#   story that outlasts that timeout.
 # - **An exhibit is not Kafka's old code.** It restores one old decision inside today's protocol.
 # - **These latencies come from a model.** They show how settings compare, and do not predict the
 #   milliseconds of your cluster.

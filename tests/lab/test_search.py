@@ -339,3 +339,14 @@ def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, caps
     monkeypatch.setattr(sys, "platform", "emscripten")
     sweep(tiny, {"after": [seen.append]}, seeds=2, workers=2)
     assert len(seen) == 2 and "[##########..........] 1 of 2 runs" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("ms", "is_short"), [(4_000, True), (27_000, False)])
+def test_a_story_that_ends_before_kafka_would_fail_over_is_told_so(ms, is_short):
+    def story(sim):
+        sim.cluster(brokers=3, default_replication_factor=3, fast_failover_enable=False)
+        sim.producer().send("orders", b"tea")
+        sim.run(ms)
+
+    assert ("may end too early" in repr(search(story, seeds=1, workers=1))) == is_short

@@ -21,6 +21,7 @@ PICTURES |= {name: partial(viz.Theatre, name) for name in STORIES}
 PICTURES["two"] = partial(viz.TwoTheatres, STORIES["failover"], {}, {})
 PICTURES["KIP-848"] = partial(viz.GroupView, [], protocols="KIP-848", seconds=1)
 PICTURES |= {name: lambda it=it: it.play().theatre() for name, it in EXHIBITS.items()}
+PICTURES["an exhibit's story"] = partial(viz.Theatre, EXHIBITS["the last replica standing"].story)
 TIMEOUT = re.compile(r"(?!.*_min_).*(timeout|max_poll_interval|lag_time_max|max_wait)_ms")
 
 
@@ -63,3 +64,10 @@ def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypa
 def test_a_timeout_that_the_reader_has_chosen_is_not_called_shortened():
     view = viz.GroupView([], protocols="eager", seconds=1, configs={"session.timeout.ms": 45_000})
     assert "session.timeout.ms" not in view.settings.partition(SHORTENED)[2]
+
+
+@pytest.mark.slow
+def test_a_view_of_any_run_with_faults_compares_its_timeouts_with_kafkas():
+    view = viz.Failover(EXHIBITS["the last replica standing"].play().theatre().sim)
+    assert "broker.session.timeout.ms = 1000 (Kafka: 9000)" in view.settings
+    assert "request.timeout.ms = 1000 (Kafka: 30000)" in view.settings

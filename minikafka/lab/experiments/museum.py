@@ -20,7 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from inspect import getsource
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.searching import Finding, judge, search
@@ -28,12 +28,9 @@ from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
-from minikafka.viz.timeouts import shortened
+from minikafka.viz.timeouts import shortens
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest
-
-if TYPE_CHECKING:
-    from minikafka.viz import Theatre
 
 LINK = "the link between broker-1 and broker-2"
 PRODUCER: dict[str, Any] = {"request_timeout_ms": 1_000}
@@ -88,17 +85,20 @@ def _open_shop(sim: Simulator, *tills: str, **configs: Any) -> None:
         sim.arrivals(0.01, partial(till.send, "orders", name.encode()))
 
 
+@shortens(PRODUCER)
 def shop(sim: Simulator) -> None:
     _open_shop(sim, "till")
     sim.run(6_000)
 
 
+@shortens(PRODUCER | SESSIONS)
 def kafka_shop(sim: Simulator) -> None:
     """The shop fails over as Apache Kafka does, but its brokers' sessions last 1 s, and not 9 s."""
     _open_shop(sim, "till", fast_failover_enable=False, **SESSIONS)
     sim.run(11_000)
 
 
+@shortens(ADMIN)
 def changing_leaders(sim: Simulator) -> None:
     """An operator moves the leadership to the other broker every second."""
     _open_shop(sim, "till", "kiosk")
@@ -124,6 +124,7 @@ def steady_quorum(sim: Simulator) -> None:
         assert is_excused, f"{leader.name} is deposed, although a majority has always reached it"
 
 
+@shortens(ADMIN)
 def figure_8(sim: Simulator) -> None:
     """Each fetch returns one batch, so this story can kill a leader between two of them."""
     hosts: list[Any] = sim.cluster(1, 3, controller_quorum_fetch_max_bytes=1)[1:]
@@ -151,6 +152,7 @@ def figure_8(sim: Simulator) -> None:
     sim.run(8_000)
 
 
+@shortens(PRODUCER)
 def delayed_end(sim: Simulator) -> None:
     """The network delays a commit. The producer repeats it, and begins its next transaction."""
     sim.broker(transaction_state_log_num_partitions=1)
@@ -178,23 +180,6 @@ def delayed_end(sim: Simulator) -> None:
     assert b"debit" not in seen, "the debit of an aborted transfer is committed, without its credit"
 
 
-_TIMEOUTS: dict[object, Mapping[str, int]] = {
-    shop: PRODUCER,
-    kafka_shop: PRODUCER | SESSIONS,
-    changing_leaders: ADMIN,
-    figure_8: ADMIN,
-    delayed_end: PRODUCER,
-}
-
-
-class _Exhibited(Finding):
-    """A finding whose theatre names the timeouts that the story shortens."""
-
-    def theatre(self, **options: Any) -> Theatre:
-        options.setdefault("settings", shortened(_TIMEOUTS.get(self.trial.story, {})))
-        return super().theatre(**options)
-
-
 @dataclass(frozen=True, repr=False)
 class Exhibit:
     """A bug, and a schedule that shows it: `story` with `acts`, for the seed 7."""
@@ -208,15 +193,13 @@ class Exhibit:
 
     def play(self, rules: Rules = None) -> Finding:
         """Play the schedule with the wrong rules, or with `rules` instead; `{}` gives ours."""
-        found = judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
-        return _Exhibited(**vars(found))
+        return judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
 
     def search(self, seeds: int = 500, **options: Any) -> Finding:
         """Search for a schedule with the wrong rules. `options` are those of `lab.search`."""
         if not self.acts:
             raise ValueError(f"{self.name} has a written schedule, so use play()")
-        found = search(self.story, seeds=seeds, **{"rules": self.rules, **options})
-        return _Exhibited(**vars(found))
+        return search(self.story, seeds=seeds, **{"rules": self.rules, **options})
 
     def __repr__(self) -> str:
         return f"Exhibit({self.name}; {self.source})"

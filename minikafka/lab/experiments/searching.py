@@ -308,9 +308,11 @@ class Finding:
         """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
         from minikafka.viz import Theatre
         from minikafka.viz.replay import name_of, settings_text
+        from minikafka.viz.timeouts import shortens, timeouts_of
 
         trial = self.trial
 
+        @shortens(timeouts_of(trial.story))
         def story(sim: Simulator) -> None:
             trial.perform(sim)
 

@@ -17,6 +17,7 @@ from minikafka.simulator.history import Batch, Log, Partition, records_of
 from minikafka.simulator.losses import partition_of, sending_of
 from minikafka.viz.index import LIFE
 from minikafka.viz.labels import records_text
+from minikafka.viz.timeouts import KAFKA_MS, is_shortened, setting_text
 from minikafka.viz.views.run import Run, left_out, text_of
 from minikafka.viz.views.writes import Write, instant
 from minikafka.wire.messages.fetch import FetchRequest
@@ -167,6 +168,13 @@ class Replicas:
             if not self.changes(partition.leader):
                 settings["replica.lag.time.max.ms"] = config.replica_lag_time_max_ms
             settings["broker.session.timeout.ms"] = config.broker_session_timeout_ms
+        starts = {each.node: each.what for each in run.trace.calls if each.kind == "configure"}
+        own = starts.get(focus.producer, {})
+        for name in KAFKA_MS if drawn["faults"] else ():
+            key = name.replace(".", "_")
+            timeout_ms: Any = own.get(key) or getattr(config, key, None)
+            if is_shortened(name, timeout_ms):
+                settings[name] = timeout_ms
         sent = sum(each.count for each in self.writes if each.producer == focus.producer)
         unsent = -self._ever_sent + sum(
             (what["topic"], what["partition"]) == (partition.topic, partition.index)
@@ -188,7 +196,7 @@ class Replicas:
             notes.append(f"The producer’s box has {len(drawn['listed'])} of its {sent:,} records.")
         if is_fast and len(partition.logs) > 1:
             notes.append(FAST_FAILOVER)
-        words = [f"{name} = {value}".lower() for name, value in settings.items()]
+        words = [setting_text(name, value) for name, value in settings.items()]
         return {
             "settings": ", ".join([partition.name, *words]),
             "note": " ".join(filter(None, notes)),

@@ -34,7 +34,7 @@ def safe_settings(settings: dict[str, Any]) -> Verdict:
     for acts in SCHEDULES:
         if found := judge(bakery, settings, acts=acts):
             return not_yet(repr(replace(found, notes=())))  # the reader cannot change the story
-    return accepted("no acknowledged order is lost, and none is written twice.")
+    return accepted("in these three runs, no acknowledged order is lost or written twice.")
 
 
 def written_twice(acts: list[str]) -> Verdict:

@@ -30,9 +30,9 @@ from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.scene import Price, scene
 from minikafka.viz.instruments.theatre.stage import Run, Stage, detailed_scene, scope_of
-from minikafka.viz.replay import Take, find, name_of, timeouts_of
+from minikafka.viz.replay import Take, find, name_of
 from minikafka.viz.static import MARGIN, svg, with_small_print
-from minikafka.viz.timeouts import shortened_in
+from minikafka.viz.timeouts import shortened, shortened_in, timeouts_of
 
 
 class Theatre(Stage, files="theatre"):
@@ -112,7 +112,7 @@ class Theatre(Stage, files="theatre"):
             sides,
             first,
             title=title,
-            settings=" · ".join(filter(None, (settings, timeouts_of(story)))),
+            settings=" · ".join(filter(None, (settings, shortened(timeouts_of(story))))),
             caption=caption or ("" if isinstance(story, Trace) else f"seed {take.seed}"),
             partitions=[*partitions],
             view=view,

@@ -27,9 +27,9 @@ from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Run, Stage, scope_of
 from minikafka.viz.linker import files_in
-from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text, timeouts_of
+from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
 from minikafka.viz.static import MARGIN, svg, with_small_print
-from minikafka.viz.timeouts import shortened_in
+from minikafka.viz.timeouts import shortened, shortened_in, timeouts_of
 from minikafka.viz.twins import sides_of
 
 
@@ -100,7 +100,7 @@ class TwoTheatres(Stage, files="two_theatres"):
             quorum=quorum,
             view=view,
             title=title,
-            settings=" · ".join(filter(None, (settings, timeouts_of(story)))),
+            settings=" · ".join(filter(None, (settings, shortened(timeouts_of(story))))),
             caption=caption or f"seed {take.seed}",
         )
 

@@ -12,6 +12,7 @@ from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
 from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
+from minikafka.viz.timeouts import setting_text
 from minikafka.viz.tiny_runs import AT_THE_LATEST
 from minikafka.viz.views.groups.members import CAUSES, ENDS, SILENCES, Change, Members
 from minikafka.viz.views.offsets.logs import (
@@ -132,7 +133,7 @@ class Story:
             name = "max_poll_interval_ms" if kind == "slow" else "session_timeout_ms"
             is_missed = assignor and (kind in SILENCES or why == "session timeout")  # not KIP-848
             if (is_missed or kind == "slow") and (value := self.logs.setting(who, name)):
-                said.append(f"{name.replace('_', '.')} = {value}")
+                said.append(setting_text(name.replace("_", "."), value))
         return ", ".join(dict.fromkeys(said))
 
     # --- rows ---
