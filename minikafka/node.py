@@ -301,6 +301,11 @@ class Node:
         if self.journal is not None and kind not in self.loggers.unwanted:
             self.journal(self.name, kind, fields)
 
+    def add_report(self, kind: str, **fields: Any) -> None:
+        """Record a fact for the account of a run. Unlike `emit`, this changes no event's id."""
+        if self.trace is not None:
+            self.trace.add_report(self.name, kind, fields)
+
 
 class Host(Protocol):
     """How blocking methods such as `Producer.flush` reach their node.

@@ -11,8 +11,9 @@ that moment. For example, a message is delivered because it was sent, and a resp
 the request was delivered. The arrows of a space-time diagram, and the reasons for a state change,
 follow from this one field.
 
-A program's own calls, such as `send` and `poll`, are in a second list, `calls` (calls.py). They are
-not events, because acts and tokens name a message by its event id.
+A program's own calls, such as `send` and `poll`, are in a second list, `calls` (calls.py). A third
+one, `reports`, has what a node knows beyond its events, such as why a batch has to wait. Neither
+are events, because acts and tokens name a message by its event id, which a new event would change.
 
 Recording has to be fast, so an event is a tuple with the message or the fields themselves, and
 becomes text only when it is read (`to_json`, `__str__`). The message and the fields must not be
@@ -63,7 +64,7 @@ class Event(NamedTuple):
 
 
 class Call(NamedTuple):
-    """A program's call to a client. `after` is the id of the last event before it."""
+    """A program's call, or a node's report. `after` is the id of the last event before it."""
 
     time: int
     node: str
@@ -87,11 +88,13 @@ class Trace:
     The driver sets `now` and `cause` before it calls into a node; nodes only `add`.
     """
 
-    __slots__ = ("calls", "cause", "events", "expected", "listeners", "now")
+    __slots__ = ("account", "calls", "cause", "events", "expected", "listeners", "now", "reports")
 
     def __init__(self) -> None:
         self.events: list[Event] = []
         self.calls: list[Call] = []
+        self.reports: list[Call] = []
+        self.account: Any = None  # the latest result of `account_of`
         self.now = 0
         self.cause = NO_CAUSE
         self.expected: tuple[str, str] | None = None
@@ -117,6 +120,15 @@ class Trace:
         """Record a call at `self.now`. By default, it follows the latest event."""
         after = len(self.events) - 1 if after is None else after
         self.calls.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
+
+    def add_report(self, node: str, kind: str, what: dict[str, Any]) -> None:
+        """Record a report at `self.now`, after the latest event."""
+        after = len(self.events) - 1
+        self.reports.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
+
+    def __getstate__(self) -> object:
+        """A copy reads its own account."""
+        return None, {name: getattr(self, name) for name in Trace.__slots__} | {"account": None}
 
     def __len__(self) -> int:
         return len(self.events)

@@ -47,6 +47,8 @@ class Checkpoint(Generic[T]):
         self.time = trace.now
         self._events, self._count = trace.events, len(trace)
         self._calls, self._call_count = trace.calls, len(trace.calls)
+        self._reports = trace.reports
+        self._report_count = len(trace.reports)
         file = io.BytesIO()
         pickler = _Pickler(file, trace)
         try:
@@ -61,6 +63,7 @@ class Checkpoint(Generic[T]):
         state, trace, traced = _Unpickler(self._data, self._shared).load()
         copies = dict(zip(self._traced, traced, strict=True))
         trace.calls = self._calls[: self._call_count]
+        trace.reports = self._reports[: self._report_count]
         trace.events = events = self._events[: self._count]
         # Trace readers match a response to its request by the identity of their channel.
         for number, (time, node, kind, cause, what) in enumerate(events):
@@ -83,7 +86,7 @@ def _on_channel(message: Any, channel: Channel) -> Any:
 class _Pickler(pickle.Pickler):
     def __init__(self, file: io.BytesIO, trace: Trace) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
-        self._unchanging = {id(trace.events), id(trace.calls), *map(id, _constants())}
+        self._unchanging = set(map(id, [trace.events, trace.calls, trace.reports, *_constants()]))
         self.used: dict[int, object] = {}  # the shared objects, by id
         self.traced: list[object] = []  # the copied channels and messages
 

@@ -19,14 +19,15 @@ from __future__ import annotations
 import sys
 from bisect import bisect_right, insort
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from operator import attrgetter
 from typing import Any, Generic, TypeVar
 
 from minikafka.record.batch import batches
 from minikafka.record.records import Record, decode
-from minikafka.trace import NO_CAUSE, Event, Trace
+from minikafka.trace import NO_CAUSE, Call, Event, Trace
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.types import uuid_text
@@ -275,6 +276,9 @@ class Partition:
         self.logs: dict[str, Log] = defaultdict(Log)  # by broker
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
         self.has_restarted = Timeline(False)  # that broker, since it became the leader
+        self.takeovers: list[int] = []
+        """The moments at which a leader has begun to serve, or the only replica has restarted."""
+        self.deletions: list[int] = []  # the moments at which a topic of this name was deleted
         self.epoch = Timeline(0)
         self.isr: Timeline[list[str]] = Timeline([])  # empty on a stand-alone broker
         self.positions: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(ABSENT))
@@ -318,7 +322,7 @@ class History:
         self.replicas = _find_replicas(trace)
         """The brokers of each partition. A stand-alone broker's partitions are not among them."""
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
-        for moment, (_, node, kind, _, what) in enumerate(trace):
+        for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
             if kind in LOG_EVENTS:
                 self.partition_of(what).logs[node].apply(moment, kind, what)
             if kind in handlers:
@@ -374,6 +378,7 @@ class History:
             if node in partition.logs:
                 partition.logs[node].apply(moment, "topic_deleted", what)
             if what.get("topic_id") not in self._deleted:
+                partition.deletions.append(moment)
                 partition.leader.set(moment, "")
                 partition.epoch.set(moment, 0)
                 for offsets in *partition.commits.values(), *partition.positions.values():
@@ -385,6 +390,7 @@ class History:
         if what["leader_epoch"] >= partition.epoch.last:
             partition.epoch.set(moment, what["leader_epoch"])
             partition.leader.set(moment, node)
+            partition.takeovers.append(moment)
             partition.has_restarted.set(moment, False)
             self._on_isr_changed(moment, node, what)
 
@@ -392,6 +398,8 @@ class History:
         partition = self.partition_of(what)
         if node == partition.leader.last:
             partition.has_restarted.set(moment, True)
+            if len(partition.logs) == 1:
+                partition.takeovers.append(moment)
 
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)
@@ -468,6 +476,17 @@ class History:
                 if each.partition_index in stored:
                     commits = self._partition((asked.name, each.partition_index)).commits
                     commits[request.group_id].set(moment, each.committed_offset)
+
+
+def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:
+    """The events with their moments. Each call or report has the moment of the event before it."""
+    start = 0
+    for call in sorted(calls, key=attrgetter("after")):
+        if call.after >= start:
+            yield from enumerate(events[start : call.after + 1], start)
+            start = call.after + 1
+        yield call.after, call
+    yield from enumerate(events[start:], start)
 
 
 def records_of(data: Any) -> list[Record]:

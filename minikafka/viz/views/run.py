@@ -11,7 +11,8 @@ from unicodedata import category, normalize
 from minikafka.engine.client.arguments import whole_number
 from minikafka.escaping import escaped
 from minikafka.node import MS
-from minikafka.simulator.history import History, Partition
+from minikafka.simulator.account import account_of
+from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
 
@@ -43,7 +44,7 @@ class Run:
             raise ValueError("a view draws a trace, so create the Simulator without trace=False")
         self.sim = sim
         self.trace = sim.trace
-        self.history = History(sim.trace)
+        self.history = account_of(sim.trace).history
         self.partitions = self._choose(topic, partition)
         """The partitions that the view may draw, by name. Internal topics need `topic=`."""
         self.has_span = since_ms is not None or until_ms is not None
@@ -55,6 +56,7 @@ class Run:
         self.before = self.history.moment_at(self.since - 1)
         """The moment just before the span. `last` is the last one in it."""
         self.last = self.history.moment_at(self.until)
+        self.account = account_of(sim.trace, self.until if self.until < sim.now else None)
 
     def events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
         """The events of these kinds in the span, with their moments."""

@@ -1,0 +1,39 @@
+"""The one account of a run. Views, sweeps, verdicts and `sim.records()` take their facts from it.
+
+      trace ─► history.py: logs, leaders, commits ─┬─► writes.py ─► fates.py ─┬─► tables.py
+                                                   ├─► reads.py ──────────────┘
+                                                   └─► groups.py
+
+Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.groups import Groups
+from minikafka.simulator.account.reads import Reads
+from minikafka.simulator.history import History
+from minikafka.trace import Trace
+
+
+class Account(Entries):
+    """What has happened in a run, up to the moment `last`."""
+
+    @cached_property
+    def groups(self) -> Groups:
+        return Groups(self)
+
+    @cached_property
+    def reads(self) -> Reads:
+        return Reads(self)
+
+
+def account_of(trace: Trace, until: int | None = None) -> Account:
+    """The account of a whole run, or up to a time in µs. It is kept until the run goes on."""
+    account: Account | None = trace.account
+    if account is None or not account.is_complete:
+        account = Account(History(trace))
+        trace.account = account
+    return account if until is None else Account(account.history, until)

@@ -1,0 +1,8 @@
+"""The reads of a run."""
+
+from minikafka.simulator.account.entries import Entries
+
+
+class Reads:
+    def __init__(self, entries: Entries) -> None:
+        self._entries = entries

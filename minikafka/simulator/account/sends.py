@@ -1,0 +1,92 @@
+"""What the account knows about a producer's records.
+
+      Send … Send ─► Write ─► an Attempt for each request ─► a history's Batch for each append
+
+A field that ends in `_us` is a time. Any other "when" is a moment, or None if it has not come.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from minikafka.simulator.history import Batch, Partition
+
+
+@dataclass(slots=True, eq=False)
+class Attempt:
+    """A write in one request."""
+
+    broker: str
+    size_bytes: int
+    left: int
+    arrived: int | None = None
+    written: int | None = None
+    answered: int | None = None
+    known: int | None = None  # the response has reached the producer
+    broken: int | None = None  # the producer has lost the connection before that
+    error: str = ""  # in the response
+
+
+@dataclass(slots=True, eq=False)
+class Write:
+    """A producer's batch."""
+
+    producer: str
+    partition: Partition
+    opened: int
+    sends: list[Send] = field(default_factory=list)
+    closed: int | None = None
+    reason: str | None = None  # why it was ready to leave; see engine/producer/accumulator.py
+    waited_for: str | None = None  # what has held it back after that; "" if nothing has
+    acks: int | None = None
+    data: Any = None  # its bytes in the latest request
+    attempts: list[Attempt] = field(default_factory=list)
+    appends: list[Batch] = field(default_factory=list)
+    outcome: str | None = "waiting"
+    """What its producer knows: "acknowledged", "failed", "waiting", or "dropped" if it has died.
+    None if a request of another library has failed, because it may retry or give up."""
+    ended: int | None = None  # when it got that outcome
+    error: str = ""
+    offset: int | None = None  # in the acknowledgement
+
+    # fates.py fills in the rest.
+    kept: list[Batch] = field(default_factory=list)
+    """The appends that the leader has in the end, or had until they were deleted on purpose."""
+    transaction: str = ""  # "open", "committed" or "aborted"
+    first_lost: int | None = None  # when a leader first lacked it, after its acknowledgement
+    lost: int | None = None  # since when it is lost, if it is lost in the end
+    repeats: list[Batch] = field(default_factory=list)
+    """The appends to a log that had it already. A later leader may lack them."""
+
+    @property
+    def count(self) -> int:
+        return len(self.sends)
+
+    @property
+    def is_binding(self) -> bool:
+        """Nothing is promised about the records of a transaction that has not committed."""
+        return self.transaction in ("", "committed")
+
+    @property
+    def is_written_twice(self) -> bool:
+        return self.is_binding and len(self.kept) > 1
+
+
+@dataclass(slots=True, eq=False)
+class Send:
+    """A record that a program has given to a producer."""
+
+    number: int  # its place among all sends of the run
+    producer: str
+    topic: str
+    key: bytes | None = None  # of a long key or value, only both ends
+    value: bytes | None = None
+    sent_us: int | None = None  # when `send` was called
+    queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that
+    blocked_us: int | None = None  # when `send` began to wait for `blocked_by`
+    blocked_by: str = ""  # "metadata" or "memory"
+    returned_us: int | None = None  # when it joined its batch, or `send` failed
+    error: str = ""  # that `send` has raised
+    write: Write | None = None
+    index: int = 0  # in its write
