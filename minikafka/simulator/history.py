@@ -10,260 +10,64 @@ A *moment* is the id of an event, and a value at a moment is the value just afte
 events share one time, so only moments say what came first. The pictures and the count of losses ask
 a history, and do not rebuild the logs themselves.
 
+The controller's committed decisions say who is `elected`. That broker is the `leader` from when it
+has heard of it and serves. It stays so until the next one serves, because its log still counts.
+
 An append names only offsets. Its records are in the produce request that has caused it, and they
 are decoded when somebody asks for them.
 """
 
 from __future__ import annotations
 
-import sys
-from bisect import bisect_right, insort
+from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache, partial
 from operator import attrgetter
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 from minikafka.record.batch import batches
-from minikafka.record.records import Record, decode
+from minikafka.simulator.log_history import (
+    ABSENT,
+    NOT_YET,
+    Batch,
+    Copy,
+    Log,
+    Segment,
+    Timeline,
+    records_of,
+)
 from minikafka.trace import NO_CAUSE, Call, Event, Trace
+from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.types import uuid_text
 
+__all__ = [
+    "ABSENT", "NOT_YET", "Batch", "Copy", "History", "Key", "Log", "Partition", "Segment",
+    "Timeline", "in_order", "records_of",
+]  # fmt: skip
+
 T = TypeVar("T")
 Key = tuple[str, int]
 """A topic and the number of a partition."""
-Number = tuple[int, int]
-"""A batch's producer epoch and first sequence number."""
+Number = tuple[int, int, int]
+"""A batch's producer id, producer epoch and first sequence number."""
 
-NOT_YET = sys.maxsize
-"""The moment of something that has not happened when the trace ends."""
-ABSENT = -1
-"""An offset of a log that does not exist, or of a reader that has none."""
+_uuid_text = lru_cache(uuid_text)
 
 
-class Timeline(Generic[T]):
-    """A value that changes. Iterating gives each change, as its moment and the new value."""
+class ByName(dict[str, T]):
+    """A missing name has an empty value. Only `add` stores it, because a history is shared."""
 
-    def __init__(self, initial: T) -> None:
-        self._moments = [-1]
-        self._values = [initial]
+    def __init__(self, empty: Callable[[], T]) -> None:
+        self._empty = empty
 
-    def set(self, moment: int, value: T) -> None:
-        if value != self.last:
-            self._moments.append(moment)
-            self._values.append(value)
+    def __missing__(self, name: str) -> T:
+        return self._empty()
 
-    def at(self, moment: int) -> T:
-        return self._values[bisect_right(self._moments, moment, lo=1) - 1]
-
-    @property
-    def last(self) -> T:
-        return self._values[-1]
-
-    def __iter__(self) -> Iterator[tuple[int, T]]:
-        return zip(self._moments[1:], self._values[1:], strict=True)
-
-
-@dataclass(eq=False)
-class Batch:
-    """A batch that a leader has appended. Its followers' logs have the same object."""
-
-    base: int
-    end: int
-    epoch: int
-    size_bytes: int
-    written: int  # the moment at which the leader appended it
-    sent: int = NO_CAUSE  # the moment at which its produce request left
-    data: Any = None  # its bytes in that request. A retry carries the same object
-    marker: str = ""  # "commit" or "abort", if it ends a transaction
-    transaction: int | None = None  # its producer's id, if it is in one
-
-    @cached_property
-    def records(self) -> list[Record]:
-        """Its records with their offsets. Empty if no request in the trace has them."""
-        records = records_of(self.data)
-        if len(records) != self.end - self.base:
-            return []
-        return [each._replace(offset=offset) for offset, each in enumerate(records, self.base)]
-
-
-@dataclass(slots=True, eq=False)
-class Copy:
-    """A batch in one log, between two moments. The event at `removed` says why it has gone."""
-
-    batch: Batch
-    appended: int
-    removed: int = NOT_YET
-
-
-@dataclass(slots=True)
-class Segment:
-    """A log's file, between two moments."""
-
-    base: int
-    opened: int
-    removed: int = NOT_YET
-
-
-class Log:
-    """One partition's log on one broker."""
-
-    def __init__(self) -> None:
-        self.start = Timeline(ABSENT)
-        self.high_watermark = Timeline(ABSENT)
-        self.end = Timeline(ABSENT)
-        self.copies: list[Copy] = []
-        self.segments: list[Segment] = []
-        self.compacted: dict[int, int] = {}  # an offset -> the moment when the cleaner removed it
-        self._files: list[Segment] = []  # those that exist now
-        self._kept: list[Copy] = []  # those that no truncation has removed, by offset
-        self._cut: dict[int, list[Copy]] = defaultdict(list)  # the others, at each of their offsets
-        self._markers: dict[int | None, list[Batch]] = defaultdict(list)  # by producer, in order
-        self._discarded: list[int] = []  # by a cleaning that is under way
-
-    def batches_at(self, moment: int) -> list[Batch]:
-        """The batches in the log's files."""
-        return [each.batch for each in self.copies if each.appended <= moment < each.removed]
-
-    def batch_with(self, offset: int, moment: int) -> Batch | None:
-        """The batch with this offset. Retention does not change the answer, but truncation does."""
-        for copy in self._cut.get(offset, ()):
-            if copy.appended <= moment < copy.removed:
-                return copy.batch
-        place = bisect_right(self._kept, offset, key=lambda copy: copy.batch.base)
-        for copy in self._kept[place - 1 : place]:
-            if copy.appended <= moment and offset < copy.batch.end:
-                return copy.batch
-        return None
-
-    def marker_of(self, batch: Batch, moment: int) -> str:
-        """How a batch's transaction has ended in this log: "commit", "abort", or "" if not yet."""
-        markers = self._markers[batch.transaction]
-        for at in range(
-            bisect_right(markers, batch.base, key=lambda each: each.base), len(markers)
-        ):
-            if self.batch_with(markers[at].base, moment) is markers[at]:
-                return markers[at].marker
-        return ""
-
-    def stable_at(self, moment: int) -> int:
-        """The last stable offset: the high watermark, or else the first open transaction."""
-        high_watermark = self.high_watermark.at(moment)
-        firsts: dict[int, int] = {}  # of each producer's open transaction
-        for batch in self.batches_at(moment):
-            if batch.transaction is None or batch.end > high_watermark:
-                continue
-            firsts.setdefault(batch.transaction, batch.base)
-            if batch.marker:
-                del firsts[batch.transaction]
-        return min([high_watermark, *firsts.values()])
-
-    def mark(self, result: str) -> None:
-        """The last batch is a marker."""
-        marker = self.copies[-1].batch
-        marker.marker = result
-        insort(self._markers[marker.transaction], marker, key=lambda each: each.base)
-
-    def last_number(self, producer_id: int) -> Number:
-        """The number of a producer's last batch."""
-        for copy in reversed(self._kept):
-            for _, header in batches(copy.batch.data or b""):
-                if header.producer_id == producer_id:
-                    return header.producer_epoch, header.base_sequence
-        return -1, -1
-
-    def open(self, moment: int, offset: int) -> None:
-        """Begin at this offset, unless the log exists."""
-        if not self._files:
-            self._roll(moment, offset)
-        if self.end.last == ABSENT:
-            self._move_to(moment, offset)
-
-    def append(self, moment: int, batch: Batch) -> None:
-        self._remove_batches(moment, batch.base)  # a tiny broker does not report its recovery
-        self.open(moment, batch.base)
-        self.copies.append(Copy(batch, moment))
-        self._kept.append(self.copies[-1])
-        self.end.set(moment, batch.end)
-
-    def apply(self, moment: int, kind: str, what: dict[str, Any]) -> None:
-        """Read any other event of this log."""
-        match kind:
-            case "high_watermark":
-                self.high_watermark.set(moment, what["offset"])
-            case "log_start_offset":
-                self.start.set(moment, what["offset"])
-            case "leads" | "follows":
-                self.open(moment, 0)
-                if what.get("offset", NOT_YET) < self.end.last:  # as in `append`
-                    self._truncate(moment, what)
-            case "roll":
-                self._roll(moment, what["base_offset"])
-                self.open(moment, what["base_offset"])
-            case "segment_deleted":
-                self._delete_segment(moment, what["base_offset"])
-            case "truncate" if what["offset"] > max(0, self.end.last):  # its leader begins there
-                for file in [*self._files]:
-                    self._delete_segment(moment, file.base)
-                self._roll(moment, what["offset"])
-                self._move_to(moment, what["offset"])
-            case "truncate" | "recovered":
-                self._truncate(moment, what)
-            case "replica_removed" | "topic_deleted":
-                self._remove_batches(moment, 0)
-                self._remove_files(moment, self._files)
-                self._move_to(moment, ABSENT)
-            case "cleaning_started":
-                self._discarded = []
-            case "record_discarded":
-                self._discarded.append(what["offset"])
-            case "segments_swapped":
-                self.compacted |= dict.fromkeys(self._discarded, moment)
-                self._discarded = []
-                merged = what["base_offsets"][1:]
-                self._remove_files(moment, [each for each in self._files if each.base in merged])
-
-    def _move_to(self, moment: int, offset: int) -> None:
-        for timeline in self.start, self.high_watermark, self.end:
-            timeline.set(moment, offset)
-
-    def _roll(self, moment: int, base: int) -> None:
-        if not self._files or self._files[-1].base != base:
-            self.segments.append(Segment(base, moment))
-            self._files.append(self.segments[-1])
-
-    def _truncate(self, moment: int, what: dict[str, Any]) -> None:
-        end = what["offset"]
-        self.open(moment, 0)
-        # A crash undoes the DeleteRecords requests since the last checkpoint.
-        self.start.set(moment, min(what.get("log_start_offset", self.start.last), end))
-        self.high_watermark.set(moment, min(self.high_watermark.last, end))
-        self.end.set(moment, end)
-        self._remove_batches(moment, end)
-        self._remove_files(moment, [each for each in self._files if each.base > end])
-
-    def _delete_segment(self, moment: int, base: int) -> None:
-        end = next((each.base for each in self._files if each.base > base), self.end.last)
-        first = bisect_right(self._kept, base, key=lambda copy: copy.batch.end)
-        last = bisect_right(self._kept, end, key=lambda copy: copy.batch.end)
-        for copy in self._kept[first:last]:
-            copy.removed = min(copy.removed, moment)
-        self._remove_files(moment, [each for each in self._files if each.base == base])
-
-    def _remove_batches(self, moment: int, offset: int) -> None:
-        while self._kept and self._kept[-1].batch.base >= offset:
-            copy = self._kept.pop()
-            copy.removed = min(copy.removed, moment)
-            for each in range(copy.batch.base, copy.batch.end):
-                self._cut[each].append(Copy(copy.batch, copy.appended, moment))
-
-    def _remove_files(self, moment: int, files: list[Segment]) -> None:
-        for file in files:
-            file.removed = moment
-        self._files = [each for each in self._files if each.removed == NOT_YET]
+    def add(self, name: str) -> T:
+        return self.setdefault(name, self[name])
 
 
 class Partition:
@@ -273,7 +77,8 @@ class Partition:
         self.topic = topic
         self.index = index
         self.name = f"{topic}-{index}"
-        self.logs: dict[str, Log] = defaultdict(Log)  # by broker
+        self.logs = ByName(Log)  # by broker
+        self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
         self.has_restarted = Timeline(False)  # that broker, since it became the leader
         self.takeovers: list[int] = []
@@ -281,9 +86,9 @@ class Partition:
         self.deletions: list[int] = []  # the moments at which a topic of this name was deleted
         self.epoch = Timeline(0)
         self.isr: Timeline[list[str]] = Timeline([])  # empty on a stand-alone broker
-        self.positions: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(ABSENT))
+        self.positions = ByName(partial(Timeline, ABSENT))
         """The next offset of each consumer."""
-        self.commits: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(ABSENT))
+        self.commits = ByName(partial(Timeline, ABSENT))
         """The committed offset of each group."""
 
     def log_at(self, moment: int) -> Log:
@@ -292,7 +97,7 @@ class Partition:
         A leader that has restarted may lack records that its followers still have. Until the next
         election, the longest log in the ISR takes its place.
         """
-        log = self.logs.get(self.leader.at(moment)) or Log()
+        log = self.logs[self.leader.at(moment)]
         if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
             return log
         in_sync = [self.logs[name] for name in self.isr.at(moment)]
@@ -316,7 +121,8 @@ class History:
         self.topics: dict[str, str] = {}  # the name of each topic id
         self._deleted: set[str] = set()  # topic ids
         self._batches: dict[tuple[Key, int, int, int], Batch] = {}  # by base, end and epoch
-        self._verifying: dict[tuple[str, Key, int], dict[Number, int]] = defaultdict(dict)
+        self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
+        self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
         self._reports_commits = bool(trace.of("committed"))
         self.replicas = _find_replicas(trace)
@@ -324,7 +130,7 @@ class History:
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
         for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
             if kind in LOG_EVENTS:
-                self.partition_of(what).logs[node].apply(moment, kind, what)
+                self.partition_of(what).logs.add(node).apply(moment, kind, what)
             if kind in handlers:
                 handlers[kind](moment, node, what)
 
@@ -338,7 +144,7 @@ class History:
 
     def partition_of(self, what: dict[str, Any]) -> Partition:
         """The partition that an event's fields name."""
-        return self._partition((what["topic"], what["partition"]))
+        return self.partition_at((what["topic"], what["partition"]))
 
     def log_of(self, event: Event) -> Log:
         """The log that a broker's event is about."""
@@ -347,12 +153,16 @@ class History:
     def produced(self, request: ProduceRequest) -> dict[Key, Any]:
         """The bytes for each partition in a request."""
         return {
-            (topic.name or self.topics.get(uuid_text(topic.topic_id), ""), part.index): part.records
+            (
+                topic.name or self.topics.get(_uuid_text(topic.topic_id), ""),
+                part.index,
+            ): part.records
             for topic in request.topic_data
             for part in topic.partition_data
         }
 
-    def _partition(self, key: Key) -> Partition:
+    def partition_at(self, key: Key) -> Partition:
+        """The partition with this key. It has no logs if only clients have named it."""
         if key not in self.partitions:
             self.partitions[key] = Partition(*key)
             self.partitions[key].logs.update((each, Log()) for each in self.replicas.get(key, ()))
@@ -362,11 +172,11 @@ class History:
         self.topics[str(what.get("topic_id"))] = what["topic"]
         for index in range(what["partitions"]):
             key = what["topic"], index
-            partition = self._partition(key)
+            partition = self.partition_at(key)
             if key not in self.replicas:
                 partition.leader.set(moment, node)
             if node in self.replicas.get(key, [node]):
-                partition.logs[node].open(moment, 0)
+                partition.logs.add(node).open(moment, 0)
 
     _on_partitions_created = _on_topic_created
 
@@ -376,16 +186,33 @@ class History:
             if partition.topic != what["topic"]:
                 continue
             if node in partition.logs:
-                partition.logs[node].apply(moment, "topic_deleted", what)
+                partition.logs.add(node).apply(moment, "topic_deleted", what)
             if what.get("topic_id") not in self._deleted:
                 partition.deletions.append(moment)
+                self._elections.pop(partition, None)
+                partition.elected.set(moment, "")
                 partition.leader.set(moment, "")
                 partition.epoch.set(moment, 0)
                 for offsets in *partition.commits.values(), *partition.positions.values():
                     offsets.set(moment, ABSENT)
         self._deleted.add(what.get("topic_id", ""))
 
+    def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """The controller is the first to apply a committed decision. The others repeat it later."""
+        partition = self.partition_of(what)
+        election = (what["leader_epoch"], what["leader"])
+        is_new = election > self._elections.get(partition, ())
+        if is_new and what.get("topic_id") not in self._deleted:
+            self._elections[partition] = election
+            partition.elected.set(moment, _broker_name(node, what["leader"]))
+
+    def _on_follows(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A learner's tiny Kafka may report no elections, but its replicas name their leader."""
+        if "leader" in what and not self.topics:
+            self._on_elected(moment, node, what)
+
     def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        self._on_follows(moment, node, what)
         partition = self.partition_of(what)
         if what["leader_epoch"] >= partition.epoch.last:
             partition.epoch.set(moment, what["leader_epoch"])
@@ -394,12 +221,27 @@ class History:
             partition.has_restarted.set(moment, False)
             self._on_isr_changed(moment, node, what)
 
+    _on_leads_again = _on_leads
+
+    def _on_started(self, moment: int, node: str, what: object) -> None:
+        for partition in self.partitions.values():
+            if node == partition.leader.last:
+                partition.has_restarted.set(moment, True)
+
     def _on_recovered(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)
-        if node == partition.leader.last:
-            partition.has_restarted.set(moment, True)
-            if len(partition.logs) == 1:
-                partition.takeovers.append(moment)
+        if node == partition.leader.last and len(partition.logs) == 1:
+            partition.takeovers.append(moment)
+
+    def _on_high_watermark(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A tiny broker without replication reports no recovery, but commits all that it has."""
+        if self.topics or self.replicas:
+            return
+        partition = self.partition_of(what)
+        if partition.has_restarted.last:
+            partition.logs[node].apply(moment, "recovered", what)
+            partition.has_restarted.set(moment, False)
+            partition.takeovers.append(moment)
 
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)
@@ -408,60 +250,54 @@ class History:
 
     def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
         key = what["topic"], what["partition"]
-        partition = self._partition(key)
+        partition = self.partition_at(key)
         if not partition.leader.last:  # a stand-alone broker emits no "leads" event
+            partition.elected.set(moment, node)
             partition.leader.set(moment, node)
         place = key, what["base_offset"], what["last_offset"] + 1, what.get("leader_epoch", 0)
         delivery = self._delivery_of(moment, key)
-        if delivery or node == partition.leader.last or place not in self._batches:
-            self._batches[place] = Batch(*place[1:], what["size_bytes"], moment)
-            self._batches[place].transaction = what.get("transaction")
+        batch = self._batches.get(place)
+        if batch is None or delivery or node == partition.leader.last:
+            batch = Batch(*place[1:], what["size_bytes"], moment)
+            batch.transaction = what.get("transaction")
+            self._batches[place] = batch
         if delivery:
-            self._batches[place].sent = delivery.cause
-            self._batches[place].data = self.produced(delivery.what.body).get(key)
-        self.appended[moment] = self._batches[place]
-        partition.logs[node].append(moment, self._batches[place])
+            batch.sent = delivery.cause
+            batch.data = self.produced(delivery.what.body).get(key)
+        self.appended[moment] = batch
+        partition.logs.add(node).append(moment, batch)
 
     def _delivery_of(self, append: int, key: Key) -> Event | None:
         """The arrival of the produce request that an append belongs to, if there is one.
 
-        It is usually the append's cause. In a transaction, the leader first asks the coordinator.
+        It is usually the append's cause. In a transaction, the leader first asks the coordinator,
+        so the append names its batch.
         """
         events = self.trace.events
         _, node, _, cause, what = events[append]
-        if "transaction" in what and not _is_produce(events[cause]):
-            is_marker = any(each.kind == "marker" for each in events[append + 1 : append + 2])
-            if not is_marker and node == self.partitions[key].leader.last:
-                cause = self._next_delivery(node, key, what["transaction"])
-        return events[cause] if cause != NO_CAUSE and _is_produce(events[cause]) else None
-
-    def _next_delivery(self, node: str, key: Key, producer_id: int) -> int:
-        """Several batches and retries may wait. The leader appends them in sequence."""
-        last = self.partitions[key].logs[node].last_number(producer_id)
-        waiting = self._verifying[node, key, producer_id]
-        newest_epoch, _ = max(waiting, default=last)
-        for number in sorted(waiting):
-            delivery = waiting.pop(number)
-            if number > last and number[0] == newest_epoch:
-                return delivery
-        return NO_CAUSE
+        if "transaction" in what and not _carries(events[cause], FetchResponse):
+            number = (what["transaction"], what["producer_epoch"], what["sequence"])
+            cause = self._deliveries.get((node, key, number), NO_CAUSE)
+        if cause != NO_CAUSE and _carries(events[cause], ProduceRequest):
+            return events[cause]
+        return None
 
     def _on_marker(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).logs[node].mark(what["result"])
+        self.partition_of(what).logs.add(node).mark(what["result"])
 
     def _on_position(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).positions[node].set(moment, what["offset"])
+        self.partition_of(what).positions.add(node).set(moment, what["offset"])
 
     def _on_committed(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).commits[what["group"]].set(moment, what["offset"])
+        self.partition_of(what).commits.add(what["group"]).set(moment, what["offset"])
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
         body = getattr(message, "body", None)
         if isinstance(body, ProduceRequest) and body.transactional_id:
             for key, data in self.produced(body).items():
                 for _, header in batches(data or b""):
-                    number = header.producer_epoch, header.base_sequence
-                    self._verifying[node, key, header.producer_id][number] = moment
+                    number = (header.producer_id, header.producer_epoch, header.base_sequence)
+                    self._deliveries[node, key, number] = moment
         elif isinstance(body, OffsetCommitRequest) and not self._reports_commits:
             self._committing[message.channel, message.correlation_id] = body
 
@@ -474,8 +310,8 @@ class History:
             stored = {each.partition_index for each in answered.partitions if not each.error_code}
             for each in asked.partitions:
                 if each.partition_index in stored:
-                    commits = self._partition((asked.name, each.partition_index)).commits
-                    commits[request.group_id].set(moment, each.committed_offset)
+                    commits = self.partition_at((asked.name, each.partition_index)).commits
+                    commits.add(request.group_id).set(moment, each.committed_offset)
 
 
 def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:
@@ -489,23 +325,18 @@ def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, 
     yield from enumerate(events[start:], start)
 
 
-def records_of(data: Any) -> list[Record]:
-    """The records in the bytes of a request or a response."""
-    view = memoryview(data or b"")
-    return [
-        record
-        for position, header in batches(view)
-        for record in decode(view, position, header, check_crc=False)
-    ]
+def _carries(event: Event, message: type) -> bool:
+    return isinstance(getattr(event.what, "body", None), message)
 
 
-def _is_produce(event: Event) -> bool:
-    return isinstance(getattr(event.what, "body", None), ProduceRequest)
+def _broker_name(node: str, node_id: int) -> str:
+    """A broker in this node's cluster, such as "west-broker-1". The id -1 names nobody."""
+    cluster = node.split("-")[:-2]
+    return "-".join([*cluster, "broker", str(node_id)]) if node_id >= 0 else ""
 
 
 def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
-    prefix = node.rpartition("-")[0]  # "broker", or "west-broker" in a named cluster
-    return [f"{prefix}-{node_id}" for node_id in sorted(what.get("isr", ()))]
+    return [_broker_name(node, node_id) for node_id in sorted(what.get("isr", ()))]
 
 
 def _find_replicas(trace: Trace) -> dict[Key, list[str]]:

@@ -79,6 +79,8 @@ class Failover(Part):
             self.alive = dict(value)
             if self.incarnation in self.alive.values():
                 self.is_registered = True
+        if kind == "partition":  # the pictures take the leaders from this report
+            self.broker.add_report("elected", partition=value["index"], **value)
 
     def is_ready(self) -> bool:
         return self.is_registered

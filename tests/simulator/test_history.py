@@ -7,7 +7,7 @@ import pytest
 import minikafka as mk
 from minikafka import tiny
 from minikafka.engine.admin import NewTopic
-from minikafka.simulator.history import NOT_YET, History
+from minikafka.simulator.history import ABSENT, NOT_YET, Batch, History, Log
 from minikafka.simulator.losses import Tally
 
 
@@ -73,3 +73,98 @@ def test_a_record_that_expired_while_the_next_leader_was_down_is_not_lost():
     partition = History(sim.trace).partitions["orders", 0]
     assert partition.leader.last == follower and not partition.logs[follower].copies
     assert Tally(sim.trace).lost == []
+
+
+def values_of(timeline):
+    return [value for _, value in timeline]
+
+
+def test_a_cut_off_leader_that_is_elected_again_takes_over():
+    sim = mk.Simulator(seed=1)
+    _, second, _ = sim.cluster(brokers=2, controllers=1, unclean_leader_election_enable=True)
+    sim.admin().create_topics([NewTopic("orders", replicas=[[1, 2]])])
+    sim.run(1_000)
+    sim.cut("broker-1", "broker-2")
+    sim.cut("broker-1", "controller-3")
+    sim.run(12_000)
+    second.kill()
+    sim.run(50)
+    sim.heal()
+    sim.run(15_000)
+    partition = History(sim.trace).partitions["orders", 0]
+    assert len(sim.trace.of("leads")) == 2
+    assert values_of(partition.elected) == ["broker-1", "broker-2", "", "broker-1"]
+    leaders = [partition.leader.at(moment) for moment in partition.takeovers]
+    assert leaders == ["broker-1", "broker-2", "broker-1"]
+    for report in sim.trace.reports:
+        if report.kind in ("elected", "leads_again"):
+            assert sim.trace.events[report.after].time == report.time
+
+
+@pytest.mark.parametrize("has_reports", [True, False])
+def test_the_followers_stand_for_a_tiny_leader_that_restarts_with_less(has_reports):
+    sim = mk.Simulator(seed=7)
+    brokers = {each.name: each for each in tiny.cluster(sim, 3, default_replication_factor=3)}
+    sim.producer().send("orders", b"tea").result()
+    old = brokers[History(sim.trace).partitions["orders", 0].leader.last]
+    files = old.node.files
+    old.kill()
+    killed = len(sim.trace)
+    files.rot(f"orders-0/{0:020}.log", 65)
+    old.restart()
+    sim.run(15_000)
+    if not has_reports:
+        sim.trace.reports.clear()
+    partition = History(sim.trace).partitions["orders", 0]
+    assert values_of(partition.elected) == [old.name, "", partition.leader.last]
+    assert partition.leader.last != old.name
+    assert all(partition.log_at(at).batch_with(0, at) for at in range(killed, len(sim.trace)))
+
+
+@pytest.mark.parametrize("parts", [(), tiny.PARTS])
+def test_a_lone_tiny_broker_takes_over_with_what_it_has_recovered(parts):
+    sim = mk.Simulator(seed=7)
+    (broker,) = tiny.cluster(sim, 1, parts)
+    for value in b"tea", b"cake":
+        sim.producer().send("orders", value).result()
+    files = broker.node.files
+    broker.kill()
+    files.rot(f"orders-0/{0:020}.log", 135)
+    broker.restart()
+    sim.run(15_000)
+    partition = History(sim.trace).partitions["orders", 0]
+    moment = partition.takeovers[-1]
+    assert partition.elected.last == "broker-1"
+    assert partition.log_at(moment).end.at(moment) == 1
+
+
+def test_a_question_about_a_stranger_does_not_change_the_history():
+    partition = History(mk.Simulator().trace).partition_at(("orders", 0))
+    assert partition.logs["broker-9"].end.last == ABSENT
+    assert partition.positions["A"].last == partition.commits["billing"].last == ABSENT
+    assert not (partition.logs or partition.positions or partition.commits)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_markers_and_the_stable_offset_agree_with_a_scan_of_the_log(seed):
+    random, log = Random(seed), Log()
+    log.open(0, 0)
+    for moment in range(1, 200):
+        end = log.end.last
+        kind = random.choice(["append", "append", "marker", "high_watermark"] * 3 + ["truncate"])
+        if kind in ("high_watermark", "truncate"):
+            log.apply(moment, kind, {"offset": max(0, end - random.randrange(5))})
+            continue
+        log.append(moment, Batch(end, end + 1, 0, 70, moment, transaction=random.randrange(3)))
+        if kind == "marker":
+            log.mark(random.choice(["commit", "abort"]))
+    for moment in range(200):
+        batches = log.batches_at(moment)
+        stable = high = log.high_watermark.at(moment)
+        for batch in [each for each in batches if not each.marker]:
+            own = [each for each in batches[batch.base :] if each.transaction == batch.transaction]
+            marker = next((each for each in own if each.marker), None)
+            assert log.marker_of(batch, moment) == (marker.marker if marker else "")
+            if not marker or marker.end > high:
+                stable = min(stable, batch.base)
+        assert log.stable_at(moment) == stable

@@ -298,7 +298,7 @@ class Broker(Node):
         traced = self.trace is not None
         self.replicas = ReplicaManager(
             logs, config, self.image, now, self.emit, traced, self.timers, self.changed,
-            bool(lost_power), self._note_loss, self.rules,
+            bool(lost_power), self._note_loss, self.rules, self.add_report if traced else None,
         )  # fmt: skip
         self.replicas.logs.clock_lead_us = self.clock_lead_us
         self.quotas = Quotas(self.image, config)

@@ -22,6 +22,7 @@ from minikafka.record.records import Record
 from minikafka.wire.messages.metadata_records import (
     ClientQuotaRecord,
     ConfigRecord,
+    PartitionChangeRecord,
     PartitionRecord,
     RemoveTopicRecord,
     TopicRecord,
@@ -88,6 +89,11 @@ class MetadataFollower:
         for record in records:
             if type(record) is ClientQuotaRecord:
                 self._emit_quota_change(record)
+            if broker.trace is not None and type(record) in (
+                PartitionRecord,
+                PartitionChangeRecord,
+            ):
+                self._report_leader(record.topic_id, record.partition_id)
             broker.unclean_elections += is_unclean_election(record)
         created = [record.topic_id for record in records if type(record) is TopicRecord]
         expanded = {record.topic_id for record in records if type(record) is PartitionRecord}
@@ -104,6 +110,19 @@ class MetadataFollower:
                 topic_id=uuid_text(topic_id),
                 partitions=len(topic.partitions),
                 leader_epoch=topic.partitions[len(topic.partitions) - 1].leader_epoch,
+            )
+
+    def _report_leader(self, topic_id: bytes, index: int) -> None:
+        """Every node reports it, because the controller may die before it applies its decision."""
+        topic = self._broker.image.topics_by_id.get(topic_id)
+        if topic is not None and index in topic.partitions:
+            self._broker.add_report(
+                "elected",
+                topic=topic.name,
+                topic_id=uuid_text(topic_id),
+                partition=index,
+                leader=topic.partitions[index].leader,
+                leader_epoch=topic.partitions[index].leader_epoch,
             )
 
     def _remove(self, topics: list[TopicImage], now: int) -> None:

@@ -364,6 +364,11 @@ class Log:
         if self.ends is not None:
             self.ends.grown[self] = None
         if self.emits_appends:
+            identity = {
+                "transaction": header.producer_id,
+                "producer_epoch": header.producer_epoch,
+                "sequence": header.base_sequence,
+            }
             self.emit_event(
                 "append",
                 base_offset=offset,
@@ -371,7 +376,7 @@ class Log:
                 size_bytes=size_bytes,
                 leader_epoch=leader_epoch,
                 indexed=is_indexed,
-                **{"transaction": header.producer_id} if header.is_transactional else {},
+                **identity if header.is_transactional else {},
             )
         if header.producer_id >= 0:
             if header.attributes & CONTROL:

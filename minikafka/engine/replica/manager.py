@@ -95,6 +95,7 @@ class ReplicaManager:
         lost_power: bool = False,
         on_loss: Callable[[], None] = lambda: None,
         rules: RuleSet = OUR_RULES,
+        report: Emit = None,
     ) -> None:
         """`on_loss` must record `has_lost_records` durably, because the evidence goes away."""
         self.logs = logs
@@ -102,6 +103,7 @@ class ReplicaManager:
         self.config = config
         self.image = image
         self.emit = emit
+        self.report = report
         self.emits_appends = emits_appends  # whether to emit appends and high watermarks
         self.timers = timers
         self.changed = changed
@@ -261,10 +263,17 @@ class ReplicaManager:
             give_up_missing(log)
         isr = None if partition.leadership is None else partition.leadership.isr
         if image.leader == self.node_id:
+            is_new_epoch = image.leader_epoch != partition.leader_epoch
             if partition.become_leader(image, now, self.may_join) and len(image.replicas) > 1:
                 self._emit_leadership(partition, image)
-            elif isr is not None:
-                self._emit_isr_change(partition, isr)
+            else:
+                if isr is not None:
+                    self._emit_isr_change(partition, isr)
+                if is_new_epoch and self.report is not None:  # another may have led in between
+                    self.report(
+                        "leads_again", topic=partition.topic, partition=partition.index,
+                        leader_epoch=image.leader_epoch, isr=image.isr,
+                    )  # fmt: skip
         elif partition.become_follower(image):
             log.emit_event("follows", leader=image.leader, leader_epoch=image.leader_epoch)
         for leader, fetcher in self.fetchers.items():
