@@ -31,7 +31,6 @@ from math import inf
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from minikafka.calls import record_poll
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
@@ -503,8 +502,8 @@ class Consumer(Lookups):
                     records = records[: len(done)]
                     break
         if self._node.trace is not None:
-            for (topic, index), part in groupby(records, attrgetter("topic", "partition")):
-                record_poll(self._node, topic, index, list(part))
+            for _, part in groupby(records, attrgetter("topic", "partition")):
+                self._node.record_poll(list(part))
         count = len(records)
         if not count or unread[: -count - 1 : -1] != records:  # a signal handler called `seek`
             return []
@@ -625,7 +624,7 @@ class Consumer(Lookups):
                 record = unread[-1]
                 done = self._deserialized(record)
                 if is_traced:
-                    record_poll(self._node, record.topic, record.partition, [record])
+                    self._node.record_poll([record])
                 if unread and unread[-1] is record:  # unless a signal handler called `seek`
                     self._in_progress = [record]
                     del unread[-1]

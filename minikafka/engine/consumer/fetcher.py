@@ -50,6 +50,7 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any, NoReturn
 
+from minikafka.calls import record_poll
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import LEAST_PAUSE_US, PartitionInfo
@@ -98,6 +99,7 @@ class FetcherNode(ClientNode):
         self._ready: dict[TopicPartition, PartitionState] = {}
         self.unread: list[ConsumerRecord] = []
         """Records taken but not yet returned to the program, in reverse order."""
+        self._arrivals: dict[tuple[str, int], int | None] = {}  # `Fetched.arrival` of these
         self._sessions: dict[int, FetchSession] = {}
         self._fetching: dict[int, int] = {}  # when the pending fetch was sent, by broker
         # Per broker: the number of consecutive empty responses, and the time of the next fetch.
@@ -248,6 +250,7 @@ class FetcherNode(ClientNode):
         fetched = state.fetched
         if fetched is None:  # dropped by a seek
             return []
+        self._arrivals[state.tp] = fetched.arrival
         records: list[ConsumerRecord] = []
         try:
             records = fetched.take(count)
@@ -275,6 +278,11 @@ class FetcherNode(ClientNode):
 
     def emit_position(self, tp: TopicPartition, offset: int) -> None:
         self.emit("position", topic=tp.topic, partition=tp.partition, offset=offset)
+
+    def record_poll(self, records: list[ConsumerRecord]) -> None:
+        """Note in the trace that the program gets these records of one partition."""
+        tp = records[0].topic, records[0].partition
+        record_poll(self, *tp, records, group=self.config.group_id, fetched=self._arrivals[tp])
 
     def close(self) -> None:
         """Stop fetching, and end the fetch sessions. `is_over` says when that is done."""
@@ -542,6 +550,8 @@ class FetcherNode(ClientNode):
             why = f"{state.tp} at offset {position}: {len(records)} bytes, but no complete batch"
             self.fail(state, KafkaError(ErrorCode.CORRUPT_MESSAGE, why))
             return
+        if self.trace is not None:
+            fetched.arrival = self.trace.cause
         state.fetched = fetched
         self._ready[state.tp] = state
         self.emit(

@@ -69,7 +69,7 @@ class Fetched:
 
     __slots__ = (
         "_aborted", "_at", "_batches", "_buffer", "_check_crcs", "_end", "_misplaced", "_records",
-        "_skipping", "epoch", "position", "tp",
+        "_skipping", "arrival", "epoch", "position", "tp",
     )  # fmt: skip
 
     def __init__(
@@ -86,6 +86,7 @@ class Fetched:
         `aborted` lists the first offset and the producer id of each aborted transaction.
         """
         self.tp = tp
+        self.arrival: int | None = None  # the id of the response's event, if there is a trace
         self.position = position  # the offset of the next record to return
         self.epoch = -1  # the previous record's leader epoch
         self._aborted = deque(sorted(aborted))  # aborted transactions not yet reached

@@ -1,8 +1,227 @@
-"""The reads of a run."""
+"""Who has got which record, and when.
 
+      a broker's log ── fetch response ──► the consumer ── poll ──► the program
+
+An offset alone does not name a record, because the log may be truncated between the fetch and the
+poll. A read therefore has the batch that was in the broker's log when the response left.
+
+Another library does not record its polls, so a record counts as read when its response arrives.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.consumer.records import Fetched
+from minikafka.node import Channel, Request
+from minikafka.record.batch import batches
+from minikafka.record.errors import RecordError
 from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.history import Batch, History, Key, Partition, in_order
+from minikafka.trace import Call, Event
+from minikafka.wire.errors import KafkaError
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
+from minikafka.wire.messages.join_group import JoinGroupRequest
+from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
+from minikafka.wire.topics import partitions_of
+from minikafka.wire.types import uuid_text
+
+
+@dataclass(slots=True, eq=False)
+class Read:
+    """A record that a program has got."""
+
+    consumer: str
+    group: str | None
+    partition: Partition
+    offset: int
+    batch: Batch | None
+    moment: int
+    time_us: int
+    is_polled: bool  # otherwise only the fetch is known
+    fetched: int | None  # the moment at which its response has reached the consumer
+
+
+class Doubt(NamedTuple):
+    """Records that have arrived during a rebalance, when a library may drop them."""
+
+    reads: list[Read]
+    next_offset: int  # it has kept them if it goes on from here
+
+
+class Library:
+    """What the requests of one client say about it, if it does not record its calls."""
+
+    def __init__(self) -> None:
+        self.offsets: dict[Channel, dict[Key, int]] = defaultdict(dict)  # in its open connections
+        self.groups: dict[Channel, str] = {}  # that its open connections have named
+        self.looked_up: set[tuple[str, Key]] = set()  # the commits that it has asked for
+        self.interrupted: set[Channel] = set()  # it has joined since the latest fetch on these
+        self.doubts: dict[Key, Doubt] = {}
+
+    def group_of(self, key: Key) -> str | None:
+        """The group for which it reads a partition, unless two consumers may share its name."""
+        groups = {group for group in self.groups.values() if (group, key) in self.looked_up}
+        servers = [channel.server for channel in self.offsets if key in self.offsets[channel]]
+        is_alone = len(servers) == len(set(servers))
+        return groups.pop() if is_alone and len(groups) == 1 else None
 
 
 class Reads:
+    """`all` has the reads in order. `polls` has the same, in a list for each poll and partition."""
+
     def __init__(self, entries: Entries) -> None:
-        self._entries = entries
+        self.polls: list[list[Read]] = []
+        self.read_committed: set[str] = set()  # the consumers that fetch with this isolation level
+        self._history = entries.history
+        self._events = entries.events
+        self._recording = {call.node for call in entries.calls if call.kind == "configure"}
+        self._libraries: dict[str, dict[str | None, Library]] = {}  # by node and client id
+        self._fetching: dict[Channel, Library] = {}
+        self._arrivals: dict[tuple[str, Key], list[tuple[int, Any]]] = defaultdict(list)
+        polls = [call for call in entries.calls if call.kind == "poll"]
+        for moment, entry in in_order(entries.events, polls):
+            if isinstance(entry, Call):
+                self._on_poll(entry)
+            elif entry.kind == "sent" and isinstance(entry.what, Request):
+                self._on_request(entry.node, entry.what)
+            elif entry.kind == "delivered" and isinstance(entry.what.body, FetchResponse):
+                self._on_response(moment, entry)
+            elif entry.kind == "closed":
+                self._on_closed(entry.node, entry.what.channel)
+            elif entry.kind == "started":
+                self._libraries.pop(entry.node, None)
+        self.polls.sort(key=lambda reads: reads[0].moment)
+        self.all = [read for reads in self.polls for read in reads]
+
+    def _on_poll(self, call: Call) -> None:
+        key = call.what["topic"], call.what["partition"]
+        fetched = call.what.get("fetched")
+        if fetched is None:
+            fetched = self._latest_arrival(call.node, key, call.what["last_offset"])
+        if reads := self._reads(call, key, call.what["offsets"], call.what["group"], fetched):
+            self.polls.append(reads)
+
+    def _latest_arrival(self, consumer: str, key: Key, offset: int) -> int | None:
+        """A tiny consumer does not say which response has brought a record."""
+        for moment, data in reversed(self._arrivals[consumer, key]):
+            for _, header in batches(data):
+                if header.base_offset <= offset < header.next_offset:
+                    return moment
+        return None
+
+    def _reads(
+        self, call: Call, key: Key, offsets: list[int], group: str | None, fetched: int | None
+    ) -> list[Read]:
+        partition = self._history.partitions.get(key)
+        if partition is None:
+            return []
+        time, consumer, kind, moment, _ = call
+        is_polled = kind == "poll"
+        reads = []
+        batch = None
+        for offset in offsets:
+            if batch is None or not batch.base <= offset < batch.end:
+                batch = self._fetched_batch(partition, offset, fetched)
+            read = Read(consumer, group, partition, offset, batch, moment, time, is_polled, fetched)
+            reads.append(read)
+        return reads
+
+    def _fetched_batch(
+        self, partition: Partition, offset: int, fetched: int | None
+    ) -> Batch | None:
+        if fetched is None:
+            return None
+        answered = self._events[fetched].cause
+        log = partition.logs.get(self._events[answered].node)
+        return log.batch_with(offset, answered) if log else None
+
+    def _on_response(self, moment: int, event: Event) -> None:
+        library = self._fetching.get(event.what.channel)
+        if library is None and event.node not in self._recording:
+            return  # a follower has fetched
+        for key, result in results_of(self._history, event.what.body):
+            if result.records and library:
+                self._on_records(library, moment, key, result)
+            elif result.records:
+                self._arrivals[event.node, key].append((moment, result.records))
+
+    # --- other libraries ---
+    def _on_request(self, node: str, request: Request) -> None:
+        body = request.body
+        is_fetch = is_consumer_fetch(body)
+        if is_fetch and body.isolation_level:
+            self.read_committed.add(node)
+        if node in self._recording or not (is_fetch or hasattr(body, "group_id")):
+            return
+        library = self._libraries.setdefault(node, defaultdict(Library))[request.client_id]
+        if is_fetch:
+            self._on_fetch(library, request)
+            return
+        library.groups[request.channel] = body.group_id
+        if isinstance(body, OffsetFetchRequest):
+            library.looked_up.update((body.group_id, key) for key in partitions_of(body))
+        elif isinstance(body, JoinGroupRequest):
+            library.interrupted.update(library.offsets)
+
+    def _on_fetch(self, library: Library, request: Request) -> None:
+        self._fetching[request.channel] = library
+        library.interrupted.discard(request.channel)
+        for key, entry in entries_of(self._history, request.body):
+            library.offsets[request.channel][key] = entry.fetch_offset
+            doubt = library.doubts.pop(key, None)
+            if doubt and doubt.next_offset == entry.fetch_offset:
+                self.polls.append(doubt.reads)
+
+    def _on_records(self, library: Library, moment: int, key: Key, result: Any) -> None:
+        """Decode them as our own consumer would, so that markers and aborted records drop out."""
+        time, node, _, _, response = self._events[moment]
+        position = library.offsets[response.channel].get(key, 0)
+        transactions = result.aborted_transactions or ()
+        aborted = [(each.first_offset, each.producer_id) for each in transactions]
+        tp = TopicPartition(*key)
+        try:
+            fetched = Fetched(tp, position, result.records, check_crcs=False, aborted=aborted)
+            offsets = [record.offset for record in fetched.take(sys.maxsize)]
+        except (KafkaError, RecordError):
+            return
+        call = Call(time, node, "fetch", moment, {})
+        reads = self._reads(call, key, offsets, library.group_of(key), moment)
+        if reads and response.channel in library.interrupted:
+            library.doubts[key] = Doubt(reads, fetched.position)
+        elif reads:
+            self.polls.append(reads)
+
+    def _on_closed(self, node: str, channel: Channel) -> None:
+        for library in self._libraries.get(node, {}).values():
+            library.offsets.pop(channel, None)
+            library.groups.pop(channel, None)
+
+
+def is_consumer_fetch(body: object) -> bool:
+    """Followers and controllers fetch too, but they give their ids."""
+    if not isinstance(body, FetchRequest):
+        return False
+    return body.replica_id < 0 and body.replica_state.replica_id < 0
+
+
+def name_of(history: History, topic: Any) -> str:
+    """Newer versions of Fetch have only a topic's id."""
+    return topic.topic or history.topics.get(uuid_text(topic.topic_id), "")
+
+
+def entries_of(history: History, request: FetchRequest) -> Iterator[tuple[Key, Any]]:
+    for topic in request.topics:
+        for entry in topic.partitions:
+            yield (name_of(history, topic), entry.partition), entry
+
+
+def results_of(history: History, response: FetchResponse) -> Iterator[tuple[Key, Any]]:
+    for topic in response.responses:
+        for result in topic.partitions:
+            yield (name_of(history, topic), result.partition_index), result
