@@ -7,62 +7,52 @@
       send_failed   `send` raises a KafkaError            the same, and error: the code's name
       flush         a producer begins to flush
       poll          the program gets a partition's        topic, partition, first_offset,
-                    records                               last_offset, records
+                    records                               last_offset, records, offsets, group
 
 `began` is the time of the call, which is earlier than the entry's if the call has blocked. A record
 that is in no batch has the partition None. A loop over a consumer makes one "poll" for each record.
 
-A producer's batches take a partition's records in order. The counts in its "batch_closed" events
-therefore say which batch a record is in. The requests have the whole records, so an entry keeps
-only both ends of a long key or value.
+A "send" names its `batch`, as the producer's events do: by the id of the batch's first event. All
+entries of a send that has blocked have the same `ticket`. For `arrival`, see `Trace.arrival`.
 
 Only minikafka's own clients record calls. A client without a "configure" entry has none.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from collections.abc import Sequence
 from dataclasses import fields
 from functools import wraps
 from inspect import getattr_static, signature
 from typing import Any
 
-from minikafka.node import Node
+from minikafka.node import MS, Node
+from minikafka.trace import Trace
 from minikafka.wire.errors import KafkaError
 
-END_BYTES = 64
+
+def send_fields(trace: Trace, topic: str, key: bytes | None, value: bytes | None) -> dict[str, Any]:
+    """The fields of a `send` that begins now."""
+    return {
+        "topic": topic,
+        "partition": None,
+        "key": key if key is None else bytes(key),
+        "value": value if value is None else bytes(value),
+        "began": trace.now,
+        "arrival": trace.arrival,
+    }
 
 
-def ends_of(data: bytes | None) -> bytes | None:
-    """Short data itself, or both ends of long data. It is not cut inside a UTF-8 character."""
-    if data is None:
-        return None
-    if len(data) <= 3 * END_BYTES:
-        return bytes(data)
-    head_end = _character_start(data, END_BYTES)
-    tail_start = _character_start(data, len(data) - END_BYTES)
-    return b"".join((data[:head_end], "…".encode(), data[tail_start:]))
-
-
-def _character_start(data: bytes, at: int) -> int:
-    for start in range(at, at - 4, -1):
-        if data[start] & 0xC0 != 0x80:
-            return start
-    return at
-
-
-def send_fields(
-    topic: str, partition: int | None, key: bytes | None, value: bytes | None, began: int
-) -> dict[str, Any]:
-    key, value = ends_of(key), ends_of(value)
-    return {"topic": topic, "partition": partition, "key": key, "value": value, "began": began}
-
-
-def record_poll(node: Node, topic: str, partition: int, records: Sequence[Any]) -> None:
+def record_poll(
+    node: Node, topic: str, partition: int, records: Sequence[Any], **known: object
+) -> None:
+    """A consumer knows its `group`, and perhaps the event in which the records were `fetched`."""
     if node.trace is not None:
-        place = {"topic": topic, "partition": partition}
-        offsets = {"first_offset": records[0].offset, "last_offset": records[-1].offset}
-        node.trace.add_call(node.name, "poll", {**place, **offsets, "records": len(records)})
+        offsets = [record.offset for record in records]
+        what = {"topic": topic, "partition": partition, "offsets": offsets, **known}
+        what.update(first_offset=offsets[0], last_offset=offsets[-1], records=len(offsets))
+        node.trace.add_call(node.name, "poll", what)
 
 
 def record_calls(client: Any) -> None:
@@ -99,11 +89,48 @@ def _as_bytes(given: object) -> bytes | None:
     return None if given is None else str(given).encode(errors="replace")
 
 
+def _name_batches(client: Any) -> dict[int, int]:
+    """Let a tiny producer name its batches, and say why they leave. Returns the newest ones.
+
+    It fills a partition's newest batch, and sends only the oldest one.
+    """
+    node = client.node
+    newest: dict[int, int] = {}
+    queues: dict[int, deque[int]] = defaultdict(deque)
+
+    def emit(kind: str, index: int, **fields: object) -> None:
+        if kind == "batch_opened":
+            newest[index] = node.trace.next_id
+            queues[index].append(newest[index])
+        if kind.startswith("batch_") and queues[index]:
+            is_oldest = kind == "batch_acknowledged"
+            fields["batch"] = queues[index].popleft() if is_oldest else newest[index]
+        _method(client, "emit")(kind, index, **fields)
+
+    @wraps(client.seal)
+    def seal(batch: Any) -> Any:
+        if batch.is_closed:
+            reason = None  # its event has said why
+        elif node.now >= batch.opened_at + client.linger_ms * MS:
+            reason = "linger"
+        else:
+            reason = "flush" if client.is_flushing else "request"
+        data = _method(client, "seal")(batch)
+        if queues[batch.index]:
+            node.add_report("batch_sent", batch=queues[batch.index][0], data=data, reason=reason)
+        return data
+
+    client.emit = emit
+    client.seal = seal
+    return newest
+
+
 def _record_sends(client: Any) -> None:
     trace, name = client.node.trace, client.node.name
     parameters = [*signature(client.send).parameters]
     value_name, key_name = sorted(parameters, key=lambda name: name == "key")
     chosen: dict[str, int] = {}
+    newest = _name_batches(client)
 
     @wraps(client.partition_for)
     def partition_for(*arguments: Any, **named: Any) -> int:
@@ -116,7 +143,7 @@ def _record_sends(client: Any) -> None:
         given = dict(zip(parameters, arguments, strict=False), **named)
         key = _as_bytes(given.get(key_name, named.get("key")))
         value = _as_bytes(given.get(value_name, named.get("value")))
-        what = send_fields(client.topic, None, key, value, trace.now)
+        what = send_fields(trace, client.topic, key, value)
         try:
             result = _method(client, "send")(*arguments, **named)
         except (KafkaError, TimeoutError) as error:
@@ -125,6 +152,7 @@ def _record_sends(client: Any) -> None:
             raise
         if chosen:
             what["partition"] = chosen.pop("index")
+            what["batch"] = newest.get(what["partition"])
             trace.add_call(name, "send", what, chosen.pop("after"))
         return result
 
@@ -144,8 +172,11 @@ def _record_polls(client: Any) -> None:
         polled = _method(client, "poll")(*arguments, **named)
         for index, records in polled.items() if isinstance(polled, dict) else ():
             # A wrong `poll` must fail in its own check, and not here.
-            if isinstance(records, list) and records and hasattr(records[0], "offset"):
-                record_poll(client.node, client.topic, index, records)
+            if not isinstance(records, list):
+                continue
+            if records and all(hasattr(record, "offset") for record in records):
+                group = getattr(client, "group_id", None) or None
+                record_poll(client.node, client.topic, index, records, group=group)
         return polled
 
     client.poll = poll

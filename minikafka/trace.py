@@ -88,13 +88,25 @@ class Trace:
     The driver sets `now` and `cause` before it calls into a node; nodes only `add`.
     """
 
-    __slots__ = ("account", "calls", "cause", "events", "expected", "listeners", "now", "reports")
+    __slots__ = (
+        "account",
+        "arrival",
+        "calls",
+        "cause",
+        "events",
+        "expected",
+        "listeners",
+        "now",
+        "reports",
+    )
 
     def __init__(self) -> None:
         self.events: list[Event] = []
         self.calls: list[Call] = []
         self.reports: list[Call] = []
         self.account: Any = None  # the latest result of `account_of`
+        self.arrival: tuple[float, int] | None = None
+        """While a user of `sim.arrivals` is served: their arrival, and their wait until then."""
         self.now = 0
         self.cause = NO_CAUSE
         self.expected: tuple[str, str] | None = None
@@ -113,6 +125,11 @@ class Trace:
             for listener in self.listeners:
                 listener(len(events) - 1, event)
         return len(events) - 1
+
+    @property
+    def next_id(self) -> int:
+        """The id that `add` will return next."""
+        return len(self.events) + (self.expected is not None)
 
     def add_call(
         self, node: str, kind: str, what: dict[str, Any], after: int | None = None

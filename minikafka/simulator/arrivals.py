@@ -30,10 +30,19 @@ class Arrivals:
         self.calls = 0
         self.late_calls = 0
         self.late_us = 0  # how long the current user has waited for the earlier ones
-        self.blocked_us = 0  # and how long in their own sends so far
-        self.sending_since: int | None = None  # the start of a send that has not succeeded
         self._unspent_us = 0
         self._schedule()
+
+    def enter(self) -> None:
+        """The code of the current user runs from now on."""
+        self._sim.arriving = self
+        if self._sim.trace is not None:
+            self._sim.trace.arrival = self._due, self.late_us
+
+    def leave(self) -> None:
+        self._sim.arriving = None
+        if self._sim.trace is not None:
+            self._sim.trace.arrival = None
 
     def spend_lateness(self, most_us: int) -> int:
         """The wait that counts towards a send's max.block.ms. A retry does not count it again."""
@@ -65,15 +74,14 @@ class Arrivals:
         if self._stopped_at is not None:
             return
         self.late_us = self._unspent_us = self._sim.now - int(self._due)
-        self.blocked_us, self.sending_since = 0, None
         self.calls += 1
         self.late_calls += self.late_us > 0
-        self._sim.arriving = self
+        self.enter()
         try:
             self._call()
         except Exception:
             self.stop()
             raise
         finally:  # a KeyboardInterrupt does not stop the arrivals
-            self._sim.arriving = None
+            self.leave()
             self._schedule()

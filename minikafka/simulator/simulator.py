@@ -663,6 +663,28 @@ class Simulator(Transport):
         self.all_arrivals.append(Arrivals(self, per_ms, call, random))
         return self.all_arrivals[-1].stop
 
+    def records(self) -> list[dict[str, Any]]:
+        """One row for each record that was sent: its times, its place, and its `fate`.
+
+        The rows are dicts, which print as a table. docs/experiments.md explains the columns.
+        """
+        from minikafka.simulator.account.tables import records_table
+
+        return records_table(self._recorded_trace())
+
+    def reads(self) -> list[dict[str, Any]]:
+        """One row for each time that a consumer got a record. `record` is its row in `records`."""
+        from minikafka.simulator.account.tables import reads_table
+
+        return reads_table(self._recorded_trace())
+
+    def _recorded_trace(self) -> Trace:
+        if self.trace is None:
+            raise ValueError(
+                "this table needs a trace, so create the Simulator without trace=False"
+            )
+        return self.trace
+
     def run_until(self, done: Callable[[], bool] | None, timeout_ms: float | None = None) -> bool:
         """Run until `done()` is true (returns True) or `timeout_ms` of virtual time elapses.
 
@@ -689,7 +711,8 @@ class Simulator(Transport):
         if events_left.get() is not None:
             done = counted(done or (lambda: False))  # the loop calls it before each event
         heap, trace = self._heap, self.trace
-        arriving, self.arriving = self.arriving, None
+        if arriving := self.arriving:
+            arriving.leave()
         was_advancing, self.is_advancing = self.is_advancing, True
         limit = self.now + LONG_WAIT_US if deadline == NEVER else deadline
         interrupt = Interrupt(self)
@@ -723,7 +746,8 @@ class Simulator(Transport):
                     action(message, cause)
             return True
         finally:
-            self.arriving = arriving
+            if arriving:
+                arriving.enter()
             self.is_advancing = was_advancing
             if collecting:
                 gc.enable()

@@ -4,7 +4,6 @@ import pytest
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.calls import ends_of
 from minikafka.simulator.checkpoint import Checkpoint
 
 
@@ -80,7 +79,7 @@ def test_tiny_clients(trace):
     if trace:
         settings, send, _, poll = sim.trace.calls
         assert settings.what["linger_ms"] == 0 and poll.what["records"] == 1
-        assert [*send.what.values()] == ["t", 0, b"al", b"tea", began]
+        assert [*send.what.values()] == ["t", 0, b"al", b"tea", began, None, send.after + 1]
         assert sim.trace.events[send.after + 1].kind == "batch_opened"
 
 
@@ -107,12 +106,6 @@ def test_settings_have_no_secrets(sim):
         client(sasl_jaas_config=jaas, **login)
     assert len(calls(sim, "configure", "client_id")) == 2
     assert "hunter2" not in repr(sim.trace.calls) and "ssl_" not in repr(sim.trace.calls)
-
-
-def test_only_the_ends_of_a_long_value_are_kept():
-    text = ends_of(f"<{'한' * 1_000}!>".encode()).decode()
-    assert text.startswith("<한") and text.endswith("한!>") and len(text) < 50
-    assert len(ends_of(b"\x80" * 1_000)) < 140
 
 
 def test_each_copy_of_a_checkpoint_has_its_own_calls(sim):

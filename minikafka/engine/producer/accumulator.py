@@ -142,10 +142,29 @@ class ProducerBatch(BatchBuilder):
     """The records that are sent, acknowledged and retried together, and their outcome."""
 
     __slots__ = (
-        "attempts", "base_offset", "callbacks", "compression_ratio", "data", "done", "errbacks",
-        "error", "expected_ratio", "halves", "key", "leader_epoch", "log_append_time_ms", "on_wire",
-        "opened_at", "owner", "ready_at", "record_errors", "reserved_bytes", "retry_at",
-        "room_bytes", "uncompressed_bytes",
+        "attempts",
+        "base_offset",
+        "callbacks",
+        "compression_ratio",
+        "data",
+        "done",
+        "errbacks",
+        "error",
+        "expected_ratio",
+        "halves",
+        "key",
+        "leader_epoch",
+        "log_append_time_ms",
+        "name",
+        "on_wire",
+        "opened_at",
+        "owner",
+        "ready_at",
+        "record_errors",
+        "reserved_bytes",
+        "retry_at",
+        "room_bytes",
+        "uncompressed_bytes",
     )  # fmt: skip
 
     def __init__(
@@ -159,6 +178,7 @@ class ProducerBatch(BatchBuilder):
     ) -> None:
         BatchBuilder.__init__(self, compression, level=level)  # faster than `super()`
         self.key = key
+        self.name = -1  # in a trace: the id of its first event
         self.opened_at = opened_at
         self.ready_at = 0  # from then on, it causes a request
         self.reserved_bytes = reserved_bytes
@@ -279,6 +299,7 @@ class PartitionQueue:
         "key",
         "last_acknowledged",
         "next_sequence",
+        "obstacle",
         "open",
         "pending",
         "producer",
@@ -297,6 +318,7 @@ class PartitionQueue:
         self.open: ProducerBatch | None = None
         self.is_known = False  # the partition was found in the latest metadata
         self.in_flight = 0  # outstanding responses, including those of failed batches
+        self.obstacle = ""  # the one that the trace knows of
         self.sent_to = -1  # the broker that got the latest request
         # The number of batches waiting for a retry. All later batches wait too.
         self.refused = 0  # Invariant: this many pending batches are not on_wire
@@ -413,7 +435,7 @@ class Accumulator:
         # Kept here, not in the node: attribute access slows down beyond 30 attributes.
         self.meters = Meters(config.metrics_sample_window_ms, config.metrics_num_samples)
         self.emit: Callable[..., None] | None = None
-        """`Node.emit`, when there is a trace."""
+        """Records an event about a batch, when there is a trace."""
         self.owner: Callable[[], Any] = lambda: None
         """Returns the `owner` for new batches. The accumulator holds no other reference to it."""
         self.sends_first_batch_alone = False
@@ -531,7 +553,7 @@ class Accumulator:
         if now + self.delivery_timeout_us < self.expiry_at:
             self.expiry_at = now + self.delivery_timeout_us
         if self.emit is not None:
-            self.emit("batch_opened", topic=queue.key[0], partition=queue.key[1])
+            self.emit("batch_opened", batch)
         return batch
 
     def _ready_at(self, opened_at: int, reason: str = "") -> int:
@@ -557,13 +579,9 @@ class Accumulator:
 
     def _emit_closed(self, batch: ProducerBatch, reason: str) -> None:
         if self.emit is not None:
+            size_bytes = batch.estimated_size_bytes
             self.emit(
-                "batch_closed",
-                topic=batch.key[0],
-                partition=batch.key[1],
-                records=batch.count,
-                size_bytes=batch.estimated_size_bytes,
-                reason=reason,
+                "batch_closed", batch, records=batch.count, size_bytes=size_bytes, reason=reason
             )
 
     def close_all(self, reason: str) -> bool:
@@ -619,9 +637,7 @@ class Accumulator:
         queue.pending.insert(at + 1, second)
         queue.refused += 1
         if self.emit is not None:
-            self.emit(
-                "batch_split", topic=batch.key[0], partition=batch.key[1], records=batch.count
-            )
+            self.emit("batch_split", batch, records=batch.count)
         for half in (first, second):
             half.encode()  # its reserved memory covers only compressed records
             self._emit_closed(half, "split")

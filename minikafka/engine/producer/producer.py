@@ -75,10 +75,10 @@ _SKIPPED = "a {0} of type bytes is sent unchanged: {0}_serializer is called only
 class _Waiting:
     """A record that could not be added to a batch immediately, and its outcome."""
 
-    __slots__ = ("began", "error", "future", "partition", "record", "since", "topic")
+    __slots__ = ("call", "error", "future", "partition", "record", "since", "topic")
 
-    def __init__(self, topic: str, partition: int | None, record: Record, began: int) -> None:
-        self.began = began  # when `send` was called
+    def __init__(self, topic: str, partition: int | None, record: Record) -> None:
+        self.call: dict[str, Any] = {}  # what its entries in the trace share
         self.topic = topic
         self.partition = partition
         self.record = record
@@ -205,7 +205,7 @@ class Producer(Facade):
             # Under a debugger, a signal handler can run between any two bytecodes.
             placed = None if gettrace() else node.append(now, topic, partition, record, False)
         except KafkaError as error:
-            self._record_unsent("send_failed", topic, record, now, error=error.code.name)
+            self._record_unsent("send_failed", topic, record, error=error.code.name)
             raise
         finally:
             self._unlock()
@@ -218,8 +218,7 @@ class Producer(Facade):
                     try:
                         placed = node.append(now, topic, partition, record)
                     except KafkaError as error:
-                        code = error.code.name
-                        self._record_unsent("send_failed", topic, record, now, error=code)
+                        self._record_unsent("send_failed", topic, record, error=error.code.name)
                         raise
                 if placed is not None and node.turn_wanted:
                     self._host.turn()
@@ -241,12 +240,16 @@ class Producer(Facade):
         self, topic: str, partition: int | None, record: Record, began: int
     ) -> DeliveryFuture:
         """Block until the record can be added to a batch. Retries after every turn."""
-        pending = _Waiting(topic, partition, record, began)
+        pending = _Waiting(topic, partition, record)
+        if (trace := self._node.trace) is not None:
+            pending.call = {"began": began, "arrival": trace.arrival, "ticket": len(trace.calls)}
         self._require_may_wait()
         with self._entered():  # the turn requests metadata, or sends batches to free memory
             info = self._topics.get(topic)
             if info is None or info.error or (partition or 0) not in info.partitions:
-                self._record_unsent("send_blocked", topic, record, began, reason="metadata")
+                self._record_unsent(
+                    "send_blocked", topic, record, reason="metadata", **pending.call
+                )
         left_ms = self.config.max_block_ms
         if user := getattr(self._host, "arriving", None):  # a user of `Simulator.arrivals`
             # The user's wait so far counts, up to the time for which this producer has blocked.
@@ -261,13 +264,13 @@ class Producer(Facade):
         if pending.future is not None:
             return pending.future
         error = pending.error or self._timeout_error(topic, pending.partition, record)
-        if isinstance(error, KafkaError):
-            self._record_unsent("send_failed", topic, record, began, error=error.code.name)
+        name = error.code.name if isinstance(error, KafkaError) else type(error).__name__
+        self._record_unsent("send_failed", topic, record, error=name, **pending.call)
         raise error
 
-    def _record_unsent(self, kind: str, topic: str, record: Record, began: int, **why: str) -> None:
+    def _record_unsent(self, kind: str, topic: str, record: Record, **why: Any) -> None:
         if (trace := self._node.trace) is not None:
-            what = send_fields(topic, None, record[1], record[2], began)
+            what = send_fields(trace, topic, record[1], record[2])
             trace.add_call(self._node.name, kind, what | why)
 
     def _try_to_place(self, pending: _Waiting) -> bool:
@@ -299,7 +302,7 @@ class Producer(Facade):
             if placed is not None:
                 waiting.future = DeliveryFuture(*placed)
                 if node.trace is not None:
-                    node.trace.calls[-1].what["began"] = waiting.began
+                    node.trace.calls[-1].what.update(waiting.call)
             else:
                 needs_memory = node.knows(topic, waiting.partition)
         except Exception as error:  # raised by the record's own `send`, not by this caller
@@ -312,7 +315,7 @@ class Producer(Facade):
             waiting.since = now
             accumulator.line.append(waiting)
             topic, record = waiting.topic, waiting.record
-            self._record_unsent("send_blocked", topic, record, waiting.began, reason="memory")
+            self._record_unsent("send_blocked", topic, record, reason="memory", **waiting.call)
         elif not needs_memory and waiting in accumulator.line:
             accumulator.line.remove(waiting)
             accumulator.meters.total.at(now).waited_us += now - waiting.since

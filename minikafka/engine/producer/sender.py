@@ -90,7 +90,7 @@ class SenderNode(ClientNode):
     def start(self, now: int) -> None:
         self.record_settings(self.config)
         if self.trace is not None:
-            self.accumulator.emit = self.emit
+            self.accumulator.emit = self._emit_about
 
     def has_work(self) -> bool:
         return bool(self.accumulator.busy)
@@ -159,7 +159,10 @@ class SenderNode(ClientNode):
         if index < 0:
             return None
         if self.trace is not None:
-            self.trace.add_call(self.name, "send", send_fields(*batch.key, key, value, now))
+            what = send_fields(self.trace, topic, key, value)
+            what["partition"] = batch.key[1]
+            what["batch"] = batch.name
+            self.trace.add_call(self.name, "send", what)
         if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")
             self.turn_wanted = True
@@ -254,6 +257,37 @@ class SenderNode(ClientNode):
                     self._maybe_skip_backoff(queue)
         if (self.producer is not None or self._has_id(now)) and busy:
             self._send_due(now)
+        if self.trace is not None:
+            self._report_obstacles(now)
+
+    def _report_obstacles(self, now: int) -> None:
+        """Tell the trace what would keep each partition's next batch from leaving."""
+        for (topic, index), queue in self.accumulator.busy.items():
+            if queue.backlog and (obstacle := self._obstacle(now, queue)) != queue.obstacle:
+                queue.obstacle = obstacle
+                self.add_report("batches_wait", topic=topic, partition=index, obstacle=obstacle)
+
+    def _obstacle(self, now: int, queue: PartitionQueue) -> str:
+        """Unlike `leader_of` and `ready`, this only looks, and asks for nothing."""
+        topic, index = queue.key
+        info = self.metadata.topics.get(topic)
+        partition = info.partitions.get(index) if info else None
+        if partition is None or partition.leader not in self.metadata.brokers:
+            return "leader"
+        connections = self.connections.by_address
+        connection = connections.get((self.metadata.brokers[partition.leader], ""))
+        if connection is not None and connection.versions is None and connection.attempts:
+            return "broker"
+        if self.producer is None and self.config.enable_idempotence:
+            return "producer id"
+        if connection is None or connection.versions is None:
+            return "connection"
+        if connection.throttled_until > now:
+            return "quota"
+        if len(connection.in_flight) >= self.config.max_in_flight_requests_per_connection:
+            return "requests in flight"
+        is_blocked = self.accumulator.head(queue, now, self.producer) is None
+        return "earlier batch" if is_blocked or queue.awaits_other_leader(partition.leader) else ""
 
     def _maybe_skip_backoff(self, queue: PartitionQueue) -> None:
         """Skip the backoff if the leader has changed since the last attempt (KIP-951)."""
@@ -357,6 +391,8 @@ class SenderNode(ClientNode):
                     at_most = at_most or LAST_VERSION_WITH_NAMES
             batch.leader_epoch = info.partitions[index].leader_epoch
             data = batch.encode()
+            if self.trace is not None:
+                self.add_report("batch_sent", batch=batch.name, data=data, ready_us=batch.ready_at)
             if not batch.attempts:  # a retry is not compressed again
                 self.compressed_bytes += batch.uncompressed_bytes
             counts = self.accumulator.meters.counts(now, name)
@@ -439,10 +475,9 @@ class SenderNode(ClientNode):
         batch.log_append_time_ms = append_time_ms
         self.accumulator.remove(batch)
         if self.trace is not None:
-            self.emit(
+            self._emit_about(
                 "batch_acknowledged",
-                topic=batch.key[0],
-                partition=batch.key[1],
+                batch,
                 base_offset=offset,
                 records=batch.count,
                 latency_us=now - batch.opened_at,
@@ -494,13 +529,14 @@ class SenderNode(ClientNode):
         )
 
     def _emit_error(self, kind: str, batch: ProducerBatch, error: KafkaError) -> None:
-        self.emit(
-            kind,
-            topic=batch.key[0],
-            partition=batch.key[1],
-            records=batch.count,
-            error=error.code.name,
-        )
+        self._emit_about(kind, batch, records=batch.count, error=error.code.name)
+
+    def _emit_about(self, kind: str, batch: ProducerBatch, **fields: object) -> None:
+        if self.trace is not None:
+            if batch.name < 0:
+                batch.name = self.trace.next_id
+            fields["batch"] = batch.name
+        self.emit(kind, topic=batch.key[0], partition=batch.key[1], **fields)
 
     def _call_back(self, batch: ProducerBatch) -> None:
         """Schedule a batch's callbacks to run after the turn (`Node.calls`)."""

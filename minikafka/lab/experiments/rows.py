@@ -11,13 +11,12 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.extras import needs
 from minikafka.lab.experiments.measuring import FAILURE, TITLES, Row
+from minikafka.simulator.account.tables import WIDTH, lines_of
 from minikafka.viz.theme import LIGHT
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
 
-WIDTH = 110
-"""A wider table continues below itself."""
 MAX_FAILURES = 5
 """A table names the failure of this many combinations."""
 HARMS = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_reordered")
@@ -65,7 +64,7 @@ class Rows(list[Row]):
             else:
                 same.append(f"{name}={texts[0]}")
         lines = [*self._failures(), f"{len(self)} runs; the medians over the seeds:"]
-        lines += _table([*zip(self._settings, *groups, strict=True)], columns)
+        lines += lines_of([*zip(self._settings, *groups, strict=True)], columns)
         if same:
             lines.append(fill(f"The same in every row: {', '.join(same)}.", WIDTH))
         return "\n".join([*lines, *self._hidden_harms(), *self.notes])
@@ -192,21 +191,6 @@ class Rows(list[Row]):
         below = [round(median(values) - min(values), 6) for values in runs]
         bars = {"array": above, "arrayminus": below, "symmetric": False}
         return curve.update(y=[_median(rows, of) for rows in points], error_y=bars)
-
-
-def _table(settings: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -> list[str]:
-    """The lines of a table. Each of its parts begins with the settings."""
-    parts = [[*settings]]
-    for column in columns:
-        if len(parts[-1]) > len(settings) and len(_lines([*parts[-1], column])[0]) > WIDTH:
-            parts.append([*settings])
-        parts[-1].append(column)
-    return [line for part in parts for line in ("", *_lines(part))][1:]
-
-
-def _lines(columns: Sequence[Sequence[str]]) -> list[str]:
-    widths = [max(map(len, column)) for column in columns]
-    return ["  ".join(map(str.rjust, line, widths)) for line in zip(*columns, strict=True)]
 
 
 def _are_numbers(values: list[Any]) -> bool:

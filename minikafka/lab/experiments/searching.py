@@ -11,7 +11,7 @@
 
 The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
-(simulator/losses.py), watches the brokers (chaos/invariants.py), notes what the story and its
+(simulator/account/), watches the brokers (chaos/invariants.py), notes what the story and its
 programs raise (failures.py), and takes the count of their work (work.py). chaos/ does the same with
 a built-in workload, about which it knows more.
 
@@ -193,7 +193,7 @@ class Trial:
         harms += [*crashes(sim), *harms_of_work(sim)]
         for time, count in tally.lost_despite_response[:1]:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
-        for time, count in tally.duplicates[:1]:
+        for time, _, count in tally.repeats[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
         if error is not None and not (has_faults and isinstance(error, KafkaError)):
             harms.append(Harm(sim.now / MS, *_describe(error)))

@@ -14,12 +14,17 @@ from functools import cached_property
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import Groups
 from minikafka.simulator.account.reads import Reads
+from minikafka.simulator.account.writes import Writes
 from minikafka.simulator.history import History
 from minikafka.trace import Trace
 
 
 class Account(Entries):
     """What has happened in a run, up to the moment `last`."""
+
+    @cached_property
+    def writes(self) -> Writes:
+        return Writes(self)
 
     @cached_property
     def groups(self) -> Groups:

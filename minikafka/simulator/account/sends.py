@@ -26,6 +26,7 @@ class Attempt:
     known: int | None = None  # the response has reached the producer
     broken: int | None = None  # the producer has lost the connection before that
     error: str = ""  # in the response
+    offset: int | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -36,9 +37,12 @@ class Write:
     partition: Partition
     opened: int
     sends: list[Send] = field(default_factory=list)
+    is_foreign: bool = False  # it is from another library, so only its requests are known
     closed: int | None = None
     reason: str | None = None  # why it was ready to leave; see engine/producer/accumulator.py
     waited_for: str | None = None  # what has held it back after that; "" if nothing has
+    """One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
+    "producer id", "quota", "requests in flight" and "earlier batch". Only the engine says it."""
     acks: int | None = None
     data: Any = None  # its bytes in the latest request
     attempts: list[Attempt] = field(default_factory=list)
@@ -58,6 +62,11 @@ class Write:
     lost: int | None = None  # since when it is lost, if it is lost in the end
     repeats: list[Batch] = field(default_factory=list)
     """The appends to a log that had it already. A later leader may lack them."""
+
+    def add(self, send: Send) -> None:
+        send.write = self
+        send.index = len(self.sends)
+        self.sends.append(send)
 
     @property
     def count(self) -> int:
@@ -80,8 +89,9 @@ class Send:
     number: int  # its place among all sends of the run
     producer: str
     topic: str
-    key: bytes | None = None  # of a long key or value, only both ends
+    key: bytes | None = None
     value: bytes | None = None
+    settings: dict[str, Any] | None = None  # of its producer, if that is one of ours
     sent_us: int | None = None  # when `send` was called
     queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that
     blocked_us: int | None = None  # when `send` began to wait for `blocked_by`
@@ -90,3 +100,9 @@ class Send:
     error: str = ""  # that `send` has raised
     write: Write | None = None
     index: int = 0  # in its write
+
+    @property
+    def began_us(self) -> int:
+        """When its latency begins. Ask only if `sent_us` is known."""
+        assert self.sent_us is not None
+        return self.sent_us - (self.queued_us or 0)

@@ -31,7 +31,7 @@ class AsyncioNode(Node):
         self._frames: dict[Pipe, ServerConnection] = {}
         self._pipes: dict[Channel, Pipe] = {}
         self._produced: dict[tuple[Channel, int], Request] = {}  # those without a response
-        self._batches: dict[bytes, list[int]] = {}  # when the unacknowledged records were sent
+        self._batches: dict[bytes, dict[str, Any]] = {}  # the fields of the unacknowledged ones
         self._positions: dict[tuple[str, int], int] = {}
 
     def receive(self, now: int, message: Message) -> None:
@@ -105,16 +105,17 @@ class AsyncioNode(Node):
 
     def _note_batch(self, batch: bytes, **place: Any) -> None:
         if (key := _key(batch, **place)) not in self._batches:  # otherwise it is a retry
-            times = self._batches[key] = [self._sent_at(it.timestamp) for it in records_in(batch)]
+            times = [self._sent_at(each.timestamp) for each in records_in(batch)]
+            place["batch"] = self.trace.next_id if self.trace else -1
+            self._batches[key] = {**place, "records": len(times), "sent_us": times}
             self.emit("batch_opened", **place)
-            sizes = {"records": len(times), "size_bytes": len(batch)}
-            self.emit("batch_closed", **place, **sizes, reason="request", sent_us=times)
+            self.emit("batch_closed", **self._batches[key], size_bytes=len(batch), reason="request")
 
-    def _sent_at(self, timestamp: int) -> int:
+    def _sent_at(self, timestamp: int) -> int | None:
         """A timestamp has only whole milliseconds, and a program may choose any."""
         times = self._loop.sends.pop(timestamp, None)
         if times is None:  # the batch is not from aiokafka
-            return self._loop.now
+            return None
         if len(times) > 1:
             self._loop.sends[timestamp] = times
         return times.popleft()
@@ -129,9 +130,9 @@ class AsyncioNode(Node):
             result, place = results.get((topic, index)), {"topic": topic, "partition": index}
             if result is not None and result.error_code:
                 continue
-            if times := self._batches.pop(_key(bytes(entry.records or b""), **place), None):
-                fields = {"base_offset": result.base_offset if result else -1, "sent_us": times}
-                self.emit("batch_acknowledged", **place, records=len(times), **fields)
+            if fields := self._batches.pop(_key(bytes(entry.records or b""), **place), None):
+                offset = result.base_offset if result else -1
+                self.emit("batch_acknowledged", **fields, base_offset=offset)
 
 
 def start(run: Any, sim: Any, main: Callable[[str], Awaitable[Any]], servers: str) -> Any:

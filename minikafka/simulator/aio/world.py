@@ -24,6 +24,7 @@ from _thread import get_ident
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from contextvars import ContextVar
 from functools import cache, partial
 from importlib import import_module
 from inspect import unwrap
@@ -152,12 +153,23 @@ WITH_SETS = [
 ]
 
 
+_SEND_BEGAN: ContextVar[int] = ContextVar("send_began")
+
+
+async def _send(real: Any, loop: Loop, *given: Any, **named: Any) -> Any:
+    """A record may wait for metadata or memory before `_append` sees it."""
+    token = _SEND_BEGAN.set(loop.now)
+    future = await real(*given, **named)
+    _SEND_BEGAN.reset(token)
+    return future
+
+
 def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: Any) -> Any:
     """aiokafka reads the clock for a record's timestamp in C. A sweep needs the exact time."""
     timestamp = loop.now // 1_000 if timestamp is None else timestamp
     appended = real(builder, timestamp=timestamp, **fields)
     if appended is not None:  # otherwise the batch is full
-        loop.sends.setdefault(timestamp, deque()).append(loop.now)
+        loop.sends.setdefault(timestamp, deque()).append(_SEND_BEGAN.get(loop.now))
     return appended
 
 
@@ -205,6 +217,8 @@ def _library_changes() -> Iterator[Patch]:
         real = module.BatchBuilder.append
         append = _in_turn(real, lambda loop, *given, **named: _append(loop, real, *given, **named))
         yield module.BatchBuilder, "append", append
+        kind = modules["aiokafka"].AIOKafkaProducer
+        yield kind, "send", _in_turn(kind.send, partial(_send, kind.send))
         yield logging.getLogger("aiokafka"), "handlers", _quiet(logging.getLogger("aiokafka"))
     for package, name in ("kafka", "KafkaConsumer"), ("aiokafka", "AIOKafkaConsumer"):
         if kind := getattr(modules.get(package), name, None):

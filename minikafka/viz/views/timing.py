@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Container
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypedDict
 
 import traitlets
 
@@ -102,7 +102,7 @@ def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> di
         earlier = starts.setdefault(call.node, [])
         if earlier and earlier[-1].what != call.what:
             between = run.trace.events[earlier[-1].after + 1 : call.after + 1]
-            if not any(it.node == call.node and it.kind in DEATHS for it in between):
+            if not any(each.node == call.node and each.kind in DEATHS for each in between):
                 raise Missing(f"Two clients are named {call.node!r}. Give each its own client_id.")
         earlier.append(call)
     return starts
@@ -119,10 +119,17 @@ def record_text(key: bytes | None, value: bytes | None) -> list[str | None]:
     return [text and PADDING.sub("…", text) for text in (text_of(key), text_of(value))]
 
 
-def outages(run: Run, brokers: set[str]) -> list[dict[str, Any]]:
+class Outage(TypedDict):
+    broker: str
+    state: str  # "down" or "paused"
+    since: int
+    until: int | None
+
+
+def outages(run: Run, brokers: set[str]) -> list[Outage]:
     """When these brokers were down or paused. The last "until" may be None."""
     found = []
-    current: dict[str, dict[str, Any]] = {}
+    current: dict[str, Outage] = {}
     for time, node, kind, _, _ in run.trace.of(*DEATHS, "paused", "started", "resumed"):
         if node not in brokers or time > run.until:
             continue
@@ -130,6 +137,6 @@ def outages(run: Run, brokers: set[str]) -> list[dict[str, Any]]:
             current.pop(node)["until"] = time
         if kind not in ("started", "resumed"):
             state = "paused" if kind == "paused" else "down"
-            current[node] = {"broker": node, "state": state, "since": time, "until": None}
+            current[node] = Outage(broker=node, state=state, since=time, until=None)
             found.append(current[node])
     return found

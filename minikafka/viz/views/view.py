@@ -121,7 +121,9 @@ class FirstView(Widget):
             if self._made is not None:
                 self._stop_sharing()
             self._made = made
-            made.title, made.settings, made.more = self.title, self.settings, self.more
+            made.title = self.title
+            made.settings = self.settings
+            made.more = self.more
             self._stop_sharing = share(made, self)
             self.behind = {"files": made.files}
 

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
-from minikafka.simulator.history import History
+from minikafka.simulator.account import account_of
 from minikafka.simulator.losses import Tally, partition_of, sending_of, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
@@ -166,7 +166,7 @@ class _SceneBuilder:
 
     def __init__(self, trace: Trace) -> None:
         self.scene = Scene(end=trace.now)
-        self._history = History(trace)
+        self._history = account_of(trace).history
         self._partitions = {
             each.name: each for each in self._history.partitions.values() if each.name[:2] != "__"
         }
@@ -219,7 +219,7 @@ class _SceneBuilder:
             self._reads(name, scene.end, self._written.get(name, []))
         for cut in (*scene.cuts, *scene.slow):
             cut[1] = scene.end + 1 if cut[1] is None else cut[1]
-        self._read_tally(Tally(trace, self._history))
+        self._read_tally(Tally(trace))
         scene.beats.sort(key=lambda beat: beat[0])
         return scene
 

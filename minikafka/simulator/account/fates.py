@@ -1,0 +1,224 @@
+"""What has become of each record. Each of these words is defined here, and nowhere else.
+
+      stored          the leader's log has it once
+      written twice   the leader's log has it more than once, because its producer has retried
+      lost            it was acknowledged, and the leader's log does not have it
+      aborted         it was written in a transaction that has been aborted
+      deleted         retention, compaction or an administrator has removed it
+      waiting         its producer still waits for the outcome
+      failed          its producer has reported an error, and the leader's log does not have it
+      dropped         its producer has died without an outcome, and the log does not have it
+
+A fate describes the end of the run. A lost record comes back if a later leader still has it, so
+`first_lost` answers another question: has any leader ever lacked it?
+
+With acks=0, a record counts as acknowledged when its request has left. It can be lost before it
+reaches any log: when its connection breaks, or when its broker no longer leads.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right, insort
+from collections import defaultdict
+from operator import itemgetter
+from typing import NamedTuple
+
+from minikafka.node import Channel
+from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.history import NOT_YET, Batch, Log, Partition
+from minikafka.trace import NO_CAUSE, Event
+
+RESULTS = {"commit": "committed", "abort": "aborted", "": "open"}
+
+
+class Loss(NamedTuple):
+    """A change of the number of lost records. It is negative when a write has come back."""
+
+    moment: int
+    write: Write
+    records: int
+
+
+def fate_of(send: Send, last: int) -> str | None:
+    """A record's fate at the account's last moment. None if another library keeps it a secret."""
+    write = send.write
+    if write is None:
+        if send.error:
+            return "failed"
+        return "waiting" if send.returned_us is None else "dropped"
+    if write.transaction == "aborted":
+        return "aborted"
+    if write.lost is not None:
+        return "lost"
+    if write.outcome == "waiting" and not write.is_written_twice:
+        return "waiting"
+    if not write.kept:
+        if write.outcome != "acknowledged":
+            return write.outcome
+        return "waiting" if write.partition.logs else None  # on its way, or for its transaction
+    if not offsets_of(send, last):
+        return "deleted"
+    return "written twice" if write.is_written_twice else "stored"
+
+
+def offsets_of(send: Send, last: int) -> list[int]:
+    """Where the leader's log has a record in the end."""
+    if send.write is None:
+        return []
+    partition = send.write.partition
+    log = partition.log_at(last)
+    offsets = []
+    for batch in send.write.kept:
+        offset = batch.base + send.index
+        is_compacted = batch.written < log.compacted.get(offset, NOT_YET) <= last
+        has_topic = _end_of_topic(partition, batch.written, last) == last
+        if has_topic and offset >= log.start.at(last) and not is_compacted:
+            offsets.append(offset)
+    return offsets
+
+
+class Fates:
+    """Fills in the last fields of each `Write`."""
+
+    def __init__(self, entries: Entries) -> None:
+        self.losses: list[Loss] = []
+        self._entries = entries
+        self._broken: dict[Channel, int] = {}
+        self._endings: dict[int, list[tuple[int, str]]] = defaultdict(list)  # by producer id
+        self._markers: dict[tuple[Partition, int], list[tuple[int, str]]] = defaultdict(list)
+
+    def end_transaction(self, moment: int, producer_id: int, *, is_commit: bool) -> None:
+        """The coordinator confirms its decision before it writes the markers."""
+        insort(self._endings[producer_id], (moment, "commit" if is_commit else "abort"))
+
+    def on_marker(self, moment: int, event: Event) -> None:
+        partition = self._entries.history.partition_of(event.what)
+        if event.node == partition.leader.at(moment):
+            markers = self._markers[partition, event.what["producer_id"]]
+            markers.append((moment, event.what["result"]))
+
+    def note_closing(self, moment: int, event: Event) -> None:
+        """If a client closes its connection, what it has sent before still arrives."""
+        channel = event.what.channel
+        is_reset = event.what.reason in ("connection reset", "connection refused")
+        if is_reset or event.node != channel.client:
+            self._broken.setdefault(channel, moment)
+
+    def decide(self, partition: Partition, writes: list[Write]) -> None:
+        """A new topic may have the name of a deleted one, so each is followed to its own end."""
+        promises: dict[int, list[tuple[int, Write]]] = defaultdict(list)
+        for write in writes:
+            latest = write.appends[-1].written if write.appends else write.ended or write.opened
+            end = _end_of_topic(partition, latest, self._entries.last)
+            write.kept = _copies_in(partition.log_at(end), write.appends, end)
+            write.transaction = self._transaction_of(write, end)
+            if not write.is_binding:
+                continue
+            write.repeats = _repeats_of(write)
+            if write.outcome != "acknowledged" or not partition.logs:
+                continue
+            if write.acks == 0 and not write.appends:
+                self._follow_request(write)
+            else:
+                promised = max(write.ended or 0, latest if write.acks == 0 else 0)
+                promises[end].append((min(promised, end), write))
+        for end, promised_writes in promises.items():
+            self._follow_promises(partition, promised_writes, end)
+
+    def _transaction_of(self, write: Write, end: int) -> str:
+        if not write.appends:
+            return ""
+        batch = (write.kept or write.appends)[-1]
+        if batch.transaction is None:
+            return ""
+        if write.kept and (marker := write.partition.log_at(end).marker_of(batch, end)):
+            return RESULTS[marker]
+        later = [(NOT_YET, "")]
+        markers = self._markers[write.partition, batch.transaction]
+        for endings in markers, self._endings[batch.transaction]:
+            place = bisect_right(endings, batch.written, key=itemgetter(0))
+            later += endings[place : place + 1]
+        return RESULTS[min(later)[1]]
+
+    def _follow_promises(
+        self, partition: Partition, promises: list[tuple[int, Write]], end: int
+    ) -> None:
+        """Look for each write when it is acknowledged, and again under each new leader.
+
+        A log loses only its end. So a new leader that has one write also has those before it.
+        """
+        checks = [(moment, None) for moment in [*partition.takeovers, end] if moment <= end]
+        safe: list[tuple[Batch, Write]] = []  # by offset
+        lost: list[Write] = []
+        for moment, promised in sorted([*promises, *checks], key=itemgetter(0)):
+            log = partition.log_at(moment)
+            if promised is not None:
+                doubtful = [promised]
+            else:
+                doubtful = lost
+                lost = []
+                while safe and not _has(log, safe[-1][0], moment):
+                    doubtful.append(safe.pop()[1])
+            for write in sorted(doubtful, key=lambda write: write.opened):
+                copies = _copies_in(log, write.appends, moment)
+                if not copies:
+                    lost.append(write)
+                    self._lose(write, moment)
+                    continue
+                insort(safe, (copies[0], write), key=lambda pair: pair[0].base)
+                if write.lost is not None:
+                    write.lost = None
+                    self.losses.append(Loss(moment, write, -write.count))
+
+    def _follow_request(self, write: Write) -> None:
+        """A request with acks=0 that may still reach its leader is not lost."""
+        attempt = write.attempts[-1]
+        partition = write.partition
+        acknowledged = write.ended or attempt.left
+        channel = self._entries.events[attempt.left].what.channel
+        lost = self._broken.get(channel, NOT_YET)
+        later = partition.takeovers[bisect_right(partition.takeovers, acknowledged) :]
+        for moment in [acknowledged, *later]:
+            if partition.leader.at(moment) not in (attempt.broker, ""):
+                lost = min(lost, moment)
+                break
+        if lost <= self._entries.last:
+            self._lose(write, max(lost, acknowledged))
+
+    def _lose(self, write: Write, moment: int) -> None:
+        if write.lost is None:
+            write.lost = moment
+            write.first_lost = write.first_lost or moment
+            self.losses.append(Loss(moment, write, write.count))
+
+
+def _end_of_topic(partition: Partition, moment: int, last: int) -> int:
+    """The last moment of the topic that has the partition's name at this moment."""
+    for deleted in partition.deletions:
+        if moment < deleted <= last:
+            return deleted - 1
+    return last
+
+
+def _repeats_of(write: Write) -> list[Batch]:
+    repeats = []
+    for place, batch in enumerate(write.appends[1:], start=1):
+        log = write.partition.log_at(batch.written)
+        has_earlier = _copies_in(log, write.appends[:place], batch.written)
+        if has_earlier and _has(log, batch, batch.written):
+            repeats.append(batch)
+    return repeats
+
+
+def _copies_in(log: Log, batches: list[Batch], moment: int) -> list[Batch]:
+    return [batch for batch in batches if _has(log, batch, moment)]
+
+
+def _has(log: Log, batch: Batch, moment: int) -> bool:
+    """Whether a log has this batch, or lacks it only because it was deleted on purpose."""
+    stored = log.batch_with(batch.base, moment)
+    if stored is None:  # a follower never gets what retention or the cleaner has removed
+        return batch.base < log.end.at(moment)
+    is_cleaned_copy = stored.sent == NO_CAUSE and not stored.marker and stored.epoch == batch.epoch
+    return stored is batch or is_cleaned_copy

@@ -1,0 +1,179 @@
+"""Reads what minikafka's own producers say about their records and batches.
+
+      send … send ─► batch_closed ─► batch_sent … ─► batch_acknowledged, or batch_failed
+
+Each of these entries names its batch. writes.py adds what the requests show.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import replace
+from typing import Any
+
+from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.history import History, Partition
+from minikafka.trace import Call, Event
+
+
+class Producers:
+    """The method `on_<kind>` reads each kind of entry."""
+
+    def __init__(self, history: History) -> None:
+        self.sends: list[Send] = []
+        self.by_data: dict[int, Write] = {}  # by the id of its bytes in a request
+        self.unfinished: dict[str, set[Write]] = defaultdict(set)  # by producer
+        self.send_times: dict[tuple[str, Partition], list[int | None]] = {}
+        """Those of the batch that another library is about to send."""
+        self._history = history
+        self._settings: dict[str, dict[str, Any]] = {}
+        self._named: dict[int | None, Write] = {}
+        self._blocked: dict[str, dict[int | None, Send]] = defaultdict(dict)  # by their tickets
+        self._obstacles: dict[tuple[str, Partition], list[tuple[int, str]]] = defaultdict(list)
+        self._latest_of_user: dict[object, Send] = {}
+        self._splitting: list[Send] = []  # those that are not in a half yet
+
+    def add_send(self, producer: str, topic: str, key: Any, value: Any) -> Send:
+        self.sends.append(Send(len(self.sends), producer, topic, key, value))
+        return self.sends[-1]
+
+    def finish(self, write: Write, outcome: str, moment: int) -> None:
+        write.outcome = outcome
+        write.ended = moment
+        self.unfinished[write.producer].discard(write)
+        self.note_obstacle(write)
+
+    def note_obstacle(self, write: Write) -> None:
+        """If a batch has never left, note what holds it back now."""
+        if not write.attempts:
+            for _, obstacle in self._obstacles[write.producer, write.partition][-1:]:
+                write.waited_for = obstacle
+
+    def on_configure(self, moment: int, call: Call) -> None:
+        """A producer that starts again with the same name and settings is the same producer."""
+        if "linger_ms" in call.what and call.what != self._settings.get(call.node):
+            self._settings[call.node] = call.what
+
+    # --- records ---
+    def on_send(self, moment: int, call: Call) -> None:
+        name = call.what["batch"]
+        if name is None:  # a learner's `send` has emitted no event, so only its requests count
+            return
+        if name not in self._named:
+            self._open(name, Write(call.node, self._history.partition_of(call.what), moment))
+        send = self._send_of(call)
+        send.returned_us = call.time
+        self._named[name].add(send)
+
+    def on_send_blocked(self, moment: int, call: Call) -> None:
+        send = self._send_of(call)
+        send.blocked_us = call.time
+        send.blocked_by = call.what["reason"]
+        self._blocked[call.node][call.what["ticket"]] = send
+
+    def on_send_failed(self, moment: int, call: Call) -> None:
+        send = self._send_of(call)
+        send.returned_us = call.time
+        send.error = call.what["error"]
+
+    def _send_of(self, call: Call) -> Send:
+        what = call.what
+        send = self._blocked[call.node].pop(what.get("ticket"), None)
+        if send is None:
+            send = self.add_send(call.node, what["topic"], what["key"], what["value"])
+            send.settings = self._settings.get(call.node)
+            send.sent_us = what["began"]
+            if what["arrival"]:
+                send.queued_us = self._wait_of_user(what["arrival"], what["began"])
+                self._latest_of_user[what["arrival"]] = send
+        return send
+
+    def _wait_of_user(self, arrival: tuple[float, int], now: int) -> int:
+        """A user waits for earlier users, in their own sends, and from a failed send on."""
+        previous = self._latest_of_user.get(arrival)
+        if previous is None:
+            return arrival[1]
+        until = now if previous.write is None else previous.returned_us or 0
+        return until - previous.began_us
+
+    # --- batches ---
+    def _open(self, name: int, write: Write) -> None:
+        self._named[name] = write
+        self.unfinished[write.producer].add(write)
+
+    def on_batch_closed(self, moment: int, event: Event) -> None:
+        what = event.what
+        if "sent_us" in what:
+            self.send_times[event.node, self._history.partition_of(what)] = what["sent_us"]
+        elif self._splitting:
+            self._open_half(what["batch"], what["records"])
+        elif write := self._named.get(what.get("batch")):
+            write.closed = moment
+            write.reason = what["reason"]
+
+    def on_batch_split(self, moment: int, event: Event) -> None:
+        if whole := self._named.get(event.what.get("batch")):
+            self.unfinished[event.node].discard(whole)
+            self._splitting = whole.sends
+
+    def _open_half(self, name: int, count: int) -> None:
+        whole = self._splitting[0].write
+        assert whole is not None
+        half = replace(whole, reason="split", sends=[], attempts=whole.attempts.copy(), appends=[])
+        for send in self._splitting[:count]:
+            half.add(send)
+        self._splitting = self._splitting[count:]
+        self._open(name, half)
+
+    def on_batches_wait(self, moment: int, report: Call) -> None:
+        partition = self._history.partition_of(report.what)
+        self._obstacles[report.node, partition].append((report.time, report.what["obstacle"]))
+
+    def on_batch_sent(self, moment: int, report: Call) -> None:
+        what = report.what
+        write = self._named.get(what["batch"])
+        if write is None:
+            return
+        self.by_data[id(what["data"])] = write
+        if write.attempts:
+            return
+        if "ready_us" not in what:  # the tiny producer
+            write.reason = what["reason"] or write.reason
+            return
+        ready_us = max(what["ready_us"], write.sends[0].returned_us or 0)
+        if write.reason not in ("linger", "request"):
+            closed_us = self._history.time_of(write.closed or moment)
+            if closed_us < ready_us <= report.time:  # a learner's rule lets a closed batch wait
+                write.reason = "linger"
+            ready_us = max(ready_us, closed_us)
+        write.waited_for = self._longest_obstacle(write, ready_us, report.time)
+
+    def _longest_obstacle(self, write: Write, since: int, until: int) -> str:
+        if until <= since:
+            return ""
+        durations = Counter({"": 0})
+        for time, obstacle in reversed(self._obstacles[write.producer, write.partition]):
+            if obstacle:
+                durations[obstacle] += until - max(since, time)
+            if time <= since:
+                break
+            until = time
+        return durations.most_common(1)[0][0]
+
+    def on_batch_acknowledged(self, moment: int, event: Event) -> None:
+        if write := self._named.get(event.what.get("batch")):
+            self.finish(write, "acknowledged", moment)
+
+    def on_batch_failed(self, moment: int, event: Event) -> None:
+        if write := self._named.get(event.what.get("batch")):
+            write.error = event.what["error"]
+            self.finish(write, "failed", moment)
+
+    def on_killed(self, moment: int, event: Event) -> None:
+        for write in self.unfinished.pop(event.node, ()):
+            if write.outcome == "waiting":
+                self.finish(write, "dropped", moment)
+        for send in self._blocked[event.node].values():
+            send.returned_us = event.time if send.returned_us is None else send.returned_us
+
+    on_crashed = on_killed

@@ -1,0 +1,157 @@
+"""The account as plain rows: `sim.records()` and `sim.reads()`. Times are in ms.
+
+None means that a time has not come, or that another library does not reveal a fact. A text that
+does not apply is "", because polars takes a column's type from its first rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from textwrap import fill
+from typing import Any
+
+from minikafka.escaping import escaped
+from minikafka.node import MS
+from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.fates import fate_of, offsets_of
+from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.history import Partition
+from minikafka.trace import Trace
+
+Row = dict[str, Any]
+WIDTH = 110
+"""A wider table continues below itself."""
+END_ROWS = 10
+"""A long table prints this many rows of each end."""
+MOST_CHARACTERS = 24
+
+
+class Table(list[Row]):
+    """A list of dicts that prints as a table."""
+
+    def __getitem__(self, index: Any) -> Any:
+        found = super().__getitem__(index)
+        return Table(found) if isinstance(index, slice) else found
+
+    def __repr__(self) -> str:
+        if not self:
+            return "No rows."
+        is_long = len(self) > 2 * END_ROWS
+        shown = [*self[:END_ROWS], {}, *self[-END_ROWS:]] if is_long else self
+        columns: list[list[str]] = []
+        same = []
+        for name, first in self[0].items():
+            if columns and len(self) > 1 and all(row.get(name) == first for row in self):
+                same.append(f"{name}={_cell(first) or repr(first)}")
+            else:
+                columns.append([name, *(_cell(row.get(name, "…")) for row in shown)])
+        lines = lines_of(columns[:1], columns[1:])
+        if same or is_long:
+            common = f"; the same in every row: {', '.join(same)}" if same else ""
+            lines.append(fill(f"{len(self):,} rows{common}.", WIDTH))
+        return "\n".join(lines)
+
+
+def _cell(value: object) -> str:
+    text = f"{value:.3f}" if isinstance(value, float) else str(value)
+    if isinstance(value, bytes):
+        text = value.decode(errors="backslashreplace")
+        if len(text) > MOST_CHARACTERS:
+            text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
+    return escaped(text)
+
+
+def lines_of(heads: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -> list[str]:
+    """The lines of a table. Each of its parts begins with the columns in `heads`."""
+    parts = [[*heads]]
+    for column in columns:
+        if len(parts[-1]) > len(heads) and len(_aligned([*parts[-1], column])[0]) > WIDTH:
+            parts.append([*heads])
+        parts[-1].append(column)
+    return [line for part in parts for line in ("", *_aligned(part))][1:]
+
+
+def _aligned(columns: Sequence[Sequence[str]]) -> list[str]:
+    widths = [max(map(len, column)) for column in columns]
+    return ["  ".join(map(str.rjust, line, widths)) for line in zip(*columns, strict=True)]
+
+
+def records_table(trace: Trace) -> Table:
+    account = account_of(trace)
+    return Table(_record_row(account, send) for send in account.writes.sends)
+
+
+NO_WRITE = Write("", Partition("", 0), opened=0)
+
+
+def _record_row(account: Account, send: Send) -> Row:
+    write = send.write or NO_WRITE
+    time_of = account.history.time_of
+    acknowledged_us = None
+    if write.outcome == "acknowledged":
+        acknowledged_us = time_of(write.ended or 0)
+    offsets = offsets_of(send, account.last)
+    is_secret = write.is_foreign and acknowledged_us is None
+    return {
+        "record": send.number,
+        "producer": send.producer,
+        "topic": send.topic,
+        "partition": write.partition.index if send.write else None,
+        "offset": _offset_of(write, send.index),
+        "key": send.key,
+        "value": send.value,
+        "fate": fate_of(send, account.last),
+        "sent_ms": _ms(send.sent_us),
+        "left_ms": time_of(write.attempts[0].left) / MS if write.attempts else None,
+        "acknowledged_ms": _ms(acknowledged_us),
+        "latency_ms": _age_ms(send, acknowledged_us),
+        "error": None if is_secret else send.error or write.error,
+        "left_because": write.reason if write.attempts else "",
+        "waited_for": write.waited_for if send.write else send.blocked_by,
+        "attempts": len(write.attempts),
+        "copies": len(offsets),
+        "ever_lost": write.first_lost is not None,
+        "transaction": write.transaction,
+    }
+
+
+def _offset_of(write: Write, index: int) -> int | None:
+    """The offset that the producer was told, or else that of its first copy."""
+    if write.outcome == "acknowledged" and write.offset is not None:
+        return write.offset + index
+    return write.kept[0].base + index if write.kept else None
+
+
+def reads_table(trace: Trace) -> Table:
+    account = account_of(trace)
+    return Table(_read_row(account, read) for read in account.reads.all)
+
+
+def _read_row(account: Account, read: Read) -> Row:
+    send = account.writes.send_at(read.batch, read.offset)
+    polled_us = read.time_us if read.is_polled else None
+    high_watermark = read.partition.log_at(read.moment).high_watermark.at(read.moment)
+    return {
+        "record": send.number if send else None,
+        "consumer": read.consumer,
+        "group": read.group,
+        "topic": read.partition.topic,
+        "partition": read.partition.index,
+        "offset": read.offset,
+        "key": send.key if send else None,
+        "value": send.value if send else None,
+        "read_ms": read.time_us / MS,
+        "polled": read.is_polled or None,
+        "latency_ms": _age_ms(send, polled_us),
+        "lag": max(0, high_watermark - read.offset - 1),
+    }
+
+
+def _age_ms(send: Send | None, time_us: int | None) -> float | None:
+    if send is None or send.sent_us is None or time_us is None:
+        return None
+    return (time_us - send.began_us) / MS
+
+
+def _ms(time_us: int | None) -> float | None:
+    return None if time_us is None else time_us / MS

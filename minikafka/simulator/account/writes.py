@@ -1,0 +1,208 @@
+"""Follows each batch from its producer into the logs. This is the only reader of produce requests.
+
+A request carries the same bytes object from the producer to the leader's append, so that object
+identifies a batch, even if another one has equal records.
+
+Another library says nothing about its batches. Its records exist here once a request carries them,
+and a request is a retry if it repeats the records and timestamps of one that has failed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Any
+
+from minikafka.node import Channel
+from minikafka.record.batch import HEADER_BYTES, read_header
+from minikafka.record.errors import CorruptBatch
+from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.fates import Fates
+from minikafka.simulator.account.producers import Producers
+from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.simulator.history import Batch, Key, Partition, in_order, records_of
+from minikafka.trace import Event
+from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
+from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
+from minikafka.wire.types import uuid_text
+
+Carried = dict[Key, tuple[Write, Attempt]]
+"""The contents of one request."""
+
+
+class Writes:
+    """All records and batches of a run, in the order of their sends."""
+
+    def __init__(self, entries: Entries) -> None:
+        self.by_batch: dict[Batch, Write] = {}
+        self._history = entries.history
+        self._producers = Producers(entries.history)
+        self._fates = Fates(entries)
+        self._requests: dict[int, Carried] = {}  # by the moment at which each has left
+        self._exchanges: dict[tuple[Channel, int], Carried] = {}  # by their correlation ids
+        self._on_channel: dict[Channel, list[tuple[Write, Attempt]]] = defaultdict(list)
+        self._foreign: dict[Write, object] = {}  # with what identifies its retry
+        self._to_retry: dict[object, list[Write]] = defaultdict(list)
+        self._endings: dict[tuple[Channel, int], tuple[int, EndTxnRequest]] = {}
+        self._read(entries)
+        self.sends = self._producers.sends
+        self.all = list(dict.fromkeys(send.write for send in self.sends if send.write))
+        self.by_partition: dict[Partition, list[Write]] = {}
+        for write in self.all:
+            self.by_partition.setdefault(write.partition, []).append(write)
+            if write.outcome == "waiting":
+                self._producers.note_obstacle(write)
+        for partition, writes in self.by_partition.items():
+            self._fates.decide(partition, writes)
+        self.losses = sorted(self._fates.losses, key=lambda loss: loss.moment)
+
+    def send_at(self, batch: Batch | None, offset: int) -> Send | None:
+        """The record at this offset of a stored batch, unless a broker has written it itself."""
+        if batch is None or batch not in self.by_batch:
+            return None
+        sends = self.by_batch[batch].sends
+        index = offset - batch.base
+        return sends[index] if index < len(sends) else None
+
+    def _read(self, entries: Entries) -> None:
+        handlers = {
+            name.removeprefix("on_"): getattr(reader, name)
+            for reader in (self._producers, self._fates, self)
+            for name in dir(reader)
+            if name.startswith("on_")
+        }
+        for moment, entry in in_order(entries.events, entries.calls + entries.reports):
+            if entry.kind in handlers:
+                handlers[entry.kind](moment, entry)
+
+    def on_sent(self, moment: int, event: Event) -> None:
+        message = event.what
+        exchange = message.channel, message.correlation_id
+        kind = type(message.body)
+        if kind is ProduceRequest:
+            self._requests[moment] = self._read_request(moment, event)
+            self._exchanges[exchange] = self._requests[moment]
+            self._on_channel[message.channel] += self._requests[moment].values()
+        elif kind is ProduceResponse:
+            self._read_response(moment, message.body, self._exchanges.get(exchange, {}))
+        elif kind is EndTxnRequest:
+            self._endings[exchange] = moment, message.body
+        elif kind is EndTxnResponse and not message.body.error_code:
+            asked, request = self._endings[exchange]
+            self._fates.end_transaction(asked, request.producer_id, is_commit=request.committed)
+
+    def _read_request(self, moment: int, event: Event) -> Carried:
+        request = event.what
+        broker = request.channel.server.partition(":")[0]
+        carried: Carried = {}
+        for key, data in self._history.produced(request.body).items():
+            write = self._producers.by_data.get(id(data))
+            if write is None:
+                write = self._foreign_write(moment, event.node, key, data)
+            elif write.waited_for is None and not write.attempts:  # its `send` may serialize
+                for send, record in zip(write.sends, _records_in(data), strict=False):
+                    send.key = record.key
+                    send.value = record.value
+            if write is not None:
+                write.data = data
+                write.acks = request.body.acks
+                write.attempts.append(Attempt(broker, len(data), moment))
+                carried[key] = write, write.attempts[-1]
+        return carried
+
+    def _foreign_write(self, moment: int, producer: str, key: Key, data: Any) -> Write | None:
+        records = _records_in(data)
+        if not records:
+            return None
+        partition = self._history.partition_at(key)
+        times = iter(self._producers.send_times.pop((producer, partition), ()))
+        content = producer, key, read_header(data).max_timestamp, bytes(data[HEADER_BYTES:])
+        unfinished = self._producers.unfinished[producer]
+        failed = self._to_retry[content]
+        while failed and failed[0] not in unfinished:  # its program has been restarted
+            del failed[0]
+        if failed:
+            write = failed.pop(0)
+            write.outcome = "waiting"
+        else:
+            write = Write(producer, partition, moment, closed=moment, is_foreign=True)
+            for record in records:
+                send = self._producers.add_send(producer, partition.topic, record.key, record.value)
+                send.sent_us = next(times, None)
+                write.add(send)
+            unfinished.add(write)
+            self._foreign[write] = content
+        self._producers.by_data[id(data)] = write
+        return write
+
+    def _read_response(self, moment: int, response: ProduceResponse, carried: Carried) -> None:
+        for topic in response.responses:
+            name = topic.name or self._history.topics.get(uuid_text(topic.topic_id), "")
+            for result in topic.partition_responses:
+                if (name, result.index) not in carried:
+                    continue
+                _, attempt = carried[name, result.index]
+                attempt.answered = moment
+                if result.error_code:
+                    attempt.error = ErrorCode.of(result.error_code).name
+                elif result.base_offset >= 0:
+                    attempt.offset = result.base_offset
+
+    def on_append(self, moment: int, event: Event) -> None:
+        batch = self._history.appended[moment]
+        carried = self._requests.get(batch.sent, {})
+        key = event.what["topic"], event.what["partition"]
+        if batch.written == moment and key in carried:
+            write, attempt = carried[key]
+            attempt.written = moment
+            write.appends.append(batch)
+            self.by_batch[batch] = write
+
+    def on_delivered(self, moment: int, event: Event) -> None:
+        if event.cause in self._requests:
+            for _, attempt in self._requests[event.cause].values():
+                attempt.arrived = moment
+        elif type(event.what.body) is ProduceResponse:
+            self.on_left(moment, event)
+
+    def on_left(self, moment: int, event: Event) -> None:
+        """The producer has a response. With acks=0, it only knows that the request has left."""
+        exchange = event.what.channel, event.what.correlation_id
+        for write, attempt in self._exchanges.get(exchange, {}).values():
+            attempt.known = moment
+            if attempt.error:
+                self._expect_retry(write)
+            elif write.ended is None:
+                write.offset = attempt.offset
+                self._find_append(write, attempt)
+                if write.is_foreign:
+                    self._producers.finish(write, "acknowledged", moment)
+
+    def _find_append(self, write: Write, attempt: Attempt) -> None:
+        """A broker of your own may append a batch later than in the turn of its request."""
+        log = write.partition.logs.get(attempt.broker)
+        if attempt.written is None and attempt.offset is not None and log is not None:
+            batch = log.batch_with(attempt.offset, attempt.answered or 0)
+            if batch and batch.data is None and batch not in self.by_batch:
+                write.appends.append(batch)
+                self.by_batch[batch] = write
+
+    def on_closed(self, moment: int, event: Event) -> None:
+        self._fates.note_closing(moment, event)
+        if event.node == event.what.channel.client:
+            for write, attempt in self._on_channel.pop(event.what.channel, ()):
+                if attempt.known is None:
+                    attempt.broken = moment
+                    self._expect_retry(write)
+
+    def _expect_retry(self, write: Write) -> None:
+        if write.is_foreign and write.outcome == "waiting":
+            write.outcome = None
+            self._to_retry[self._foreign[write]].append(write)
+
+
+def _records_in(data: Any) -> list[Any]:
+    try:
+        return records_of(data)
+    except CorruptBatch:  # the broker will refuse it
+        return []

@@ -1,0 +1,81 @@
+"""The producers that `Batching` can draw, each with its part of the account."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from minikafka.simulator.account.sends import Send, Write
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.timing import starts_of
+
+
+class Block(TypedDict):
+    """A `send` that has waited or failed. Times are in µs."""
+
+    topic: str
+    since: int
+    until: int | None
+    reason: str
+    error: str
+
+
+class Sender:
+    """What one producer has done in the chosen part of a run."""
+
+    def __init__(self, first: Send) -> None:
+        self.settings = first.settings or {}
+        self.name = self.settings.get("client_id") or first.producer
+        self.is_compressed = self.settings.get("compression_type", "none") != "none"
+        self.writes: list[Write] = []
+        self.troubles: list[Block] = []
+        self.first_wait_us: int | None = None  # the usual wait for metadata, which is no trouble
+
+    def interest(self) -> tuple[bool, int]:
+        has_trouble = bool(self.troubles) or any(map(is_in_trouble, self.writes))
+        return has_trouble, sum(write.count for write in self.writes)
+
+    def add_wait(self, send: Send) -> None:
+        since = send.blocked_us or send.sent_us or 0
+        if send.error or send.blocked_by == "memory" or send.returned_us is None:
+            block = Block(
+                topic=send.topic,
+                since=since,
+                until=send.returned_us,
+                reason=send.blocked_by or "metadata",
+                error=send.error,
+            )
+            self.troubles.append(block)
+        elif send.returned_us > since and not self.troubles and self.first_wait_us is None:
+            self.first_wait_us = send.returned_us - since
+
+
+def is_in_trouble(write: Write) -> bool:
+    if write.outcome in ("failed", "dropped"):
+        return True
+    return any(each.broken or (each.error and each.known) for each in write.attempts)
+
+
+def senders_of(run: Run, topic: str | None) -> list[Sender]:
+    """The producers that have sent something in the chosen part. Raises Missing."""
+    starts_of(run, "linger_ms")
+    partitions = set(run.partitions)
+    senders: dict[int, Sender] = {}
+    for send in run.account.writes.sends:
+        if send.settings is None:
+            continue
+        if id(send.settings) not in senders:
+            senders[id(send.settings)] = Sender(send)
+        sender = senders[id(send.settings)]
+        if topic in (None, send.topic) and (send.returned_us or run.until) >= run.since:
+            sender.add_wait(send)
+        write = send.write
+        is_first = write and send.index == 0 and write.partition in partitions
+        if write and is_first and (write.ended is None or write.ended > run.before):
+            sender.writes.append(write)
+    if active := [each for each in senders.values() if each.writes or each.troubles]:
+        return active
+    if any(call.kind == "send" for call in run.trace.calls):
+        raise Missing("No record was sent in this part of the run. Choose another part.")
+    if run.account.writes.sends:
+        raise Missing("This run's producer does not record its sends. Use sim.producer().")
+    raise Missing("No record was sent in this run. Call a producer's send() first.")
