@@ -163,6 +163,7 @@ class Group:
         """Remove a member. The others then share its partitions."""
         if name in self.members:
             del self.members[name]
+            self.broker.add_report("member_left", member=name)  # for the pictures
             self.rebalance()
 
     def hear(self, name: str, generation: int) -> None:
@@ -330,6 +331,7 @@ class Coordinator(Part):
             group, topic, index, offset, text = value
             commits = self.offsets.setdefault(group, {})
             commits[topic, index] = Commit(committed_offset=offset, metadata=text)
+            self.broker.add_report("offset_applied", group=group, key=(topic, index), offset=offset)
 
     async def handle_offset_fetch(self, request: OffsetFetchRequest) -> OffsetFetchResponse:
         """Tell a group's offsets. A partition without one gets -1."""

@@ -55,6 +55,7 @@ class CoordinatorContext(Generic[C]):
         self.image = image
         self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
         self.is_observed: Callable[[str], bool] = lambda kind: True  # see `Broker.is_observed`
+        self.add_report: Emit | None = None  # `Node.add_report`, if the broker has a trace
         self._tasks: deque[Iterator[None]] = deque()  # see `run_in_slices`
 
     def run_in_slices(self, task: Iterator[None], now: int) -> None:

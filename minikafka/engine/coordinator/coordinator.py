@@ -116,7 +116,7 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
     def advance(self, partition: Partition, now: int) -> None:
         """Complete the operations that this partition's high watermark now covers."""
         if partition.index in self.shards:
-            self.shards[partition.index].decisions.advance(now)
+            self.shards[partition.index].advance(now)
 
     def on_own_topic_deleted(self, now: int) -> None:
         """Drop all shards."""

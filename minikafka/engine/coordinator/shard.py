@@ -181,6 +181,10 @@ class ShardBase(Generic[C, R]):
         self.context.emit(self.SKIPPED, partition=partition, offset=offset, reason=reason)
 
     # --- writing ---
+    def advance(self, now: int) -> None:
+        """Complete the operations that the high watermark now covers."""
+        self.decisions.advance(now)
+
     def write(self, records: Sequence[R], now: int) -> None:
         """Append and apply these records. On failure, changes nothing and raises KafkaError."""
         refused: list[KafkaError] = []

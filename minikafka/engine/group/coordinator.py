@@ -46,6 +46,8 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
     ) -> None:
         super().__init__(config, timers, random, emit, changed, image, rules)
         self.commits = CommitQueue(self, self.shard, trace)
+        if trace is not None:
+            self.add_report = emit.__self__.add_report  # type: ignore[attr-defined]
 
     def _create_shard(self, partition: Partition, now: int) -> Shard:
         from minikafka.engine.coordinator.shard import ShardLog
@@ -62,7 +64,8 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
     def on_marker(self, index: int, producer_id: int, is_commit: bool) -> None:
         """Apply a marker that was appended to a partition. A loading shard will read it itself."""
         if (shard := self.shards.get(index)) is not None and shard.is_loaded:
-            shard.offsets.end_transaction(producer_id, is_commit)
+            for key in shard.offsets.end_transaction(producer_id, is_commit):
+                shard.report_offset(key)
 
     def execute(
         self,

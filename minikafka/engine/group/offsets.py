@@ -68,14 +68,17 @@ class Offsets:
             groups = self._open.setdefault(producer_id, {})
         groups.setdefault(key.group, {})[tp] = Committed(value, record_offset)
 
-    def end_transaction(self, producer_id: int, is_committed: bool) -> None:
-        """Apply or discard a transaction's offsets."""
+    def end_transaction(self, producer_id: int, is_committed: bool) -> list[OffsetCommitKey]:
+        """Apply or discard a transaction's offsets. Returns the keys of those that it applies."""
+        applied = []
         groups = self._open.pop(producer_id, {})
         for group_id, offsets in groups.items() if is_committed else ():
             committed = self._committed.setdefault(group_id, {})
             for tp, offset in offsets.items():
                 if tp not in committed or committed[tp].record_offset < offset.record_offset:
                     committed[tp] = offset
+                    applied.append(OffsetCommitKey(group_id, *tp))
+        return applied
 
     def plan_removal(
         self, group_id: str, condition: Callable[[TopicPartition], bool] = lambda tp: True

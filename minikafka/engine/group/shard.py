@@ -7,10 +7,13 @@ An operation sees records that the log's other replicas may not have yet, so its
 until those records are committed. A request that only reads does not wait for long: if replication
 stalls, it is answered from a second shard, loaded from the committed records alone. See Kafka's
 GroupCoordinatorShard, which keeps snapshots of its state for such reads.
+
+The reports for the account of a run wait in the same way, so they say what a reader would get.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
@@ -82,6 +85,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         self.offsets = Offsets()
         self._deleted_topics: list[str] = []  # topics deleted during loading
         self._committed: tuple[int, Shard] | None = None  # a high watermark, and the state there
+        self._reports: deque[tuple[int, Callable[[], None]]] = deque()  # each waits for an offset
 
     # --- the log ------------------------------------------------------------------------
     @property
@@ -130,6 +134,8 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         key, value, _ = record
         if isinstance(key, OffsetCommitKey):
             self.offsets.apply(record, offset)
+            if self.is_loaded and self.context.add_report is not None:
+                self.report_offset(key)
             if value is not None and key.group not in self.groups:
                 self.groups[key.group] = ClassicGroup(key.group, self)
             return
@@ -157,10 +163,50 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
             self.offsets.end_transaction(header.producer_id, kind is ControlType.COMMIT)
 
     def _on_loaded(self, now: int) -> None:
+        self._report_loaded()
         for group in list(self.groups.values()):
             group.on_loaded(now)
         self.delete_topic_offsets(self._deleted_topics, now)
         self.expire(now)
+
+    # --- reports ------------------------------------------------------------------------
+    def advance(self, now: int) -> None:
+        self._release_reports()
+        super().advance(now)
+
+    def report_offset(self, key: OffsetCommitKey) -> None:
+        """Report a group's current offset in a partition, or -1 if it has none."""
+        committed = self.offsets.of(key.group).get((key.topic, key.partition))
+        offset = -1 if committed is None else committed.value.offset
+        self._report(
+            "committed", group=key.group, topic=key.topic, partition=key.partition, offset=offset
+        )
+
+    def _report_loaded(self) -> None:
+        """Report the whole state, because the log may lack the last coordinator's decisions."""
+        if self.context.add_report is None:
+            return
+        offsets = {}
+        for group_id, group in self.groups.items():
+            self.context.add_report("members_loaded", group=group_id, members=list(group.members))
+            for tp, committed in self.offsets.of(group_id).items():
+                if not self._is_topic_deleted(committed.value):
+                    offsets[group_id, tp] = committed.value.offset
+        self._report("offsets_loaded", offsets=offsets)
+
+    def _report(self, kind: str, **fields: Any) -> None:
+        """Make a report as soon as everything that is written so far is committed."""
+        partition = self.log.partition
+        if self.context.add_report is not None and partition.topic in self.image.topics:
+            fields["shard"] = (self.image.topics[partition.topic].topic_id, partition.index)
+            report = partial(self.context.add_report, kind, epoch=partition.leader_epoch, **fields)
+            self._reports.append((self.log.log_end_offset, report))
+            self._release_reports()
+
+    def _release_reports(self) -> None:
+        while self._reports and self._reports[0][0] <= self.log.high_watermark:
+            _, report = self._reports.popleft()
+            report()
 
     # --- groups ---------------------------------------------------------------------------
     def group(self, group_id: str) -> Group:
