@@ -10,6 +10,9 @@ The members of a group count as one reader, and a consumer without a group is a 
 paused, isolated or removed is no reader. A member that is busy, or whose broker is down, still is
 one. A partition that all members have unsubscribed from does not count.
 
+The polls come from the account. The rest needs a look at the running consumers, because no event
+shows a subscription or a call of `assign`.
+
 The percentiles leave out the records that wait for a group's start, unless some were there before
 the consumer was created.
 """
@@ -24,10 +27,9 @@ from itertools import accumulate
 from typing import Any
 
 from minikafka.engine.consumer.member import State
-from minikafka.lab.experiments.stopwatch import Sent, Stopwatch
-from minikafka.node import NEVER
+from minikafka.simulator.account import Account
+from minikafka.simulator.account.sends import Send
 from minikafka.simulator.history import History, Key, Timeline
-from minikafka.simulator.losses import not_committed
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Event
 
@@ -45,7 +47,8 @@ class Group:
         self.wishes: dict[str, set[Key]] = {}  # what each member, even a former one, asked for
         self.wanted: Timeline[set[Key]] = Timeline(set())
         self.started: int | None = None  # when it got its first partition
-        self.polled: dict[Sent, int] = {}  # when a poll first returned each record
+        self.polled: dict[Send, int] = {}  # when a poll first returned each record
+        self.had_backlog = False  # whether records were waiting before its first consumer existed
         self._unread_since: dict[Key, int] = {}
         self._gaps: list[tuple[int, int]] = []  # from when to when
 
@@ -59,14 +62,14 @@ class Group:
                 self._gaps.append((self._unread_since[key], now))
             self._unread_since = {key: self._unread_since.get(key, now) for key in unread}
 
-    @property
-    def had_backlog(self) -> bool:
-        """Whether records were waiting before its first consumer existed."""
-        return any((each.acknowledged or NEVER) <= self.created for each in self.polled)
-
-    def count_unpolled(self, records: list[Sent]) -> int:
+    def count_unpolled(self, records: list[Send]) -> int:
         """How many acknowledged records of its partitions no poll has returned."""
-        return sum(each.key in self.wanted.last and each not in self.polled for each in records)
+        count = 0
+        for record in records:
+            write = record.write
+            if write and write.outcome == "acknowledged" and record not in self.polled:
+                count += (write.partition.topic, write.partition.index) in self.wanted.last
+        return count
 
     def longest_gap(self, first_send: int, now: int, last_lag: int) -> int:
         """The longest time that a partition has had no reader.
@@ -123,26 +126,22 @@ class Readers:
 
         host.node.assign = assign_and_look
 
-    def read(self, history: History, stopwatch: Stopwatch) -> list[Group]:
+    def read(self, account: Account) -> list[Group]:
         """The groups that had anything to read, with their polls."""
         groups = [group for group in self._groups.values() if [*group.wanted]]
         by_member = self._by_member
         if any(by_member[host.name] is not group for group in groups for host in group.hosts):
             return []  # the trace cannot tell two clients of one name apart
-        void = not_committed(self._trace)
-        for time, node, kind, moment, what in self._trace.calls:
-            if kind != "poll" or node not in by_member:
+        own = {call.node for call in account.calls if call.kind == "configure"}
+        for read in account.reads.all:
+            if read.consumer not in by_member or read.batch not in account.writes.by_batch:
                 continue
-            partition = history.partition_of(what)
-            log = partition.log_at(moment)
-            skips_aborted = by_member[node].hosts[-1].node.isolation_level
-            for offset in range(what["first_offset"], what["last_offset"] + 1):
-                batch = log.batch_with(offset, moment)
-                if batch is None or log.compacted.get(offset, moment) < moment:
-                    continue
-                is_skipped = skips_aborted and (partition.name, offset, batch.epoch) in void
-                if not is_skipped and (record := stopwatch.find(batch.data, offset - batch.base)):
-                    by_member[node].polled.setdefault(record, time)
+            group = by_member[read.consumer]
+            write = account.writes.by_batch[read.batch]
+            if write.producer in own:  # another library does not say when `send` was called
+                group.polled.setdefault(write.sends[read.offset - read.batch.base], read.time_us)
+                if write.outcome == "acknowledged" and write.ended is not None:
+                    group.had_backlog |= account.history.time_of(write.ended) <= group.created
         return groups
 
     def _on_event(self, _: int, event: Event) -> None:
