@@ -529,6 +529,9 @@ class Consumer(Lookups):
                     call = group.on_poll(now) if group is not None else None
                     if not node.partitions and (group is None or not group.is_subscribed):
                         raise ValueError(NOTHING_TO_READ)
+                    if not node.has_polled:
+                        node.has_polled = True
+                        node.add_report("first_poll")
                     if call is None:
                         records = node.take(self.config.max_poll_records)
                         self._return_unread(records)

@@ -107,6 +107,7 @@ class FetcherNode(ClientNode):
         self.recreated: set[str] = set()
         """The topics whose id has changed since their positions were set."""
         self._deleted_ids: set[bytes] = set()  # a broker with stale metadata may still report them
+        self.has_polled = False
         self._closing = False
 
     def start(self, now: int) -> None:
@@ -141,6 +142,7 @@ class FetcherNode(ClientNode):
         before = self.partitions
         self.partitions = {tp: before.get(tp) or PartitionState(tp) for tp in partitions}
         self._ready = {tp: state for tp, state in self._ready.items() if tp in self.partitions}
+        self.add_report("reading", partitions=list(self.partitions))
         self._keep_unread(self.partitions)
         self._find_recreated()
         self.want_topics()
@@ -259,6 +261,7 @@ class FetcherNode(ClientNode):
         if fetched.position != state.position:
             state.position, state.epoch = fetched.position, fetched.epoch
             self.emit_position(state.tp, fetched.position)
+            self.add_report("position_reached")  # by reading, and not by a seek
         if fetched.is_empty or state.error is not None:
             state.fetched = None
             self.partitions[state.tp] = self.partitions.pop(state.tp)  # to the end of the queue

@@ -124,6 +124,7 @@ class Membership(GroupMember, ABC):
         self.pattern = pattern
         self._knows_matches = False
         self.is_subscribed = True
+        self.node.add_report("subscribed", topics=list(self.topics))
         self.was_interrupted = False
         self._on_topics_changed("the subscription has changed")
         self._error = None

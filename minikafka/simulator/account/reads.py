@@ -81,9 +81,10 @@ class Reads:
         self._history = entries.history
         self._events = entries.events
         self._recording = {call.node for call in entries.calls if call.kind == "configure"}
-        self._libraries: dict[str, dict[str | None, Library]] = {}  # by node and client id
+        self._libraries: dict[str, dict[str | None, Library]]  # by node and client id
+        self._libraries = defaultdict(lambda: defaultdict(Library))
         self._fetching: dict[Channel, Library] = {}
-        self._arrivals: dict[tuple[str, Key], list[tuple[int, Any]]] = defaultdict(list)
+        self._arrivals: dict[tuple[str, Key], list[tuple[int, bytes]]] = defaultdict(list)
         polls = [call for call in entries.calls if call.kind == "poll"]
         for moment, entry in in_order(entries.events, polls):
             if isinstance(entry, Call):
@@ -157,16 +158,18 @@ class Reads:
         is_fetch = is_consumer_fetch(body)
         if is_fetch and body.isolation_level:
             self.read_committed.add(node)
-        if node in self._recording or not (is_fetch or hasattr(body, "group_id")):
+        if node in self._recording:
             return
-        library = self._libraries.setdefault(node, defaultdict(Library))[request.client_id]
+        library = self._libraries[node][request.client_id]
         if is_fetch:
             self._on_fetch(library, request)
-            return
-        library.groups[request.channel] = body.group_id
-        if isinstance(body, OffsetFetchRequest):
-            library.looked_up.update((body.group_id, key) for key in partitions_of(body))
-        elif isinstance(body, JoinGroupRequest):
+        elif isinstance(body, OffsetFetchRequest):
+            for group in body.groups or [request.body]:  # newer versions list their groups
+                library.groups[request.channel] = group.group_id
+                library.looked_up.update((group.group_id, key) for key in partitions_of(group))
+        elif hasattr(body, "group_id"):
+            library.groups[request.channel] = body.group_id
+        if isinstance(body, JoinGroupRequest):
             library.interrupted.update(library.offsets)
 
     def _on_fetch(self, library: Library, request: Request) -> None:
@@ -179,28 +182,36 @@ class Reads:
                 self.polls.append(doubt.reads)
 
     def _on_records(self, library: Library, moment: int, key: Key, result: Any) -> None:
-        """Decode them as our own consumer would, so that markers and aborted records drop out."""
         time, node, _, _, response = self._events[moment]
         position = library.offsets[response.channel].get(key, 0)
-        transactions = result.aborted_transactions or ()
-        aborted = [(each.first_offset, each.producer_id) for each in transactions]
-        tp = TopicPartition(*key)
-        try:
-            fetched = Fetched(tp, position, result.records, check_crcs=False, aborted=aborted)
-            offsets = [record.offset for record in fetched.take(sys.maxsize)]
-        except (KafkaError, RecordError):
-            return
+        offsets, next_offset = offsets_in(key, result, position)
         call = Call(time, node, "fetch", moment, {})
         reads = self._reads(call, key, offsets, library.group_of(key), moment)
         if reads and response.channel in library.interrupted:
-            library.doubts[key] = Doubt(reads, fetched.position)
+            library.doubts[key] = Doubt(reads, next_offset)
         elif reads:
             self.polls.append(reads)
 
     def _on_closed(self, node: str, channel: Channel) -> None:
-        for library in self._libraries.get(node, {}).values():
+        for library in self._libraries[node].values():
             library.offsets.pop(channel, None)
             library.groups.pop(channel, None)
+
+
+def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:
+    """The records that polls can return from a partition's result, and the position after them.
+
+    Our own consumer decodes them, so that markers and aborted records drop out.
+    """
+    transactions = result.aborted_transactions or ()
+    aborted = [(each.first_offset, each.producer_id) for each in transactions]
+    tp = TopicPartition(*key)
+    try:
+        fetched = Fetched(tp, position, result.records, check_crcs=False, aborted=aborted)
+        records = fetched.take(sys.maxsize)
+    except (KafkaError, RecordError):
+        return [], position
+    return [record.offset for record in records], fetched.position
 
 
 def is_consumer_fetch(body: object) -> bool:

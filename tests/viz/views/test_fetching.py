@@ -279,3 +279,14 @@ def test_fetches_from_an_empty_log_of_the_tiny_kafka_are_drawn():
     tiny.Consumer(sim, sim.address(), "orders").poll(1_200)
     view = Fetching(sim)
     assert not view.missing and "2 fetches" in view.text()
+
+
+def test_it_says_why_a_consumer_gets_nothing():
+    sim = shop(3)
+    assert Fetching(sim).text().endswith("Give one a topic, and call poll(5_000).")
+    consumer = sim.consumer(client_id="billing")
+    consumer.assign([("orders", 1)])
+    assert Fetching(sim).missing.endswith("run. billing waits for orders-1, which does not exist.")
+    consumer.assign([("orders", 0)])
+    consumer.poll(1_000)
+    assert Fetching(sim).text().endswith("end of the log (auto.offset.reset = latest).")

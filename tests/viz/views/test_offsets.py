@@ -347,7 +347,9 @@ def test_what_is_written_and_not_lost_is_on_the_leaders_disk(seed):
     counts = Counter()
     for deed in story.deeds:
         counts[deed.kind] += deed.records
-    assert counts["write"] + counts["repeat"] - counts["lose"] == len(replicated.stored(leader))
+    copies = Counter(replicated.stored(leader))
+    assert counts["write"] - counts["lose"] - counts["miss"] == len(copies)
+    assert counts["repeat"] == sum(count > 1 for count in copies.values())
 
 
 def test_an_open_transaction_stops_only_a_read_committed_consumer():
@@ -359,7 +361,8 @@ def test_an_open_transaction_stops_only_a_read_committed_consumer():
     reader(sim, "careful", 1, isolation_level="read_committed")
     reader(sim, "hasty", 1)
     view = Offsets(sim)
-    assert view.text().endswith("A transaction is still open.")
+    waits = "careful waits for the transaction at offset 1 of meals-0 to end."
+    assert view.text().endswith(f"A transaction is still open. {waits}")
     labels = labels_of(view)
     assert "still open" in labels
     assert [each for each in labels if each.startswith("lag")] == ["lag 0", "lag 1"]
@@ -407,3 +410,58 @@ def test_a_transaction_ends_as_the_leaders_log_says():
     till.commit_transaction()
     reader(sim, "careful", 2, isolation_level="read_committed")
     assert not {"aborted", "still open"} & {*labels_of(Offsets(sim))}
+
+
+@pytest.mark.parametrize("acks", [1, "all"])
+def test_only_an_acknowledged_record_can_be_lost(acks):
+    sim = mk.Simulator(seed=7)
+    leader, *followers = sim.cluster(brokers=3)
+    sim.admin().create_topics([mk.NewTopic("meals", replicas=[[1, 2, 3]])])
+    till = sim.producer(client_id="till", acks=acks)
+    till.send("meals", b"tea")
+    sim.run(1_000)
+    for follower in followers:
+        sim.cut(leader.name, follower.name)
+    till.send("meals", b"cake")
+    sim.run(100)
+    leader.kill()
+    sim.run(15_000)
+    loss = " The log lost 1 record." if acks == 1 else ""
+    assert Offsets(sim).text() == f"till wrote 2 records.{loss}"
+
+
+def test_a_record_with_acks_0_is_lost_before_any_log_has_it():
+    sim, _ = shop(0)
+    till = sim.producer(client_id="p", acks=0)
+    till.send("meals", b"tea")
+    sim.run(100)
+    (broker,) = sim.broker_hosts()
+    broker.pause()
+    till.send("meals", b"cake").result()
+    broker.kill()
+    sim.run(100)
+    assert Offsets(sim).text() == "p wrote 2 records. p lost 1 record on the way to the log."
+
+
+def test_the_picture_says_who_waits_at_the_end_of_the_chosen_part():
+    sim, till = shop()
+    till.send("drinks", b"tea").result()
+    till.send("meals", b"cake")
+    waits = "till still holds 1 record, and waits for linger.ms or flush()."
+    assert steps_of(Offsets(sim))[-1]["sentence"].endswith(waits)
+    assert "holds" not in Offsets(sim, until_ms=30).text() + Offsets(sim, topic="drinks").text()
+
+
+def test_a_failed_send_takes_the_place_of_the_advice():
+    sim, till = shop(0, max_message_bytes=100)
+    till.send("meals", bytes(200))
+    till.flush()
+    assert Offsets(sim).text().endswith("log. A send to meals has failed with MESSAGE_TOO_LARGE.")
+
+
+def test_a_record_that_cannot_be_deserialized_is_neither_read_nor_skipped():
+    sim, _ = shop()
+    with pytest.raises(ValueError, match="invalid literal"):
+        reader(sim, "cook", 1, value_deserializer=int)
+    view = Offsets(sim)
+    assert view.text() == "till wrote 6 records." and "reads 0 next" in labels_of(view)

@@ -85,7 +85,7 @@ function* eventsOf({ fetches, least }) {
 }
 
 export function filmOf({ scene, is_built_in }) {
-  const film = filmFrom(scene, [...eventsOf(scene)], summaryOf(scene));
+  const film = filmFrom(scene, [...eventsOf(scene)], [summaryOf(scene), scene.waits].join(" ").trim());
   if (!is_built_in) return film;
   film.steps[0].sentence = "A fetch waits at the broker. Press play to send records.";
   return { ...film, opensAt: 0 };

@@ -12,7 +12,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
-from minikafka.viz.views.offsets.story import Story
+from minikafka.viz.views.offsets.story import Film, Story
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
 
@@ -111,7 +111,8 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
-        self.sim = sim = Simulator(seed=7)
+        sim = Simulator(seed=7)
+        self.sim = sim
         self._clients = _Clients(sim) if kafka is None else _TinyClients(sim, kafka)
         self._sent = 0
         for what in ["send"] * 6 + ["billing"] * 5 + ["audit"]:
@@ -151,20 +152,27 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         return next((record.offset for record in self._clients.poll(what)), None)
 
     def _read(self, run: Run) -> dict[str, Any]:
-        traits = Story(run).traits()
+        story = Story(run)
+        traits = {"film": story.film, "note": story.note}
         if self.is_built_in:
-            step = traits["film"]["steps"][-1]
-            (row,) = step["rows"]
-            if self._last[1] is None or self._last == ["rewind", 0]:
-                step["sentence"] = NOTHING_DONE[self._last[0]]
-            traits["film"]["key"] = count = self.log.get("count", 0) + 1
-            traits["log"] = {
-                "orders": [row["cells"][it]["record"][1] for it in sorted(row["cells"], key=int)],
-                "positions": {name: offset for name, offset, *_ in row["readers"]},
-                "last": self._last,
-                "count": count,
-            }
+            traits["log"] = self._note_act(story.film)
         return traits
+
+    def _note_act(self, film: Film) -> dict[str, object]:
+        """Make the film answer the last act. Returns the new `log`."""
+        what, offset = self._last
+        step = film["steps"][-1]
+        if offset is None or (what == "rewind" and offset == 0):
+            step["sentence"] = NOTHING_DONE[what]
+        film["key"] = self.log.get("count", 0) + 1
+        (row,) = step["rows"]
+        cells = row["cells"]
+        return {
+            "orders": [cells[place]["record"][1] for place in sorted(cells, key=int)],
+            "positions": {name: position for name, position, *_ in row["readers"]},
+            "last": self._last,
+            "count": film["key"],
+        }
 
     def _make_instrument(self) -> LogStrip:
         run = self._drawn

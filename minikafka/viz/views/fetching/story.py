@@ -1,0 +1,305 @@
+"""Chooses one consumer's fetches from one broker, and makes the `Scene` that fetching.js draws."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from math import ceil
+from typing import NotRequired, TypedDict
+
+from minikafka.escaping import escaped
+from minikafka.node import MS
+from minikafka.simulator.account.waits import Wait
+from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
+from minikafka.viz.views.run import Missing, Run, left_out
+from minikafka.viz.views.timing import Outage, outages, record_text, settings_text
+from minikafka.viz.views.waiting import waits_text
+from minikafka.wire.messages.list_offsets import ListOffsetsRequest
+
+MOST_FETCHES = 20
+MOST_PIECES = 20
+MOST_POLLS = 20
+
+
+class Bar(TypedDict):
+    """One batch in a fetch, or several if it has too many."""
+
+    time: int
+    size: int
+    count: int
+    records: NotRequired[list[list[str | None]]]
+
+
+class Poll(TypedDict):
+    time: int
+    count: int
+    left: int
+
+
+class DrawnFetch(TypedDict):
+    since: int
+    until: int | None
+    back: int | None
+    reason: str
+    error: str
+    refused: int | None
+    jump: Jump | None
+    records: int
+    offset: int | None
+    bars: list[Bar]
+    polls: list[Poll] | None
+    done: int  # nothing happens to it after this time
+
+
+class Total(TypedDict):
+    """The numbers for all fetches, including those that are not drawn."""
+
+    records: int
+    fetches: int
+    reasons: dict[str, int]
+    empty: int
+    lost: int
+    longest: int | None  # wait of a record at the broker
+    held: int  # the longest wait for a poll
+    unpolled: int
+
+
+class Scene(TypedDict):
+    since: int
+    until: int
+    broker: str
+    client: str
+    has_other_brokers: bool
+    least: int  # fetch.min.bytes
+    wait: int  # fetch.max.wait.ms
+    start: int
+    fetches: list[DrawnFetch]
+    outages: list[Outage]
+    total: Total
+    waits: str
+
+
+class Story:
+    """Raises Missing."""
+
+    def __init__(self, run: Run, *, is_built_in: bool) -> None:
+        self.run = run
+        self.is_built_in = is_built_in
+        links = _links(run)
+        consumer, self.broker = max(links, key=lambda link: _interest(links[link]))
+        self.fetches = links[consumer, self.broker]
+        self.drawn = _worth_drawing(self.fetches)
+        self.first = self.fetches[0]
+        self.request = self.drawn[0].request
+        self.client = self.first.settings.get("client_id") or self.first.consumer
+        self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
+        self.own_links = [links[link] for link in links if link[0] == consumer]
+        self.consumer_count = len({name for name, _ in links})
+
+    def scene(self) -> Scene:
+        fetches = [self._draw(fetch) for fetch in self.drawn]
+        return Scene(
+            since=self.drawn[0].since,
+            until=max(fetch["done"] for fetch in fetches),
+            broker=self.broker,
+            client=escaped(self.client),
+            has_other_brokers=len(self.own_links) > 1,
+            least=self.request.min_bytes,
+            wait=self.request.max_wait_ms * MS,
+            start=self._start(),
+            fetches=fetches,
+            outages=outages(self.run, {self.broker}),
+            total=_total(self.fetches),
+            waits="" if self.is_built_in else waits_text(self.run, _is_about_reading),
+        )
+
+    def settings(self) -> str:
+        """The settings that have had an effect on these fetches."""
+        given = self.first.settings
+        shown = {
+            "fetch_min_bytes": self.request.min_bytes,
+            "fetch_max_wait_ms": self.request.max_wait_ms,
+        }
+        for fetch in self.fetches:
+            shown |= fetch.limits
+        most_records = max(fetch.records for fetch in self.drawn)
+        matters = {
+            "auto_offset_reset": _has_reset(self.fetches) or self._has_looked_up(),
+            "max_poll_records": most_records > given.get("max_poll_records", 0),
+            "isolation_level": self.request.isolation_level,
+        }
+        for name in matters:
+            if matters[name] and name in given:
+                shown[name] = given[name]
+        names = [f"{topic}-{index}" for topic, index in self.keys]
+        if len(names) > 3:
+            names = [f"{names[0]} and {len(names) - 1} more"]
+        return settings_text(f"{self.client} reads {', '.join(names)}", shown)
+
+    def notes(self) -> Iterator[str]:
+        drawn = self.drawn
+        if len(drawn) < len(self.fetches):
+            yield f"Drawn: {len(drawn)} of {len(self.fetches):,} fetches."
+        if drawn[0].since < self.run.since and not self.is_built_in:
+            yield "A fetch that began before that time is drawn whole."
+        if any(len(fetch.pieces) > MOST_PIECES for fetch in drawn):
+            yield "A bar may hold several batches."
+        if any(len(fetch.polls) > MOST_POLLS for fetch in drawn):
+            yield "Some polls are left out."
+        if self.request.isolation_level:
+            yield "Bytes count only after open transactions end."
+        if not self.first.settings and not self.is_built_in:
+            yield "This consumer does not record its polls."
+        if others := left_out(consumer=self.consumer_count - 1, broker=len(self.own_links) - 1):
+            yield others
+
+    def _start(self) -> int:
+        """The offset at which reading began, or 0 if these fetches do not show it."""
+        key, *others = self.keys
+        if others or self.run.since or self.first.refused is not None:
+            return 0
+        for fetches in self.own_links:
+            if any(fetch.sent < self.first.sent and key in fetch.asked for fetch in fetches):
+                return 0
+        return int(self.first.asked[key].fetch_offset)
+
+    def _has_looked_up(self) -> bool:
+        """Whether a broker has told the consumer to start after the offset 0."""
+        return self._start() > 0 and any(
+            isinstance(event.what.body, ListOffsetsRequest)
+            for _, event in self.run.events("sent")
+            if event.node == self.first.consumer and event.time <= self.first.sent
+        )
+
+    def _draw(self, fetch: Fetch) -> DrawnFetch:
+        has_polls = fetch.settings and fetch.back is not None
+        times = [fetch.back or fetch.until or self.run.until, *fetch.polls]
+        if fetch.jump:
+            times.append(fetch.jump["time"])
+        if has_polls and fetch.polls.total() < fetch.records:
+            times.append(fetch.replaced or self.run.until)
+        entry, *others = fetch.asked.values()
+        return DrawnFetch(
+            since=fetch.since,
+            until=fetch.until,
+            back=fetch.back,
+            reason=fetch.reason,
+            error=fetch.error,
+            refused=fetch.refused,
+            jump=fetch.jump,
+            records=fetch.records,
+            offset=None if others or self.is_built_in else entry.fetch_offset,
+            bars=self._bars(fetch),
+            polls=_polls(fetch) if has_polls else None,
+            done=max(times),
+        )
+
+    def _bars(self, fetch: Fetch) -> list[Bar]:
+        pieces = sorted(fetch.pieces, key=lambda piece: piece.time)
+        step = ceil(len(pieces) / MOST_PIECES) or 1
+        starts = range(0, len(pieces), step)
+        return [self._bar(pieces[start : start + step]) for start in starts]
+
+    def _bar(self, pieces: list[Piece]) -> Bar:
+        time, _, offsets, batch = pieces[-1]
+        count = sum(len(piece.offsets) for piece in pieces)
+        size_bytes = sum(piece.size_bytes for piece in pieces)
+        bar = Bar(time=time, size=size_bytes, count=count)
+        if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_built_in:
+            records = [record for record in batch.records if record.offset in offsets]
+            bar["records"] = [record_text(record.key, record.value) for record in records]
+        return bar
+
+
+def _links(run: Run) -> dict[tuple[object, str], list[Fetch]]:
+    """The fetches in the chosen part, by consumer and broker. Raises Missing."""
+    every = Fetches(run).found
+    keys = {(partition.topic, partition.index) for partition in run.partitions}
+    if not keys:  # the tiny Kafka's only copy of a log has no event until it gets a record
+        keys = {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
+    links: dict[tuple[object, str], list[Fetch]] = defaultdict(list)
+    for fetch in every:
+        last = max(fetch.polls, default=fetch.until or run.until)
+        if last >= run.since and keys.intersection(fetch.asked):
+            consumer = f"{fetch.consumer} {fetch.settings}"  # another one may take its name later
+            links[consumer, fetch.broker].append(fetch)
+    for fetches in links.values():  # a consumer has nearly always just sent its next fetch
+        newest = fetches[-1]
+        if len(fetches) > 1 and newest.reason in ("waiting", "closed") and not newest.pieces:
+            fetches.pop()
+    if links:
+        return links
+    waits = waits_text(run, _is_about_reading)
+    if every or run.has_span:
+        why = waits or "Choose another part."
+        raise Missing(f"No consumer has fetched in this part of the run. {why}")
+    has_consumer = any("group_id" in call.what for call in run.account.calls)
+    advice = "" if has_consumer else "Give one a topic, and call poll(5_000)."
+    raise Missing(f"No consumer has fetched in this run. {waits or advice}".strip())
+
+
+def _is_about_reading(wait: Wait) -> bool:
+    return wait.kind != "record"
+
+
+def _has_reset(fetches: list[Fetch]) -> bool:
+    return any(fetch.reason == "range" for fetch in fetches)
+
+
+def _interest(fetches: list[Fetch]) -> tuple[bool, int]:
+    return _has_reset(fetches), sum(fetch.records for fetch in fetches)
+
+
+def _worth_drawing(fetches: list[Fetch]) -> list[Fetch]:
+    """The fetches around the first failure or the first record, with few idle ones at the ends."""
+    failed = []
+    busy = []
+    for number, fetch in enumerate(fetches):
+        has_failed = fetch.error or fetch.reason == "lost"
+        if has_failed:
+            failed.append(number)
+        if has_failed or fetch.pieces:
+            busy.append(number)
+    if not busy:
+        return fetches[:4]
+    end = min(len(fetches), busy[-1] + 2)
+    main = (failed or busy)[0]
+    first = min(main - 2, end - MOST_FETCHES)
+    first = max(0, busy[0] - 2, first)
+    return fetches[first:end][:MOST_FETCHES]
+
+
+def _polls(fetch: Fetch) -> list[Poll]:
+    """If there are too many, it keeps the last, and others at equal distances."""
+    polls = []
+    left = fetch.records
+    for time, count in fetch.polls.items():
+        left -= count
+        polls.append(Poll(time=time, count=count, left=left))
+    step = ceil(len(polls) / MOST_POLLS) or 1
+    return polls[::-step][::-1]
+
+
+def _total(fetches: list[Fetch]) -> Total:
+    back = []
+    at_broker = []
+    in_consumer = []
+    for fetch in fetches:
+        if fetch.until is not None and fetch.back is not None:
+            back.append(fetch)
+            at_broker += [fetch.until - piece.time for piece in fetch.pieces if piece.offsets]
+            in_consumer += [time - fetch.back for time in fetch.polls]
+    first = fetches[0]
+    has_backlog = any(piece.time < first.since for fetch in back for piece in fetch.pieces)
+    records = sum(fetch.records for fetch in back)
+    polled = sum(fetch.polls.total() for fetch in back)
+    return Total(
+        records=records,
+        fetches=len(back),
+        reasons=dict(Counter(fetch.reason for fetch in back)),
+        empty=sum(not fetch.pieces and not fetch.error for fetch in back),
+        lost=sum(fetch.reason in ("lost", "closed") for fetch in fetches),
+        longest=None if has_backlog else max(at_broker, default=None),
+        held=max(in_consumer, default=0),
+        unpolled=max(0, records - polled) if first.settings else 0,
+    )

@@ -1,0 +1,165 @@
+"""Where each program stands in each log.
+
+A *cursor* is the next offset that a program gets. Its consumer's position can be ahead of it,
+because a loop over a consumer takes many records at once, and may end after the first.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
+from minikafka.viz.views.run import Run
+
+KILLED = "was killed"
+STOPPED = "stopped"
+
+
+class Deed(NamedTuple):
+    """Something that has happened to a partition, from the offset `first` up to `end`."""
+
+    moment: int
+    kind: str
+    who: str
+    partition: Partition
+    first: int = 0
+    end: int = 0
+    records: int = 0
+    batch: Batch | None = None  # with its first record
+
+
+class Cursor(NamedTuple):
+    next: int = ABSENT
+    ended: str = ""  # why its program no longer reads this partition
+
+
+class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
+    """The cursors of a run, by partition and consumer."""
+
+    def __init__(self, run: Run, unrecorded: set[str]) -> None:
+        for partition in run.partitions:
+            self[partition] = defaultdict(lambda: Timeline(Cursor()))
+        self.deeds: list[Deed] = []  # of the kinds "read", "begin", "seek" and "reset"
+        self._account = run.account
+        self._unrecorded = unrecorded
+        self._named = {partition.name: partition for partition in run.partitions}
+        reads = list(self._reads())
+        moves = [*self._positions(reads), *self._endings(), *self._rebalances(), *reads]
+        for deed in sorted(moves, key=lambda deed: deed.moment):
+            if deed.partition in self:
+                self._follow(deed)
+
+    def _reads(self) -> Iterator[Deed]:
+        for reads in self._account.reads.polls:
+            read = reads[0]
+            place = (read.partition, read.offset, reads[-1].offset + 1)
+            yield Deed(read.moment, "read", read.consumer, *place, len(reads), read.batch)
+
+    def _positions(self, reads: list[Deed]) -> Iterator[Deed]:
+        """Our consumer reports which ones it has reached by reading. A tiny one's poll shows it."""
+        history = self._account.history
+        reports = self._account.reports
+        reached = {report.after for report in reports if report.kind == "position_reached"}
+        polled = {
+            (history.time_of(read.moment), read.who, read.partition, read.end): read.moment
+            for read in reads
+        }
+        for moment, (time, who, kind, _, what) in enumerate(self._account.events):
+            if kind == "position":
+                partition = history.partition_of(what)
+                is_polled = polled.get((time, who, partition, what["offset"]), -1) >= moment
+                how = "reached" if moment in reached or is_polled else "seek"
+                yield Deed(moment, how, who, partition, end=what["offset"])
+
+    def _endings(self) -> Iterator[Deed]:
+        """When a program ends, the simulator kills its open clients, but they have only stopped."""
+        ends = self._account.history.trace.of("process_ended", "process_failed")
+        exits = {(event.node, event.time) for event in ends}
+        processes = {}
+        for moment, (time, who, kind, _, what) in enumerate(self._account.events):
+            if kind == "started":
+                processes[who] = what.get("process")
+            elif kind in ("killed", "crashed", "stopped"):
+                has_stopped = kind == "stopped" or (processes.get(who), time) in exits
+                for partition in self:
+                    yield Deed(moment, STOPPED if has_stopped else KILLED, who, partition)
+            elif kind in ("partitions_revoked", "partitions_lost"):
+                for name in self._named.keys() & what["partitions"]:
+                    yield Deed(moment, STOPPED, who, self._named[name])
+        for partition in self:
+            for moment in partition.deletions:
+                if moment <= self._account.last:
+                    yield Deed(moment, "drop", "", partition)
+
+    def _rebalances(self) -> Iterator[Deed]:
+        """Another library shows no position if it resumes where it has stopped."""
+        for group in self._account.groups.by_name.values():
+            for change in group.changes:
+                for name in self._named.keys() & change.partitions:
+                    deed = Deed(change.moment, STOPPED, change.who, self._named[name])
+                    if change.kind in ("revoke", "left"):
+                        yield deed
+                    elif change.kind == "assign" and change.who in self._unrecorded:
+                        committed = deed.partition.commits[group.name].at(change.moment)
+                        yield deed._replace(kind="resume", end=committed)
+
+    def _follow(self, deed: Deed) -> None:
+        cursors = self[deed.partition]
+        if deed.kind == "drop":
+            for timeline in cursors.values():
+                timeline.set(deed.moment, Cursor())
+            return
+        old = cursors[deed.who].last if deed.who in cursors else Cursor()
+        new = self._after(deed, old)
+        if new != old:
+            cursors[deed.who].set(deed.moment, new)
+
+    def _after(self, deed: Deed, old: Cursor) -> Cursor:
+        if deed.kind == "read":
+            self.deeds.append(deed)
+            position = deed.partition.positions[deed.who].at(deed.moment)
+            return Cursor(position if _is_gap(deed, deed.end, position) else deed.end)
+        if deed.kind == "resume":
+            has_moved = old.ended and deed.end != ABSENT
+            return Cursor(deed.end if has_moved else old.next)
+        if deed.kind in (KILLED, STOPPED):
+            return old if old.ended or old.next == ABSENT else Cursor(old.next, deed.kind)
+        if not old.ended and _is_gap(deed, old.next, deed.end):
+            return Cursor(deed.end)
+        if deed.kind == "reached":
+            return old
+        if deed.end != max(0, old.next):
+            self.deeds.append(deed._replace(kind=_kind_of_jump(deed, old), first=old.next))
+        return Cursor(deed.end)
+
+
+def _kind_of_jump(deed: Deed, old: Cursor) -> str:
+    if old.ended or old.next == ABSENT:
+        return "begin"
+    log = deed.partition.log_at(deed.moment)
+    is_in_log = log.start.at(deed.moment) <= old.next <= log.end.at(deed.moment)
+    return "seek" if is_in_log else "reset"
+
+
+def _is_gap(deed: Deed, first: int, end: int) -> bool:
+    """Whether a consumer may pass these offsets without returning a record."""
+    moment = deed.moment
+    log = deed.partition.log_at(moment)
+    for offset in range(first, end):
+        batch = log.batch_with(offset, moment)
+        if batch is None:
+            return False
+        if has_record(log, batch, offset, moment) and log.marker_of(batch, moment) != "abort":
+            return False
+    return first < end
+
+
+def has_record(log: Log, batch: Batch, offset: int, moment: int) -> bool:
+    return not batch.marker and not is_compacted(log, batch, offset, moment)
+
+
+def is_compacted(log: Log, batch: Batch, offset: int, moment: int) -> bool:
+    """An earlier cleaning has removed another record, such as one of a deleted topic."""
+    return batch.written < log.compacted.get(offset, NOT_YET) <= moment

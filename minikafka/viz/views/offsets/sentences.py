@@ -1,0 +1,186 @@
+"""The words of `Offsets`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import groupby
+
+from minikafka.simulator.history import ABSENT, Partition
+from minikafka.viz.labels import records_text
+from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.logs import Logs, listed, record_of
+from minikafka.viz.views.run import Run
+from minikafka.viz.views.waiting import waits_text
+
+MOST_READERS = 3
+MOST_WORDS = 32
+ALWAYS_TOLD = ("lose", "miss", "drop", "reset")
+
+
+class Sentences:
+    def __init__(self, logs: Logs, partitions: list[Partition]) -> None:
+        self.run = logs.run
+        self.logs = logs
+        self.partitions = partitions
+
+    def opening(self, deed: Deed) -> str:
+        """The moment before the first deed. It is short, so that a click is answered at once."""
+        verbs = {"write": "sends", "read": "polls", "seek": "will move"}
+        if deed.kind in verbs:
+            return f"{self.logs.name(deed.who)} {verbs[deed.kind]}."
+        return "Nothing has changed yet."
+
+    def step(self, deeds: list[Deed]) -> str:
+        """Deeds of one kind and one actor. If they cannot be added up, it tells the last."""
+        _, kind, who, partition, first, end, *_ = deeds[-1]
+        name = self.logs.name(who)
+        records = _records(deeds)
+        where = self._place("in", deeds[-1:])
+        everywhere = self._place("in", deeds)
+        is_spread = any(deed.partition is not partition for deed in deeds)
+        match kind:
+            case "write":
+                return f"{name} wrote {records}{self._place('to', deeds)}."
+            case "repeat":
+                return f"A retry of {name} wrote {records} again."
+            case "mark":
+                return f"A transaction ended. Its {who} marker takes an offset."
+            case "read":
+                return f"{name} read {records}{self._place('from', deeds)}."
+            case "begin" if first == ABSENT:
+                return f"{name} began at offset {end}{where}."
+            case "begin":
+                return f"{name} began again at offset {end}{where}."
+            case "seek":
+                way = "back" if end < first else "on"
+                return f"{name} moved {way} from offset {first} to {end}{where}."
+            case "reset":
+                place = where or " in the log"
+                return f"Offset {first} was not{place}. {name} reset its position to {end}."
+            case "commit" if is_spread:
+                return f"Group {who} committed an offset{everywhere}."
+            case "commit":
+                return f"Group {who} committed offset {end}{where}."
+            case "delete" if is_spread:
+                return f"{who} deleted old records{everywhere}."
+            case "delete":
+                return f"{who} deleted the records before offset {end}{where}."
+            case "compact":
+                return f"Compaction removed {records}."
+            case "lose" if is_spread:
+                return f"The logs lost {records}{everywhere}."
+            case "lose":
+                return f"The log lost {records}{where}."
+            case "miss":
+                return f"{self._producers(deeds)} lost {records} on the way to the log."
+            case "drop" if any(deed.partition.leader.at(self.run.last) for deed in deeds):
+                return f"The old topic {who} was deleted with {records}."
+            case "drop":
+                return f"The topic {who} was deleted with {records}."
+            case "grow":
+                return f"{partition.topic} grew to {end} partitions."
+        move = f"went to partition {partition.index} instead of {end}"
+        return f"After {partition.topic} grew, key “{who}” {move}."
+
+    def lesson(self, deed: Deed) -> str:
+        """The only deed of a run, with what it teaches."""
+        name = self.logs.name(deed.who)
+        record = _records([deed])
+        if deed.kind == "write" and deed.records == 1 and deed.batch:
+            place = self._place("of", [deed]) or " of the log"
+            lesson = f"It gets the next offset, {deed.first}."
+            return f"{name} has added {record} at the end{place}. {lesson}"
+        if deed.kind == "read" and deed.records == 1:
+            lesson = f"The record stays in the log; only {name}’s position has moved."
+            return f"{name} has read {record} at offset {deed.first}. {lesson}"
+        if deed.kind == "seek" and deed.end < deed.first:
+            lesson = "It reads on from there."
+            return f"{name} has moved its position back to offset {deed.end}. {lesson}"
+        return self.step([deed])
+
+    def summary(self, deeds: list[Deed], notable: list[Deed]) -> str:
+        """The totals, and then as many notable deeds as fit, in the order of time."""
+        said = list(self._totals(deeds))
+        has_moved_keys = any(deed.kind == "rekey" for deed in notable)
+        facts: dict[str, int] = {}  # with their moments
+        for kind, latest_first in groupby(notable, key=lambda deed: deed.kind):
+            if kind == "grow" and has_moved_keys:
+                continue
+            same = list(latest_first)[::-1]
+            sentence = self._fact(same)
+            words = " ".join([*said, *facts, sentence]).split()
+            if kind in ALWAYS_TOLD or len(words) <= MOST_WORDS:
+                facts[sentence] = same[-1].moment
+        said += sorted(facts, key=lambda fact: facts[fact])
+        last = self.run.last
+        logs = (partition.log_at(last) for partition in self.partitions)
+        if any(log.stable_at(last) < log.high_watermark.at(last) for log in logs):
+            said.append("A transaction is still open.")
+        return " ".join(said)
+
+    def _totals(self, deeds: list[Deed]) -> Iterator[str]:
+        if writes := [deed for deed in deeds if deed.kind == "write"]:
+            place = self._place("to", writes)
+            yield f"{self._producers(writes)} wrote {_records(writes)}{place}."
+        reads: Counter[str] = Counter()
+        for deed in deeds:
+            if deed.kind == "read":
+                reads[deed.who] += deed.records
+        if len(reads) > MOST_READERS:
+            yield f"{len(reads)} consumers read {records_text(reads.total())} in all."
+        elif reads:
+            parts = []
+            for who, count in reads.items():
+                verb = "fetched" if who in self.logs.unrecorded else "read"
+                parts.append(f"{self.logs.name(who)} {verb} {records_text(count)}")
+            yield f"{listed(parts)}."
+
+    def _fact(self, deeds: list[Deed]) -> str:
+        """Deeds of one kind. If their actors cannot be added up, it tells of the last."""
+        last = deeds[-1]
+        actors = {deed.who for deed in deeds}
+        if last.kind == "rekey" and len(deeds) > 1:
+            return f"After the topic grew, {len(deeds)} keys went to other partitions."
+        if last.kind == "commit" and len(actors) > 1:
+            return f"{len(actors)} groups committed their offsets."
+        if last.kind == "miss":
+            return self.step(deeds)
+        return self.step([deed for deed in deeds if deed.who == last.who])
+
+    def _producers(self, deeds: list[Deed]) -> str:
+        return listed((self.logs.name(deed.who) for deed in deeds), "producers")
+
+    def _place(self, word: str, deeds: list[Deed]) -> str:
+        """Such as " in partition 1". A run's only log needs no name."""
+        first, *others = {deed.partition for deed in deeds}
+        if others:
+            return f" {word} {len(others) + 1} partitions"
+        if len(self.partitions) == 1:
+            return ""
+        if all(partition.topic == first.topic for partition in self.partitions):
+            return f" {word} partition {first.index}"
+        return f" {word} {first.name}"
+
+
+def _records(deeds: list[Deed]) -> str:
+    """A single record is called by its value."""
+    count = sum(deed.records for deed in deeds)
+    batch = deeds[0].batch
+    if count != 1 or not batch or not batch.records:
+        return records_text(count)
+    key, value = record_of(batch, deeds[0].first)
+    if value is None and key is not None:
+        return f"a tombstone for “{key}”"
+    return f"“{value}”" if value else records_text(1)
+
+
+def why_empty(run: Run, advice: str) -> str:
+    """What keeps records out of the logs. The advice is only for a run without any send."""
+    if waits := waits_text(run):
+        return waits
+    sends = run.account.writes.sends
+    for send in sends:
+        if error := send.write.error if send.write else send.error:
+            return f"A send to {send.topic} has failed with {error}."
+    return "" if sends or run.has_span else advice

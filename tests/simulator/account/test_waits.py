@@ -1,0 +1,209 @@
+"""The account says who still waits at the end of a run, and for what."""
+
+import pytest
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.simulator.account.waits import waits_of
+
+EARLIEST = {"auto_offset_reset": "earliest"}
+
+
+def shop(**configs):
+    sim = mk.Simulator(seed=7)
+    sim.broker(**configs)
+    sim.producer().send("orders", b"tea", partition=0).result()
+    return sim
+
+
+def member(sim, name="a", poll_ms=10_000, topic="orders", **configs):
+    consumer = sim.consumer(client_id=name, group_id="g", **EARLIEST | configs)
+    consumer.subscribe(topic)
+    consumer.poll(poll_ms)
+    return consumer
+
+
+def said(sim):
+    before = sim.now, sim.pushed, len(sim.trace), len(sim.trace.reports)
+    text = " ".join(wait.sentence for wait in waits_of(sim))
+    assert before == (sim.now, sim.pushed, len(sim.trace), len(sim.trace.reports))
+    return text
+
+
+async def reads_on(app):
+    consumer = app.consumer(group_id="g", **EARLIEST)
+    consumer.subscribe("orders")
+    while True:
+        await consumer.poll(1_000)
+
+
+def test_nobody_waits_who_has_read_everything_or_only_looks_up_offsets():
+    sim = shop()
+    consumer = member(sim)
+    consumer.poll(2_000)
+    sim.consumer().end_offsets([("orders", 0)])
+    assert not said(sim)
+    consumer.unsubscribe()
+    sim.broker_hosts()[0].kill()
+    assert not said(sim)
+
+
+def test_each_step_before_the_first_record():
+    sim = shop()
+    consumer = sim.consumer(client_id="a", group_id="g", **EARLIEST)
+    assert said(sim) == "a has no topic. It needs subscribe() or assign()."
+    consumer.subscribe("orders")
+    assert said(sim) == "a has not called poll() yet."
+    consumer.poll(0)
+    assert said(sim) == "a is still joining group g."
+    consumer.poll(1_000)
+    assert said(sim).endswith("a new group waits for group.initial.rebalance.delay.ms.")
+    sim.run(5_000)
+    assert said(sim) == "a has joined group g, but takes partitions only in poll()."
+    assert consumer.poll(1_000) and not said(sim)
+
+
+def test_a_consumer_is_closed_too_early():
+    sim = shop()
+    member(sim, poll_ms=1_000).close()
+    assert said(sim) == "a ended before its first fetch."
+
+
+@pytest.mark.parametrize(
+    ("name", "protocol", "words"),
+    [
+        (
+            "b",
+            "classic",
+            "b waits for a rebalance of group g, until a calls poll() and joins again.",
+        ),
+        ("a", "classic", "which an earlier consumer of that name holds up."),
+        ("b", "consumer", "b has no partition, while group g waits for a."),
+    ],
+)
+def test_a_member_that_does_not_poll_holds_up_the_next(name, protocol, words):
+    sim = shop(num_partitions=2)
+    member(sim, group_protocol=protocol)
+    member(sim, name, group_protocol=protocol)
+    assert said(sim).endswith(words)
+
+
+def test_programs_wait_for_the_run_for_a_partition_and_for_a_dead_member():
+    sim = shop()
+    first = sim.process(reads_on, "a")
+    assert said(sim) == "The program a has not run yet. It waits for sim.run()."
+    sim.process(reads_on, "b")
+    sim.run(10_000)
+    assert said(sim) == "b has no partition, because group g has more members than partitions."
+    first.kill()
+    assert said(sim) == "b has no partition, while group g waits for a."
+    member(sim, "c")
+    assert "c waits for a rebalance of group g, until the session of a expires." in said(sim)
+
+
+@pytest.mark.parametrize("creates", [False, True])
+def test_a_misspelled_topic(creates):
+    sim = shop()
+    member(sim, topic="odrers", allow_auto_create_topics=creates)
+    empty = "a got nothing, because odrers-0 is empty."
+    assert said(sim) == (empty if creates else "a waits for topic odrers, which does not exist.")
+
+
+def test_a_missing_partition():
+    sim = shop()
+    sim.consumer(client_id="a").assign([("orders", 1)])
+    assert said(sim) == "a waits for orders-1, which does not exist."
+
+
+def test_latest_and_then_the_commit_of_that_position():
+    sim = shop()
+    member(sim, auto_offset_reset="latest").close()
+    assert said(sim).endswith("it began at the end of the log (auto.offset.reset = latest).")
+    member(sim)
+    assert said(sim) == "a got nothing, because no record follows the commit of group g."
+    sim.producer().send("orders", b"cake").result()
+    assert not said(sim)
+
+
+def test_an_open_transaction():
+    sim = shop()
+    producer = sim.producer(transactional_id="t")
+    producer.init_transactions()
+    with producer.transaction():
+        producer.send("orders", b"cake").result()
+        member(sim, isolation_level="read_committed")
+        assert said(sim) == "a waits for the transaction at offset 1 of orders-0 to end."
+    sim.run(100)
+    assert not said(sim)
+
+
+def test_a_broker_that_cannot_answer():
+    sim = shop()
+    (broker,) = sim.broker_hosts()
+    member(sim)
+    sim.cut("a", "broker-1")
+    assert said(sim) == "a waits for broker-1, from which it is cut off."
+    sim.heal()
+    broker.kill()
+    member(sim, "b")
+    assert said(sim) == "a waits for broker-1, which is down. b waits for broker-1, which is down."
+    broker.restart()
+    assert "broker" not in said(sim)
+
+
+def test_a_record_waits_in_the_producer_and_then_for_its_acknowledgement():
+    sim = shop()
+    (broker,) = sim.broker_hosts()
+    producer = sim.producer(client_id="p")
+    producer.send("orders", b"tea").result()
+    producer.send("orders", b"cake")
+    assert said(sim) == "p still holds 1 record, and waits for linger.ms or flush()."
+    broker.pause()
+    sim.run(100)
+    assert said(sim) == "p still waits for the acknowledgement of 1 record."
+    broker.resume()
+    producer.flush()
+    assert not said(sim)
+    broker.kill()
+    producer.send("orders", b"pie")
+    sim.run(100)
+    assert said(sim) == "p still holds 1 record, and waits for a leader."
+
+
+def test_a_send_that_blocks():
+    async def till(app):
+        await app.producer().send("nowhere", b"tea")
+
+    sim = mk.Simulator(seed=7)
+    sim.broker(auto_create_topics_enable=False)
+    process = sim.process(till, "till")
+    sim.run(1_000)
+    assert said(sim) == "till still holds 1 record, and waits for the topic’s metadata."
+    process.kill()
+    assert not said(sim)
+
+
+def test_tiny_consumers():
+    sim = mk.Simulator(seed=7)
+    tiny.cluster(sim, brokers=1)
+    sim.producer().send("orders", b"tea").result()
+    tiny.Consumer(sim, sim.address(), "orders", "a", group_id="g").poll(5_000)
+    assert said(sim).endswith("(auto.offset.reset = latest).")
+    tiny.Consumer(sim, sim.address(), "orders", "b", group_id="g").poll(5_000)
+    assert said(sim).endswith("b waits for a rebalance of group g, until a joins again.")
+
+
+@pytest.mark.slow
+def test_another_library(tmp_path):
+    pytest.importorskip("kafka")
+    path = tmp_path / "member.py"
+    path.write_text("from kafka import KafkaConsumer\nlist(KafkaConsumer('orders', group_id='g'))")
+    sim = shop()
+    sim.process(mk.script(str(path)), name="a")
+    sim.run(2_000)
+    assert "group.initial.rebalance.delay.ms" in said(sim)
+    sim.run(8_000)
+    assert said(sim).endswith("got nothing, because it began at the end of the log.")
+    sim.broker_hosts()[0].kill()
+    sim.run(1_000)
+    assert said(sim).endswith("waits for broker-1, which is down.")
