@@ -663,6 +663,7 @@ class Simulator(Transport):
         self.all_arrivals.append(Arrivals(self, per_ms, call, random))
         return self.all_arrivals[-1].stop
 
+    @collecting_rarely()
     def records(self) -> list[dict[str, Any]]:
         """One row for each record that was sent: its times, its place, and its `fate`.
 
@@ -672,6 +673,7 @@ class Simulator(Transport):
 
         return records_table(self._recorded_trace())
 
+    @collecting_rarely()
     def reads(self) -> list[dict[str, Any]]:
         """One row for each time that a consumer got a record. `record` is its row in `records`."""
         from minikafka.simulator.account.tables import reads_table

@@ -6,7 +6,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.lab.experiments.stopwatch import WITH_START, WITHOUT_START
+from minikafka.lab.experiments.measuring import WITH_START, WITHOUT_START
 from minikafka.lab.experiments.sweeping import UNFINISHED_NOTE, Rows
 from minikafka.simulator.acts import Act
 from minikafka.simulator.losses import ACKS_0_NOTE

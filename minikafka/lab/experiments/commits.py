@@ -17,9 +17,9 @@ from typing import Any, NamedTuple
 
 from minikafka.lab.experiments.catching_up import GROUP_REQUESTS
 from minikafka.lab.experiments.traffic import events_of
-from minikafka.simulator.history import History, Key
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.fates import offsets_of
 from minikafka.simulator.simulator import Simulator
-from minikafka.trace import Trace
 from minikafka.wire.messages.fetch import FetchRequest
 
 
@@ -30,16 +30,13 @@ class _Input(NamedTuple):
 
 def passed_by_commits(sim: Simulator, wanted: list[Any], missing: list[Any]) -> list[Any]:
     """Those of the missing items that no program will read again."""
-    assert sim.trace is not None
-    inputs = _inputs(sim)
-    records = [each for partition in inputs.values() for each in partition]
+    records = _inputs(sim)
     sources = _by_content(records, wanted)
     if not all(sources.values()):
-        sent = _in_order_of_sends(sim.trace, inputs)
-        has_gap = sum(each.is_passed for each in sent) > len(wanted) - len(missing)
-        if not (has_gap and len(sent) == len(records) == len(wanted)):
+        has_gap = sum(each.is_passed for each in records) > len(wanted) - len(missing)
+        if not (has_gap and len(records) == len(wanted)):
             return []
-        sources = {item: [record] for item, record in zip(wanted, sent, strict=True)}
+        sources = {item: [record] for item, record in zip(wanted, records, strict=True)}
     return [item for item in missing if all(each.is_passed for each in sources[item])]
 
 
@@ -65,7 +62,7 @@ def _as_bytes(item: object) -> bytes:
     return item if isinstance(item, bytes) else str(item).encode(errors="replace")
 
 
-def _inputs(sim: Simulator) -> dict[Key, list[_Input]]:
+def _inputs(sim: Simulator) -> list[_Input]:
     """The records of the programs' topics. Any group may do the work, so all must pass a record."""
     assert sim.trace is not None
     groups: set[str] = set()
@@ -74,23 +71,16 @@ def _inputs(sim: Simulator) -> dict[Key, list[_Input]]:
         bodies = [getattr(each.what, "body", None) for each in events_of(sim, name, "sent")]
         own = {body.group_id for body in bodies if isinstance(body, GROUP_REQUESTS)}
         if not own and any(isinstance(body, FetchRequest) for body in bodies):
-            return {}  # no commit says how far this program has come
+            return []  # no commit says how far this program has come
         groups |= own
         topics |= {each.what["topic"] for each in events_of(sim, name, "position")}
-    inputs = {}
-    now = len(sim.trace)
-    for key, partition in History(sim.trace).partitions.items():
-        commits = [partition.commits[group].last for group in groups]
-        if commits and (partition.topic in topics or max(commits) >= 0):
-            batches = partition.log_at(now).batches_at(now)
-            records = (each for batch in batches for each in batch.records)
-            inputs[key] = [
-                _Input(bytes(it.value or b""), it.offset < min(commits)) for it in records
-            ]
+    account = account_of(sim.trace)
+    inputs = []
+    for send in account.writes.sends:
+        offsets = offsets_of(send, account.last)
+        if not (send.write and offsets and groups):
+            continue
+        commits = [send.write.partition.commits[group].last for group in groups]
+        if send.topic in topics or max(commits) >= 0:
+            inputs.append(_Input(bytes(send.value or b""), is_passed=offsets[-1] < min(commits)))
     return inputs
-
-
-def _in_order_of_sends(trace: Trace, inputs: dict[Key, list[_Input]]) -> list[_Input]:
-    rest = {key: records[::-1] for key, records in inputs.items()}
-    keys = ((it.what["topic"], it.what["partition"]) for it in trace.calls if it.kind == "send")
-    return [rest[key].pop() for key in keys if rest.get(key)]

@@ -1,42 +1,39 @@
 """Turns one run into a row of a sweep, and into the notes that say how to read it.
 
-Every record is counted once: sent = acknowledged + failed + waiting. The losses come from
-simulator/losses.py, the producers' times from stopwatch.py, and the consumers' from readers.py.
+Every record is counted once: sent = acknowledged + failed + waiting. The numbers summarize the
+run's account (simulator/account/), and readers.py adds the lag and the pauses of the consumers.
+
+      sends      │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │
+      producer   metadata, connection, id ─► the first acknowledgement
+                 └─────── its start ────────┘└──── these records count
+
+A producer's start can take 100 ms, which would be the 99th percentile of a short run, whatever the
+settings are. So its records are left out, with two exceptions. After a fault, a slow start is part
+of the fault's cost. And if a producer sends most of its records at once, there is no other time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from math import ceil
 from statistics import mean
 from typing import Any
 
 from minikafka.engine.consumer.node import ConsumerNode
-from minikafka.engine.producer.sender import SenderNode
 from minikafka.lab.experiments import failures
 from minikafka.lab.experiments.catching_up import AUDIT
 from minikafka.lab.experiments.readers import Readers
-from minikafka.lab.experiments.stopwatch import (
-    FAULTS,
-    WITH_START,
-    WITHOUT_START,
-    Sent,
-    Stopwatch,
-    other_producers,
-    start_of,
-)
 from minikafka.lab.experiments.verdicts import failed_stops, harms_of_work
 from minikafka.node import MS, NEVER, Node
-from minikafka.record.batch import batches
+from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.acts import Act
-from minikafka.simulator.history import History
 from minikafka.simulator.losses import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import scene_of
 from minikafka.wire.messages.fetch import FetchRequest
-from minikafka.wire.messages.produce import ProduceRequest
-from minikafka.wire.topics import partitions_of
 
 Row = dict[str, Any]
 
@@ -80,6 +77,16 @@ TITLES = {
 FAILURE = "program_failure"
 """The first column of all rows if a program has failed in any run. It holds a sentence, or ""."""
 
+FAULTS = "killed", "crashed", "paused", "cut", "slowed", "dropped", "process_killed"
+
+WITHOUT_START = (
+    "The percentiles cover the acknowledged records, except for a producer's start: those that it "
+    "sent before its first acknowledgement."
+)
+WITH_START = (
+    "The percentiles include the start of a producer that began after a fault, or that sent most "
+    "of its records before its first acknowledgement."
+)
 RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
 UNFINISHED_NOTE = (
     "In some runs, work_lost counts work that was still not done, and may be only late."
@@ -105,8 +112,8 @@ NESTED_MS = 200
 MANY = 0.05
 """A note names a share of records or arrivals above this. Most runs have a few."""
 OTHER_PRODUCERS_NOTE = (
-    "A record of aiokafka or kafka-python counts only once its request has left. Its latency "
-    "begins when it joins its batch (aiokafka), or when its request leaves (kafka-python)."
+    "A record of aiokafka or kafka-python counts only once its request has left. The latency "
+    "of kafka-python begins only then."
 )
 OTHER_CONSUMERS_NOTE = (
     "Except for fetches, the consumers' columns cover only mk.Producer and mk.Consumer, and two "
@@ -123,18 +130,16 @@ class Meter:
         assert sim.trace is not None
         self.notes: set[str] = set()
         self._sim, self._trace = sim, sim.trace
-        self._stopwatch, self._readers = Stopwatch(sim), Readers(sim)
-        self._records: list[Sent] = []
-        self._starts: set[Sent] = set()  # the records that all percentiles leave out
+        self._readers = Readers(sim)
+        self._records: list[Send] = []
+        self._starts: set[Send] = set()  # the records that all percentiles leave out
         self._auditors: set[str] = set()
         for name in ("host", "host_in_process"):
             setattr(sim, name, partial(self._host, getattr(sim, name)))
 
     def _host(self, start: Callable[..., Any], node: Node, *arguments: Any, **named: Any) -> Any:
         host = start(node, *arguments, **named)
-        if isinstance(node, SenderNode):
-            self._stopwatch.add(node)
-        elif isinstance(node, ConsumerNode):
+        if isinstance(node, ConsumerNode):
             if all(getattr(node.config, name) == value for name, value in AUDIT.items()):
                 self._auditors.add(node.name)
             else:
@@ -142,10 +147,11 @@ class Meter:
         return host
 
     def read(self, acts: Sequence[Act] = ()) -> Row:
-        history = History(self._trace)
+        account = account_of(self._trace)
+        self._records = account.writes.sends
         first_fault = min((each.time for each in self._trace.of(*FAULTS)), default=NEVER)
-        row = self._producing(Tally(self._trace, history), first_fault) | self._arriving()
-        row |= self._consuming(history, first_fault) | self._working()
+        row = self._producing(account, first_fault) | self._arriving()
+        row |= self._consuming(account, first_fault) | self._working()
         for name in "failed", "waiting", "unpolled":
             note = f"Over {MANY:.0%} of a run's records count as {name}. Percentiles omit them."
             self._note(note, (row.get(name) or 0) > MANY * row["sent"])
@@ -165,56 +171,62 @@ class Meter:
                 return f"Without any fault, {harm.brief}"
         return ""
 
-    def _producing(self, tally: Tally, first_fault: int) -> Row:
-        others = other_producers(self._trace)
-        producers = [*self._stopwatch.stop(), *others]
-        self._records = [each for records in producers for each in records]
+    def _producing(self, account: Account, first_fault: int) -> Row:
+        tally = Tally(self._trace)
+        writes = account.writes.all
         acknowledged = total(tally.acknowledged)
-        if acknowledged and not self._records:
-            raise ValueError(
-                "a sweep times only the producers from sim.producer(), app.producer() and aiokafka"
-            )
-        sent = max(tally.sent, len(self._records))  # the tally also knows tiny producers
-        row: Row = {"sent": sent, "acknowledged": acknowledged}
-        row["unacknowledged"] = sent - acknowledged
-        seconds = max((self._sim.now - each.began for each in self._records), default=0) / 1e6
+        unacknowledged = tally.sent - acknowledged
+        row: Row = {"sent": tally.sent, "acknowledged": acknowledged}
+        row["unacknowledged"] = unacknowledged
+        seconds = (self._sim.now - min(map(self._began, self._records), default=0)) / 1e6
         row["records_per_s"] = round(acknowledged / seconds, 1) if seconds else 0.0
-        times = [each for records in producers for each in self._latencies(records, first_fault)]
+        times = self._latencies(account, first_fault)
         row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
         row["lost"] = total(tally.lost)
-        row["duplicated"] = tally.kept_duplicates
+        row["duplicated"] = total(tally.duplicates)
         row["unavailable_s"] = float(scene_of(self._sim).price.leaderless_s)
-        row |= self._batching()
-        failed = sum(each.what["records"] for each in self._trace.of("batch_failed"))
-        failed += sum(call.kind == "send_failed" for call in self._trace.calls)
-        failed += self._stopwatch.mistakes
-        row["failed"] = None if others else failed
-        row["waiting"] = None if others else sent - acknowledged - failed
+        row |= _batching(writes)
+        failed = sum(write.count for write in writes if write.outcome == "failed")
+        failed += sum(bool(send.error) for send in self._records)
+        has_others = any(write.is_foreign for write in writes)
+        row["failed"] = None if has_others else failed
+        row["waiting"] = None if has_others else unacknowledged - failed
         self._note(ACKS_0_NOTE, tally.has_acks_0)
-        self._note(OTHER_PRODUCERS_NOTE, others)
+        self._note(OTHER_PRODUCERS_NOTE, has_others)
         return row
 
-    def _latencies(self, records: list[Sent], first_fault: int) -> list[int]:
-        ends = {each: each.acknowledged for each in records if each.acknowledged is not None}
-        start = start_of(ends, min(ends.values(), default=0), first_fault)
-        self._note(WITH_START if start is None else WITHOUT_START, ends)
-        self._starts.update(start or ())
-        return [end - each.began for each, end in ends.items() if each not in self._starts]
+    def _began(self, send: Send) -> int:
+        if send.sent_us is None and send.write:
+            return self._trace.events[send.write.opened].time
+        return send.began_us
 
-    def _batching(self) -> Row:
-        requests = [each.what.body for each in self._requests(ProduceRequest)]
-        row: Row = {"requests": len(requests)}
-        parts = [each for body in requests for each in partitions_of(body).values()]
-        counts = [header.record_count for each in parts for _, header in batches(each.records)]
-        sizes = [len(each.records) for each in parts]
-        for column, values in (("batch_records", counts), ("batch_bytes", sizes)):
-            row[column] = round(mean(values), 1) if values else None
-        return row
+    def _start_of(self, sends: Collection[Send], started: int, fault: int) -> set[Send] | None:
+        """The records that were sent before a client had started. None if they have to stay in."""
+        early = {send for send in sends if self._began(send) < started}
+        if early and (fault < started or 2 * len(early) > len(sends)):
+            return None
+        return early
+
+    def _latencies(self, account: Account, first_fault: int) -> list[int]:
+        by_producer: dict[object, dict[Send, int]] = defaultdict(dict)
+        for write in account.writes.all:
+            if write.ended and write.outcome == "acknowledged":
+                ends = by_producer[write.producer, id(write.sends[0].settings)]
+                ends |= dict.fromkeys(write.sends, account.history.time_of(write.ended))
+        times = []
+        for ends in by_producer.values():
+            start = self._start_of(ends, min(ends.values()), first_fault)
+            self.notes.add(WITH_START if start is None else WITHOUT_START)
+            self._starts.update(start or ())
+            times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
+        return times
 
     def _arriving(self) -> Row:
         arrivals = self._sim.all_arrivals
-        has_own_queue = arrivals and self._records and not self._stopwatch.has_users
-        self._note(LOOP_NOTE, has_own_queue or self._stopwatch.has_blocked_a_loop)
+        without_user = [send for send in self._records if send.queued_us is None]
+        has_own_queue = arrivals and without_user and without_user == self._records
+        has_blocked = any(send.write and send.blocked_by == "memory" for send in without_user)
+        self._note(LOOP_NOTE, has_own_queue or has_blocked)
         self._note(NESTED_NOTE, self._sim.nested_us > NESTED_MS * MS)
         late = sum(each.late_calls for each in arrivals)
         missed = sum(each.count_missed() for each in arrivals)
@@ -222,28 +234,28 @@ class Meter:
         self._note(MISSED_NOTE, missed)
         return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
 
-    def _consuming(self, history: History, first_fault: int) -> Row:
+    def _consuming(self, account: Account, first_fault: int) -> Row:
         ignored = {host.name for host in self._sim.servers.values()} | self._auditors
         fetchers = [each.node for each in self._requests(FetchRequest) if each.node not in ignored]
-        groups = self._readers.read(history, self._stopwatch)
+        groups = self._readers.read(account)
         if not (groups or fetchers):
             return {}
         members = {host.name for group in groups for host in group.hosts}
         has_others = OTHER_PRODUCERS_NOTE in self.notes
         self._note(OTHER_CONSUMERS_NOTE, has_others or {*fetchers} - members)
-        first_send = min((each.began for each in self._records), default=0)
+        first_send = min(map(self._began, self._records), default=0)
         times, gaps, peaks = [], [], []
         for group in groups:
-            lags = group.lags(history)
+            lags = group.lags(account.history)
             peaks.append(max(lags))
             if group.started is not None:
-                start = start_of(group.polled, group.started, first_fault)
+                start = self._start_of(group.polled, group.started, first_fault)
                 if group.had_backlog:
                     start = None
                 self._note(WITH_JOIN, start is None)
                 self._note(WITHOUT_JOIN, start)
                 counted = group.polled.keys() - self._starts - (start or set())
-                times += [group.polled[each] - each.began for each in counted]
+                times += [group.polled[each] - self._began(each) for each in counted]
                 gaps.append(group.longest_gap(first_send, self._sim.now, lags[-1]) / 1e6)
         row: Row = {f"poll_p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 99)}
         row["fetches"] = len(fetchers)
@@ -272,6 +284,19 @@ class Meter:
     def _note(self, note: str, applies: object) -> None:
         if applies:
             self.notes.add(note)
+
+
+def _batching(writes: list[Write]) -> Row:
+    """Each retry counts. The halves of a split batch share their first attempt."""
+    counts = Counter[Attempt]()
+    for write in writes:
+        counts.update(dict.fromkeys(write.attempts, write.count))
+    sizes = [attempt.size_bytes for attempt in counts]
+    return {
+        "requests": len({attempt.left for attempt in counts}),
+        "batch_records": round(mean(counts.values()), 1) if counts else None,
+        "batch_bytes": round(mean(sizes), 1) if counts else None,
+    }
 
 
 def _percentile_ms(times_us: list[int], percent: int) -> float | None:

@@ -50,8 +50,7 @@ class Producers:
                 write.waited_for = obstacle
 
     def on_configure(self, moment: int, call: Call) -> None:
-        """A producer that starts again with the same name and settings is the same producer."""
-        if "linger_ms" in call.what and call.what != self._settings.get(call.node):
+        if "linger_ms" in call.what:
             self._settings[call.node] = call.what
 
     # --- records ---

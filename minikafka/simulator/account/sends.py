@@ -91,7 +91,7 @@ class Send:
     topic: str
     key: bytes | None = None
     value: bytes | None = None
-    settings: dict[str, Any] | None = None  # of its producer, if that is one of ours
+    settings: dict[str, Any] | None = None  # one object for each start of one of our producers
     sent_us: int | None = None  # when `send` was called
     queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that
     blocked_us: int | None = None  # when `send` began to wait for `blocked_by`

@@ -14,6 +14,7 @@ from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of, offsets_of
+from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.simulator.history import Partition
 from minikafka.trace import Trace
@@ -134,14 +135,14 @@ def _read_row(account: Account, read: Read) -> Row:
     return {
         "record": send.number if send else None,
         "consumer": read.consumer,
-        "group": read.group,
+        "group": (read.group or "") if read.is_polled else read.group,
         "topic": read.partition.topic,
         "partition": read.partition.index,
         "offset": read.offset,
         "key": send.key if send else None,
         "value": send.value if send else None,
-        "read_ms": read.time_us / MS,
-        "polled": read.is_polled or None,
+        "fetched_ms": account.history.time_of(read.fetched) / MS if read.fetched else None,
+        "read_ms": _ms(polled_us),
         "latency_ms": _age_ms(send, polled_us),
         "lag": max(0, high_watermark - read.offset - 1),
     }

@@ -12,7 +12,7 @@ from typing import Any
 
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.record.errors import CorruptBatch
-from minikafka.record.records import records_in
+from minikafka.record.records import Record, records_in
 from minikafka.simulator.aio.loop import Loop, Pipe
 from minikafka.simulator.aio.world import World
 from minikafka.wire.connection import ServerConnection, encode_response
@@ -105,19 +105,20 @@ class AsyncioNode(Node):
 
     def _note_batch(self, batch: bytes, **place: Any) -> None:
         if (key := _key(batch, **place)) not in self._batches:  # otherwise it is a retry
-            times = [self._sent_at(each.timestamp) for each in records_in(batch)]
+            times = [self._sent_at(each) for each in records_in(batch)]
             place["batch"] = self.trace.next_id if self.trace else -1
             self._batches[key] = {**place, "records": len(times), "sent_us": times}
             self.emit("batch_opened", **place)
             self.emit("batch_closed", **self._batches[key], size_bytes=len(batch), reason="request")
 
-    def _sent_at(self, timestamp: int) -> int | None:
+    def _sent_at(self, record: Record) -> int | None:
         """A timestamp has only whole milliseconds, and a program may choose any."""
-        times = self._loop.sends.pop(timestamp, None)
+        content = repr((record.timestamp, record.key, record.value))
+        times = self._loop.sends.pop(content, None)
         if times is None:  # the batch is not from aiokafka
             return None
         if len(times) > 1:
-            self._loop.sends[timestamp] = times
+            self._loop.sends[content] = times
         return times.popleft()
 
     def _note_response(self, response: Response) -> None:

@@ -169,7 +169,8 @@ def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: An
     timestamp = loop.now // 1_000 if timestamp is None else timestamp
     appended = real(builder, timestamp=timestamp, **fields)
     if appended is not None:  # otherwise the batch is full
-        loop.sends.setdefault(timestamp, deque()).append(_SEND_BEGAN.get(loop.now))
+        content = repr((timestamp, fields["key"], fields["value"]))
+        loop.sends.setdefault(content, deque()).append(_SEND_BEGAN.get(loop.now))
     return appended
 
 

@@ -162,7 +162,9 @@ def _reason(run: Run, write: Write) -> str:
         return reason
     linger_us = (write.sends[0].settings or {})["linger_ms"] * MS
     late_us = _wait_us(run, write) - linger_us
-    if late_us > SLACK_US:
+    is_setup = write.waited_for in ("connection", "producer id")
+    has_mostly_lingered = is_setup and late_us < linger_us
+    if late_us > SLACK_US and not has_mostly_lingered:
         if write.waited_for in ("leader", "broker"):
             return "down"
         if reason != "full":

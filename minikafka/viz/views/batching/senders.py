@@ -59,20 +59,24 @@ def senders_of(run: Run, topic: str | None) -> list[Sender]:
     """The producers that have sent something in the chosen part. Raises Missing."""
     starts_of(run, "linger_ms")
     partitions = set(run.partitions)
-    senders: dict[int, Sender] = {}
+    senders = []
+    current: dict[str, Sender] = {}  # a producer may start again with the same name and settings
     for send in run.account.writes.sends:
         if send.settings is None:
             continue
-        if id(send.settings) not in senders:
-            senders[id(send.settings)] = Sender(send)
-        sender = senders[id(send.settings)]
+        sender = current.get(send.producer)
+        if sender is None or sender.settings != send.settings:
+            sender = Sender(send)
+            current[send.producer] = sender
+            senders.append(sender)
         if topic in (None, send.topic) and (send.returned_us or run.until) >= run.since:
             sender.add_wait(send)
         write = send.write
-        is_first = write and send.index == 0 and write.partition in partitions
-        if write and is_first and (write.ended is None or write.ended > run.before):
+        if write is None or send.index > 0:
+            continue
+        if write.partition in partitions and (write.ended is None or write.ended > run.before):
             sender.writes.append(write)
-    if active := [each for each in senders.values() if each.writes or each.troubles]:
+    if active := [each for each in senders if each.writes or each.troubles]:
         return active
     if any(call.kind == "send" for call in run.trace.calls):
         raise Missing("No record was sent in this part of the run. Choose another part.")

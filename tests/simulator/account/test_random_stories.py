@@ -1,0 +1,123 @@
+"""Both tables, and the numbers in the views, agree with a count that never reads the trace."""
+
+import re
+from collections import Counter
+
+import pytest
+
+from minikafka import viz
+from minikafka.viz.replay import scene_of
+from tests.simulator.account.random_story import KINDS, KafkaPython, Tiny
+
+VIEWS = "Offsets Segments Batching Fetching Groups Replication Election Failover"
+RECORDS = r"(\d[\d,]* (?:\w+ )?records?|“[^”]*”(?:(?:, | and )“[^”]*”)*)"
+
+
+def count_in(pattern, text):
+    """How many records a text names at the `#` in this pattern."""
+    found = re.findall(pattern.replace("#", RECORDS), text)
+    return sum(words.count("“") or int(words.split()[0]) for words in found)
+
+
+def check_records(story, rows):
+    values = [row["value"] for row in rows]
+    if story.is_foreign:  # a record that has never left is unknown
+        assert len(values) == len(set(values))
+        assert all(story.fate_of(value) is None for value in story.sent.keys() - set(values))
+    else:
+        assert values == list(story.sent)
+    for row in rows:
+        value = row["value"]
+        order = story.sent[value]
+        expected = {
+            "partition": order.partition,
+            "fate": story.fate_of(value),
+            "copies": len(story.log[value]),
+            "error": order.error,
+            "sent_ms": None if isinstance(story, KafkaPython) else order.sent_ms,
+            "offset": min(story.log[value], default=None) if order.offset is None else order.offset,
+            "acknowledged_ms": pytest.approx(order.acknowledged_ms, abs=story.is_foreign),
+        }
+        if isinstance(story, Tiny):
+            del expected["offset"], expected["acknowledged_ms"]
+        assert {name: row[name] for name in expected} == expected, row
+
+
+def check_reads(story, rows, records):
+    assert all(records[row["record"]]["value"] == row["value"] for row in rows)
+    reads = [
+        (row["consumer"].split("-")[0], row["partition"], row["offset"], row["value"])
+        for row in rows
+    ]
+    times = [row["read_ms"] for row in rows]
+    if story.is_foreign:
+        assert Counter(reads) == Counter(read[:-1] for read in story.reads)
+        assert not any(times)
+    else:
+        assert [(*read, ms) for read, ms in zip(reads, times, strict=True)] == story.reads
+
+
+def check_writing_views(story, views, texts):
+    fates = Counter(map(story.fate_of, story.sent))
+    assert count_in("lost #", texts["Offsets"]) == fates["lost"]
+    written = len(story.sent) - fates["failed"] - fates[None]
+    assert count_in("^shop wrote #", texts["Offsets"]) == written
+    if not story.is_foreign:
+        failed = sum(bool(order.error) for order in story.sent.values())
+        assert count_in("gave up on #", texts["Batching"]) == failed
+        assert sum(views["Batching"].scene["total"]["outcomes"].values()) == len(story.sent)
+    for index, last in re.findall(r"^orders-(\d) has offsets? (?:\d+–)?(\d+) ", texts["Segments"]):
+        assert int(last) + 1 == story.ends["orders", int(index)]
+    for name in "Replication", "Failover":
+        if views[name].missing:
+            assert not fates["lost"]
+            continue
+        index = int(views[name].settings.removeprefix("orders-")[0])
+        own = [value for value, order in story.sent.items() if order.partition == index]
+        here = Counter(map(story.fate_of, own))
+        assert count_in("# (?:is|are) lost", texts[name]) == here["lost"]
+        assert count_in("partitions have lost #", texts[name]) == fates["lost"] - here["lost"]
+        if "written twice" in texts[name]:
+            assert count_in("# (?:is|are) written twice", texts[name]) == here["written twice"]
+        for leader in re.findall(r"roker (\d) (?:took over|leads now|still leads)", texts[name]):
+            assert int(leader) == story.leaders[index]
+
+
+def check_reading_views(story, views, texts):
+    for name, count in Counter(read[0] for read in story.reads).items():
+        if re.search(rf"{name} read \d", texts["Offsets"]):
+            assert count_in(f"{name} read #", texts["Offsets"]) == count
+    committed = r"Group g committed offset (\d+)(?: in partition (\d))?\."
+    for offset, index in re.findall(committed, texts["Offsets"]):
+        assert int(offset) == story.commits[int(index or 0)]
+    if story.is_safe:  # after a loss, a retry can put the same value at the same offset
+        again = sum(count > 1 for count in Counter(read[1:4] for read in story.reads).values())
+        assert count_in("group read # again", texts["Groups"]) == again
+    if len(story.brokers) == 1 and not views["Fetching"].missing:
+        name = views["Fetching"].settings[:2]
+        got = count_in("got # with", texts["Fetching"])
+        unreturned = count_in("not returned #", texts["Fetching"])
+        assert got - unreturned == sum(read[0] == name for read in story.reads)
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+@pytest.mark.search("seed", range(16))
+def test_a_random_story(seed):
+    story = KINDS[seed % len(KINDS)](seed)
+    records = story.sim.records()
+    reads = story.sim.reads()
+    price = scene_of(story.sim).price
+    views = {name: getattr(viz, name)(story.sim) for name in VIEWS.split()}
+    texts = {name: view.text() for name, view in views.items()}
+    story.audit()
+    check_records(story, records)
+    check_reads(story, reads, records)
+    assert price.acknowledged == sum(map(story.is_acknowledged, story.sent))
+    assert price.lost == list(map(story.fate_of, story.sent)).count("lost")
+    assert price.duplicates == sum(len(offsets[1:]) for offsets in story.log.values())
+    assert not re.search("undefined|NaN|Infinity|None|null", " ".join(texts.values()))
+    check_writing_views(story, views, texts)
+    check_reading_views(story, views, texts)
+    for view in views.values():
+        view.close()
