@@ -163,7 +163,6 @@ class Group:
         """Remove a member. The others then share its partitions."""
         if name in self.members:
             del self.members[name]
-            self.broker.add_report("member_left", member=name)  # for the pictures
             self.rebalance()
 
     def hear(self, name: str, generation: int) -> None:

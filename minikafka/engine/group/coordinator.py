@@ -61,6 +61,11 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
         for shard in list(self.shards.values()):
             shard.delete_topic_offsets(topics, now)
 
+    def on_own_topic_deleted(self, now: int) -> None:
+        for shard in self.shards.values():
+            shard.report("offsets_loaded", offsets={})
+        super().on_own_topic_deleted(now)
+
     def on_marker(self, index: int, producer_id: int, is_commit: bool) -> None:
         """Apply a marker that was appended to a partition. A loading shard will read it itself."""
         if (shard := self.shards.get(index)) is not None and shard.is_loaded:

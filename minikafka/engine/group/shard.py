@@ -85,6 +85,8 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         self.offsets = Offsets()
         self._deleted_topics: list[str] = []  # topics deleted during loading
         self._committed: tuple[int, Shard] | None = None  # a high watermark, and the state there
+        topic = self.image.topics.get(log.partition.topic)
+        self._id = (topic and topic.topic_id, log.partition.index)  # unique among all clusters
         self._reports: deque[tuple[int, Callable[[], None]]] = deque()  # each waits for an offset
 
     # --- the log ------------------------------------------------------------------------
@@ -178,7 +180,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         """Report a group's current offset in a partition, or -1 if it has none."""
         committed = self.offsets.of(key.group).get((key.topic, key.partition))
         offset = -1 if committed is None else committed.value.offset
-        self._report(
+        self.report(
             "committed", group=key.group, topic=key.topic, partition=key.partition, offset=offset
         )
 
@@ -192,14 +194,13 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
             for tp, committed in self.offsets.of(group_id).items():
                 if not self._is_topic_deleted(committed.value):
                     offsets[group_id, tp] = committed.value.offset
-        self._report("offsets_loaded", offsets=offsets)
+        self.report("offsets_loaded", offsets=offsets)
 
-    def _report(self, kind: str, **fields: Any) -> None:
+    def report(self, kind: str, **fields: Any) -> None:
         """Make a report as soon as everything that is written so far is committed."""
-        partition = self.log.partition
-        if self.context.add_report is not None and partition.topic in self.image.topics:
-            fields["shard"] = (self.image.topics[partition.topic].topic_id, partition.index)
-            report = partial(self.context.add_report, kind, epoch=partition.leader_epoch, **fields)
+        if self.context.add_report is not None:
+            epoch = self.log.partition.leader_epoch
+            report = partial(self.context.add_report, kind, shard=self._id, epoch=epoch, **fields)
             self._reports.append((self.log.log_end_offset, report))
             self._release_reports()
 

@@ -10,11 +10,12 @@ coordinator reports no removal, the next message that lacks the member or refuse
 
 from __future__ import annotations
 
+from collections import defaultdict
 from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.simulator.account.entries import Entries
-from minikafka.simulator.account.members import Change, Group, Owner
+from minikafka.simulator.account.members import Change, Group, Member
 from minikafka.simulator.history import in_order
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
@@ -36,97 +37,106 @@ class Groups:
         self._history = entries.history
         self._outcomes = Outcomes(entries)
         self._requests: dict[object, Any] = {}  # by channel and correlation id
-        self._members: dict[str, tuple[Group, str]] = {}  # the group and client of each member id
-        self._ids: dict[tuple[Group, str], str] = {}  # the current member id of each client
+        self._members: dict[str, dict[str, Member]] = defaultdict(dict)  # by client and group
+        self._by_id: dict[str, Member] = {}  # until the coordinator removes the id
         self._generations: dict[Group, list[str]] = {}  # the member ids in the latest one
-        self._phases: dict[str, str] = {}  # the state of each of our own consumers
         self._processes: dict[str, str] = {}  # by node
         self._faults: dict[tuple[str, str], int] = {}  # since when a link is cut, or a node paused
-        for moment, (_, node, kind, _, what) in in_order(entries.events, entries.reports):
+        for moment, (_, node, kind, _, what) in enumerate(entries.events):
             if isinstance(what, dict):
                 self._on_event(moment, node, kind, what)
             elif kind == "sent" and isinstance(what, Response):
                 self._on_response(moment, node, what)
-            elif kind == "sent" and _api_of(what) in APIS:
-                self._requests[what.channel, what.correlation_id] = what.body
-                self._on_request(moment, node, what.body)
+            elif kind == "sent" and _is_about_members(what):
+                self._on_request(moment, what)
 
-    def _group(self, name: str) -> Group:
-        if name not in self.by_name:
-            self.by_name[name] = Group(name)
-        return self.by_name[name]
+    def _member(self, client: str, group_id: str) -> Member:
+        members = self._members[client]
+        if group_id not in members:
+            group = self.by_name.setdefault(group_id, Group(group_id))
+            members[group_id] = Member(group, client)
+        return members[group_id]
 
     # --- messages ---
-    def _on_request(self, moment: int, who: str, request: Any) -> None:
-        group = self._group(request.group_id)
-        if request.NAME in ("Heartbeat", HEARTBEAT):
-            group.details.append(Change(moment, "heartbeat", who))
-        if request.NAME == "JoinGroup" or getattr(request, "member_epoch", None) == 0:
-            self._on_join(moment, group, who, request)
-        elif self._ids.get((group, who)) in _leaving_ids(request):
-            self._leave(moment, group, who)
+    def _on_request(self, moment: int, message: Request) -> None:
+        request = message.body
+        member = self._member(message.channel.client, request.group_id)
+        if request.NAME == "JoinGroup":
+            member.note_detail(moment, "joining")
+            self._on_join(moment, member, request.reason)
+        elif request.NAME == HEARTBEAT and request.member_epoch == 0:
+            member.note_detail(moment, "heartbeat", why="join")
+            self._on_join(moment, member, reason=None)
+        elif request.NAME in ("Heartbeat", HEARTBEAT):
+            member.note_detail(moment, "heartbeat")
+        leaving = _leaving_ids(request)
+        if member.id in leaving:
+            self._leave(moment, member)
+        elif not leaving:
+            self._requests[message.channel, message.correlation_id] = request
 
-    def _on_join(self, moment: int, group: Group, who: str, request: Any) -> None:
-        group.details.append(Change(moment, "joining", who))
-        reason = getattr(request, "reason", "")
-        if not group.has(who):
-            group.join(moment, who)
-            self._ids.pop((group, who), None)
-        elif who not in self._phases:
-            if not group.assignor.startswith("cooperative"):
-                group.revoke(moment, who, group.owners)
+    def _on_join(self, moment: int, member: Member, reason: str | None) -> None:
+        if not member.is_present:
+            member.join(moment)
+        elif not member.phase:
+            if "cooperative" not in member.group.assignor:
+                member.revoke(moment, member.partitions())
         elif reason and not reason.startswith(ROUTINE):
-            group.ask(moment, who)
+            member.ask(moment)
 
     def _on_response(self, moment: int, coordinator: str, message: Response) -> None:
         request = self._requests.pop((message.channel, message.correlation_id), None)
         response = message.body
-        if request is None or response is None or _leaving_ids(request):
+        if request is None or response is None:
             return
-        group = self._group(request.group_id)
-        who = message.channel.client
-        if who not in group.states:
+        member = self._member(message.channel.client, request.group_id)
+        error = response.error_code
+        if error == ErrorCode.UNKNOWN_MEMBER_ID and member.state.last == "member":
+            self._remove(moment, coordinator, request.member_id, AT_THE_LATEST)
+        if error and error != ErrorCode.MEMBER_ID_REQUIRED:
             return
-        if response.error_code == ErrorCode.UNKNOWN_MEMBER_ID:
-            if group.states[who].last == "member":
-                self._remove(moment, coordinator, request.member_id, AT_THE_LATEST)
-        elif response.error_code in (ErrorCode.NONE, ErrorCode.MEMBER_ID_REQUIRED):
-            if request.NAME in ("JoinGroup", HEARTBEAT):
-                self._members[response.member_id] = (group, who)
-                self._ids[group, who] = response.member_id
-                self._on_generation(moment, coordinator, group, response)
-            elif request.NAME == "SyncGroup" and who not in self._phases:
-                partitions = _partitions_in(response.assignment)
-                group.revoke(moment, who, group.owners.keys() - partitions)
-                kept = group.owned_by(who, moment)
-                group.assign(moment, who, [name for name in partitions if name not in kept])
+        if request.NAME in ("JoinGroup", HEARTBEAT):
+            member.id = response.member_id
+            self._by_id[member.id] = member
+            self._on_generation(moment, coordinator, member.group, response)
+        elif request.NAME == "SyncGroup" and not member.phase:
+            old = set(member.partitions())
+            new = _partitions_in(response.assignment)
+            added = [name for name in new if name not in old]
+            member.revoke(moment, old.difference(new))
+            member.assign(moment, added)
 
     def _on_generation(self, moment: int, coordinator: str, group: Group, response: Any) -> None:
         """In the classic protocol, the group's leader gets the list of all members."""
         is_classic = response.NAME != HEARTBEAT
         generation = response.generation_id if is_classic else response.member_epoch
-        group.generation.set(moment, max(generation, group.generation.last))
+        if generation > group.generation.last:
+            group.generation.set(moment, generation)
         if is_classic and response.members:
-            group.assignor = response.protocol_name
+            group.assignor = response.protocol_name or ""
             member_ids = [member.member_id for member in response.members]
             for member_id in self._generations.get(group, ()):
                 if member_id not in member_ids:
                     self._remove(moment, coordinator, member_id, AT_THE_LATEST)
             self._generations[group] = member_ids
 
-    # --- events and reports ---
+    # --- events ---
     def _on_event(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
         match kind:
             case "member_state":
-                self._on_phase(moment, self._group(what["group"]), node, what)
-            case "partitions_assigned":
-                self._group(what["group"]).assign(moment, node, what["partitions"])
-            case "partitions_revoked" if self._phases[node] != "REVOKING":  # so it is closing
-                self._leave(moment, self._group(what["group"]), node)
-            case "partitions_revoked" | "partitions_lost":
-                self._group(what["group"]).revoke(moment, node, what["partitions"])
+                member = self._member(node, what["group"])
+                member.phase = what["state"]
+                self._on_phase(moment, member, what["event"])
+            case "partitions_assigned" | "partitions_revoked" | "partitions_lost":
+                member = self._member(node, what["group"])
+                if kind == "partitions_assigned":
+                    member.assign(moment, what["partitions"])
+                elif member.phase in ("REVOKING", "LOST"):
+                    member.revoke(moment, what["partitions"])
+                else:  # no rebalance has asked for it, so the consumer is closing
+                    self._leave(moment, member)
             case "member_left" if (moment, what["member"]) not in self._outcomes.void_removals:
-                self._remove(moment, node, what["member"], what.get("why", "expelled"))
+                self._remove(moment, node, what["member"], what["why"])
             case "started":
                 self._processes[node] = what.get("process", node)
                 self._faults.pop((node, ""), None)
@@ -140,33 +150,35 @@ class Groups:
                 for group in self.by_name.values():
                     self._on_topic_changed(moment, group, kind, what)
 
-    def _on_phase(self, moment: int, group: Group, who: str, what: dict[str, Any]) -> None:
-        if who not in group.states:
-            group.details.append(Change(moment, "joining", who))
-        self._phases[who] = what["state"]
-        if what["event"] == "left":
-            self._leave(moment, group, who)
-        elif what["event"] == "removed":
+    def _on_phase(self, moment: int, member: Member, event: str) -> None:
+        if not member.state.last:
+            member.note_detail(moment, "joining")
+        if event == "left":
+            self._leave(moment, member)
+        elif event == "removed":
             if self._is_refused(moment):
-                group.end(moment, who, "removed")
-            else:  # a static member keeps its place
-                group.end(moment, who, "slow", "" if self._tells(group, who) else "static")
+                member.end(moment, "removed")
+            elif self._asks_to_leave(member):
+                member.end(moment, "slow")
+            else:
+                member.end(moment, "slow", why="static")
 
     def _is_refused(self, moment: int) -> bool:
         """Whether a response has made a consumer give up. Otherwise, it has polled too late."""
         events = self._history.trace.events
-        body = getattr(events[events[moment].cause].what, "body", None)
+        cause = events[moment].cause
+        body = getattr(events[cause].what, "body", None)
         is_final = getattr(body, "NAME", "") in ("OffsetCommit", "JoinGroup")
         return is_final or getattr(body, "error_code", 0) != 0
 
     def _on_exit(self, moment: int, who: str, kind: str) -> None:
         """When a program ends, the simulator kills its open clients, but they have only stopped."""
-        ending = (self._processes.get(who), self._history.time_of(moment))
-        has_stopped = kind == "stopped" or ending in self._outcomes.exits
-        for group in self.by_name.values():
-            if who in group.states or who in self._phases:
-                group.details.append(Change(moment, "exit", who))
-                group.end(moment, who, "silent" if has_stopped else "killed")
+        process = self._processes.get(who)
+        time = self._history.time_of(moment)
+        has_stopped = kind == "stopped" or (process, time) in self._outcomes.exits
+        for member in self._members[who].values():
+            member.note_detail(moment, "exit")
+            member.end(moment, "silent" if has_stopped else "killed")
 
     def _on_topic_changed(self, moment: int, group: Group, kind: str, what: dict[str, Any]) -> None:
         """Each broker reports such a change, and a late one says nothing new."""
@@ -180,40 +192,44 @@ class Groups:
             group.changes.append(Change(moment, "grow", topic))
 
     # --- how a member ends ---
-    def _tells(self, group: Group, who: str) -> bool:
-        return (who, self._ids.get((group, who))) in self._outcomes.leavers
+    def _asks_to_leave(self, member: Member) -> bool:
+        return self._outcomes.leavers.get(member.id) == member.name
 
-    def _leave(self, moment: int, group: Group, who: str) -> None:
-        group.end(moment, who, "left" if self._tells(group, who) else "silent")
+    def _leave(self, moment: int, member: Member) -> None:
+        how = "left" if self._asks_to_leave(member) else "silent"
+        member.end(moment, how)
 
     def _remove(self, moment: int, coordinator: str, member_id: str, why: str) -> None:
-        if member_id not in self._members:
+        member = self._by_id.pop(member_id, None)
+        if member is None:
             return
-        group, who = self._members.pop(member_id)
-        has_left = why in ("left", "expelled") and (who, member_id) in self._outcomes.leavers
-        group.details.append(Change(moment, "removal", who, why="left" if has_left else why))
-        if not has_left:
-            is_current = self._ids.get((group, who)) == member_id
-            if is_current and group.has(who):
-                self._note_fault(group, who, coordinator)
-            group.remove(moment, who, why, is_current)
+        has_asked = self._outcomes.leavers.get(member_id) == member.name
+        is_unaware = member.is_present and member.id == member_id
+        if has_asked and not is_unaware and "timeout" not in why:
+            member.note_detail(moment, "removal", "left")
+            return
+        member.note_detail(moment, "removal", why)
+        if is_unaware:
+            self._note_fault(member, coordinator)
+        member.remove(moment, member_id, why)
 
-    def _note_fault(self, group: Group, who: str, coordinator: str) -> None:
+    def _note_fault(self, member: Member, coordinator: str) -> None:
         """A pause or a cut ends a member only in hindsight, when the group has removed it."""
-        paused = self._faults.get((who, ""), 0)
-        cut = self._cut_since(who, coordinator)
-        if paused > group.latest[who]:
-            group.end(paused, who, "paused")
-        elif cut > group.latest[who]:
-            group.end(cut, who, "cut", coordinator)
-            owned = group.changes[-1].partitions
+        paused = self._faults.get((member.name, ""), 0)
+        cut = self._cut_since(member, coordinator)
+        if paused > member.changed:
+            member.end(paused, "paused")
+        elif cut > member.changed:
+            owned = member.partitions()
+            member.end(cut, "cut", coordinator)
             for partition in self._history.partitions.values():
-                if partition.name in owned and not self._cut_since(who, partition.leader.at(cut)):
-                    group.set_owner(cut, [partition.name], Owner(who, "read"))
+                leader = partition.leader.at(cut)
+                if partition.name in owned and not self._cut_since(member, leader):
+                    member.hold(cut, [partition.name], "read")
 
-    def _cut_since(self, who: str, broker: str) -> int:
+    def _cut_since(self, member: Member, broker: str) -> int:
         """The clients of a process share their links."""
-        place = self._processes.get(who, who)
+        place = self._processes.get(member.name, member.name)
         return self._faults.get((place, broker)) or self._faults.get((broker, place), 0)
 
 
@@ -226,14 +242,15 @@ class Outcomes:
 
     def __init__(self, entries: Entries) -> None:
         self.void_removals: set[tuple[int, str]] = set()  # moments and member ids
-        self.leavers: set[tuple[str, str]] = set()  # clients and member ids
+        self.leavers: dict[str, str] = {}  # who has asked to take each member id out
         self.exits: set[tuple[str, int]] = set()  # the programs that have ended, and their times
         coordinators: dict[str, str] = {}  # by member id
         removals: dict[str, int] = {}
         for moment, (time, node, kind, _, what) in in_order(entries.events, entries.reports):
             match kind:
-                case "sent" if _api_of(what) in APIS:
-                    self.leavers.update((node, each) for each in _leaving_ids(what.body))
+                case "sent" if isinstance(what, Request) and _is_about_members(what):
+                    for member_id in _leaving_ids(what.body):
+                        self.leavers.setdefault(member_id, node)
                 case "process_ended" | "process_failed":
                     self.exits.add((node, time))
                 case "member_joined":
@@ -250,8 +267,8 @@ class Outcomes:
                             self.void_removals.add((removals[member_id], member_id))
 
 
-def _api_of(message: object) -> str:
-    return getattr(message.body, "NAME", "") if isinstance(message, Request) else ""
+def _is_about_members(message: Request) -> bool:
+    return getattr(message.body, "NAME", "") in APIS
 
 
 def _leaving_ids(request: Any) -> list[str]:

@@ -38,7 +38,7 @@ class Owner(NamedTuple):
 
 
 class Group:
-    """groups.py calls the methods that change a group, in the order of the run."""
+    """What has happened in a group. Each `Member` adds its own part."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -49,8 +49,6 @@ class Group:
         self.changes: list[Change] = []  # of the kinds "revoke", "assign" and CAUSES
         self.details: list[Change] = []
         """Every "joining", "heartbeat", "exit" and "removal", even if it changes nothing."""
-        self.latest: dict[str, int] = {}  # the moment of each member's latest change
-        self._ends: dict[str, str] = {}  # how each member has ended most recently
 
     def episodes(self) -> list[list[Change]]:
         episodes: list[list[Change]] = []
@@ -69,61 +67,98 @@ class Group:
     def owned_by(self, who: str, moment: int, hold: str = "read") -> list[str]:
         return [name for name, owner in self.owners.items() if owner.at(moment) == (who, hold)]
 
+    def readers_at(self, moment: int) -> dict[str, str]:
+        """The member that reads each partition, if one does."""
+        readers = {}
+        for name, owner in self.owners.items():
+            who, hold = owner.at(moment)
+            if hold == "read":
+                readers[name] = who
+        return readers
+
     def has(self, who: str) -> bool:
         """Whether this client is a member or wants to join, after the latest change."""
         return who in self.states and self.states[who].last not in ENDS
 
-    # --- changes ---
-    def join(self, moment: int, who: str) -> None:
-        self.states.setdefault(who, Timeline("")).set(moment, "joining")
-        self._note(Change(moment, "join", who))
 
-    def ask(self, moment: int, who: str) -> None:
-        """A member asks for a rebalance. An eager one has given up its partitions just before."""
-        last = self.changes[-1]
-        if last.kind == "revoke" and last.who == who:
-            self.changes.insert(-1, Change(last.moment, "ask", who))
+class Member:
+    """A client in a group. groups.py calls these methods in the order of the run."""
+
+    def __init__(self, group: Group, name: str) -> None:
+        self.group = group
+        self.name = name
+        self.state = Timeline("")
+        self.id = ""  # its current member id
+        self.phase = ""  # only our own consumer reports one
+        self.changed = 0  # the moment of its latest change
+        self._last_end = ""
+
+    @property
+    def is_present(self) -> bool:
+        return self.group.has(self.name)
+
+    def partitions(self, hold: str = "read") -> list[str]:
+        return self.group.owned_by(self.name, NOT_YET, hold)
+
+    def join(self, moment: int) -> None:
+        self.id = ""
+        self.state.set(moment, "joining")
+        self.group.states[self.name] = self.state
+        self._note(moment, "join")
+
+    def ask(self, moment: int) -> None:
+        """It asks for a rebalance. An eager member has given up its partitions just before."""
+        changes = self.group.changes
+        last = changes[-1]
+        if last.kind == "revoke" and last.who == self.name:
+            cause = Change(last.moment, "ask", self.name)
+            changes.insert(-1, cause)
         else:
-            self._note(Change(moment, "ask", who))
+            self._note(moment, "ask")
 
-    def assign(self, moment: int, who: str, partitions: list[str]) -> None:
+    def assign(self, moment: int, partitions: list[str]) -> None:
         """An assignment is void if it arrives after the member's end."""
-        if self.has(who):
-            self.states[who].set(moment, "member")
-            self.set_owner(moment, partitions, Owner(who, "read"))
-            self._note(Change(moment, "assign", who, partitions))
+        if self.is_present:
+            self.state.set(moment, "member")
+            self.hold(moment, partitions, "read")
+            self._note(moment, "assign", partitions)
 
-    def revoke(self, moment: int, who: str, partitions: Collection[str]) -> None:
-        owned = [name for name in self.owned_by(who, moment) if name in partitions]
+    def revoke(self, moment: int, partitions: Collection[str]) -> None:
+        owned = [name for name in self.partitions() if name in partitions]
         if owned:
-            self.set_owner(moment, owned, Owner(who))
-            self._note(Change(moment, "revoke", who, owned))
+            self.hold(moment, owned, "")
+            self._note(moment, "revoke", owned)
 
-    def end(self, moment: int, who: str, how: str, why: str = "") -> None:
-        if self.has(who):
-            hold = "dead" if how in SILENCES else ""
-            owned = self.owned_by(who, NOT_YET)
-            self.set_owner(moment, owned, Owner(who, hold))
-            self.states[who].set(moment, how)
-            self._note(Change(moment, how, who, owned, why))
+    def end(self, moment: int, how: str, why: str = "") -> None:
+        if self.is_present:
+            owned = self.partitions()
+            self.hold(moment, owned, "dead" if how in SILENCES else "")
+            self.state.set(moment, how)
+            self._note(moment, how, owned, why)
 
-    def remove(self, moment: int, who: str, why: str, is_current: bool) -> None:
+    def remove(self, moment: int, member_id: str, why: str) -> None:
         """The coordinator removes a member id. A client that has come back has a newer one."""
-        held = self.owned_by(who, moment, "dead")
-        if self.states[who].last == "cut":
-            held += self.owned_by(who, moment)
-        self.set_owner(moment, held, Owner(who))
-        if is_current and self.has(who):
-            self.end(moment, who, "removed", why)
-        elif self._ends.get(who) in SILENCES:
-            self._note(Change(moment, "removed", who, why=why))
+        held = self.partitions("dead")
+        if self.state.last == "cut":
+            held += self.partitions()
+        self.hold(moment, held, "")
+        if member_id == self.id and self.is_present:
+            self.end(moment, "removed", why)
+        elif self._last_end in SILENCES:
+            self._note(moment, "removed", why=why)
 
-    def set_owner(self, moment: int, partitions: list[str], owner: Owner) -> None:
+    def hold(self, moment: int, partitions: list[str], how: str) -> None:
         for name in partitions:
-            self.owners.setdefault(name, Timeline(Owner())).set(moment, owner)
+            owner = self.group.owners.setdefault(name, Timeline(Owner()))
+            owner.set(moment, Owner(self.name, how))
 
-    def _note(self, change: Change) -> None:
-        self.changes.append(change)
-        self.latest[change.who] = change.moment
-        if change.kind in ENDS:
-            self._ends[change.who] = change.kind
+    def note_detail(self, moment: int, kind: str, why: str = "") -> None:
+        detail = Change(moment, kind, self.name, why=why)
+        self.group.details.append(detail)
+
+    def _note(self, moment: int, kind: str, names: Collection[str] = (), why: str = "") -> None:
+        change = Change(moment, kind, self.name, names, why)
+        self.group.changes.append(change)
+        self.changed = moment
+        if kind in ENDS:
+            self._last_end = kind

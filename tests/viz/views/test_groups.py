@@ -325,7 +325,9 @@ def test_a_handover_that_is_under_way_is_not_said_to_be_over():
     sim.run(6_000)
     Cook(sim, "Bob", "KIP-848")
     sim.run(2_000)
-    assert Groups(sim).text() == "Bob joined. No partition has changed hands so far."
+    assert Groups(sim).text() == (
+        "Bob joined. No partition has changed hands so far. Bob has no partition in group kitchen."
+    )
 
 
 def test_a_chosen_partition_does_not_speak_for_the_others():
@@ -363,3 +365,108 @@ def test_a_consumer_of_aiokafka_is_drawn_by_its_fetches(tmp_path):
     view = Offsets(sim)
     assert sum(map(int, re.findall(r"fetched (\d+) records", view.text()))) == len(read)
     assert "moved" not in view.text() and "stopped" not in str(labels_of(view))
+
+
+LEAVERS = {
+    "kafka": """import sys, time
+from kafka import KafkaConsumer
+consumer = KafkaConsumer("meals", group_id="kitchen", auto_offset_reset="earliest")
+end = time.time() + float(sys.argv[1])
+while time.time() < end:
+    consumer.poll(500)
+consumer.close()
+""",
+    "aiokafka": """import asyncio, sys
+from aiokafka import AIOKafkaConsumer
+async def main():
+    async with AIOKafkaConsumer("meals", group_id="kitchen", auto_offset_reset="earliest") as own:
+        for _ in range(int(sys.argv[1])):
+            await own.getmany(timeout_ms=1_000)
+asyncio.run(main())
+""",
+}
+
+
+@pytest.mark.slow
+@on_both
+@pytest.mark.parametrize("library", LEAVERS)
+def test_another_library_leaves_and_commits(tmp_path, library, kafka):
+    pytest.importorskip(library, reason="needs the lab extra")
+    script = tmp_path / "cook.py"
+    script.write_text(LEAVERS[library], encoding="utf-8")
+    sim = mk.Simulator(seed=1)
+    tiny.cluster(sim, brokers=1, num_partitions=2) if kafka else sim.broker(num_partitions=2)
+    for index in 0, 1, 1:
+        sim.producer().send("meals", b"tea", partition=index).result()
+    sim.process(mk.script(script, "100"), "Ann")
+    sim.process(mk.script(script, "12"), "Bob")
+    sim.run(25_000)
+    view = Groups(sim)
+    assert re.search(r"Bob\S* left, and told the group. Ann\S* got partition", view.text())
+    assert [row["committed"] for row in view.film["steps"][-1]["rows"]] == [1, 2]
+
+
+def test_offsets_in_a_transaction_are_drawn():
+    sim, _ = shop(2)
+    consumer = sim.consumer(group_id="g", enable_auto_commit=False, auto_offset_reset="earliest")
+    consumer.subscribe("meals")
+    producer = sim.producer(transactional_id="once")
+    producer.init_transactions()
+    consumer.poll(10_000)
+    with producer.transaction(consumer):
+        producer.send("bills", b"tea")
+    sim.run(100)
+    assert "committed 2" in labels_of(Groups(sim))
+
+
+def test_a_coordinator_that_has_lost_power_has_no_members():
+    sim, *_ = two_cooks()
+    (broker,) = sim.broker_hosts()
+    broker.crash()
+    broker.restart()
+    sim.run(12_000)
+    assert Groups(sim).text().startswith("The group removed Ann and Bob. Ann and Bob joined again.")
+
+
+@pytest.mark.slow
+def test_a_coordinator_that_is_cut_off_removes_nobody():
+    sim = mk.Simulator(seed=1)
+    brokers = sim.cluster(brokers=3, offsets_topic_num_partitions=1)
+    sim.admin().create_topics([mk.NewTopic("meals", 1, 3)])
+    Cook(sim, "Ann", session_timeout_ms=20_000)
+    sim.run(8_000)
+    old = sim.trace.of("member_joined")[0].node
+    for other in {"Ann", *(broker.name for broker in brokers)} - {old}:
+        sim.cut(old, other)
+    sim.run(40_000)
+    assert [event.node for event in sim.trace.of("member_left")] == [old]
+    assert Groups(sim).text() == "Ann joined. Ann got partition 0."
+
+
+def test_it_says_what_a_consumer_waits_for():
+    sim, _ = shop(1)
+    first, second = (sim.consumer(client_id=name, group_id="g") for name in ("first", "second"))
+    first.subscribe("meals")
+    text = Groups(sim).text()
+    assert "first has not called poll() yet." in text and "Give a consumer" not in text
+    first.poll(5_000)
+    second.subscribe("meals")
+    second.poll(5_000)
+    assert "second waits for a rebalance of group g, until first calls poll()" in Groups(sim).text()
+    assert labels_of(Groups(sim))
+    assert "waits" not in Groups(sim, until_ms=4_000).text()
+
+
+@pytest.mark.slow
+def test_a_cooperative_member_of_another_library_keeps_its_partitions(tmp_path):
+    module = "kafka.coordinator.assignors.cooperative_sticky"
+    pytest.importorskip(module, reason="needs the lab extra")
+    text = f"from {module} import CooperativeStickyAssignor as Assignor\n{LEAVERS['kafka']}"
+    text = text.replace("group_id", "partition_assignment_strategy=[Assignor], group_id")
+    script = tmp_path / "cook.py"
+    script.write_text(text, encoding="utf-8")
+    sim, _ = shop(4, 4)
+    for name in "Ann", "Bob":
+        sim.process(mk.script(script, "100"), name)
+        sim.run(12_000)
+    assert "Reading paused in 2 of 4 partitions." in Groups(sim).text()

@@ -1,4 +1,4 @@
-"""The history of one consumer group, read from a trace: who owned which partition, and when.
+"""The history of one consumer group, as its picture needs it: who owned which partition, and when.
 
       orders-0   A────────────┤ ░░ A──────────────────────────      ░ no owner
       orders-1   B────────────┤ ░░ C───────✕▒▒▒▒▒▒▒▒▒░░ A─────      ▒ the owner is dead
@@ -18,11 +18,12 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from minikafka.node import MS, Request, Response
-from minikafka.trace import Event, Trace
-from minikafka.viz.tiny_runs import group_events
+from minikafka.node import MS
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.members import Change
+from minikafka.simulator.history import Partition, Timeline
+from minikafka.trace import Trace
 
-HEARTBEATS = ("Heartbeat", "ConsumerGroupHeartbeat")
 LONG_POLL_GAP_MS = 500
 """Shorter gaps between polls are not shown."""
 
@@ -41,10 +42,8 @@ class PartitionHistory:
     """`owners` has steps (ms, member, state). With a member, the state is "read", "slow" or "dead".
     Without one, it says why: "new", "revoked" or "lost"."""
 
-    owners: list[tuple[int, str, str]] = field(default_factory=lambda: [(0, "", "new")])
-    lag: list[tuple[int, int]] = field(default_factory=lambda: [(0, 0)])
-    end_offset: int = 0
-    committed: int = 0
+    owners: list[tuple[int, str, str]]
+    lag: list[tuple[int, int]]
 
     def unread_ms(self, end_ms: int) -> int:
         return sum(
@@ -62,7 +61,7 @@ class MemberHistory:
     heartbeats: list[int] = field(default_factory=list)
     poll_gaps: list[tuple[int, int]] = field(default_factory=list)  # start, end
     polled_at: int | None = None
-    is_slow: bool = False
+    pace: Timeline[str] = field(default_factory=lambda: Timeline("read"))  # or "slow"
 
     @property
     def state(self) -> str:
@@ -85,31 +84,32 @@ class GroupHistory:
     """
 
     def __init__(self, trace: Trace, group: str | None = None, begin_ms: int = 0) -> None:
-        events = [event for _, event in group_events(trace)]
-        assigned = [event.what for event in events if event.kind == "partitions_assigned"]
-        self.group = group or next((each["group"] for each in assigned), "")
-        names = {
-            tp for each in assigned if each["group"] == self.group for tp in each["partitions"]
-        }
-        if not names:
+        account = account_of(trace)
+        known = account.groups.by_name.values()
+        found = [each for each in known if each.owners and each.name == (group or each.name)]
+        if not found:
             which = f"group {group!r}" if group else "a group"
             raise ValueError(f"no member of {which} was assigned a partition in this run")
-        self.partitions = {name: PartitionHistory() for name in sorted(names, key=_in_order)}
-        self.members: dict[str, MemberHistory] = defaultdict(MemberHistory)
-        self.generations = [(0, 0)]
-        self.events: list[tuple[int, str, str]] = []  # ms, colour, sentence
+        self._group = found[0]
+        self._events = trace.events
+        self._begin_ms = begin_ms
+        self.group = self._group.name
         self.end_ms = round(trace.now / MS) - begin_ms
-        self._names: dict[str, str] = {}  # node names, by member id
+        self.generations = [(0, 0)]
+        self.generations += [(self._ms(at), number) for at, number in self._group.generation]
+        self.members: dict[str, MemberHistory] = defaultdict(MemberHistory)
+        self.events: list[tuple[int, str, str]] = []  # ms, colour, sentence
+        for change in sorted(self._group.changes + self._group.details, key=lambda each: each[0]):
+            self._on_change(change)
         self._processed: Counter[tuple[int, int]] = Counter()
-        for event in events:
-            now = max(0, round(event.time / MS) - begin_ms)
-            if event.kind == "sent":
-                self._on_message(event.what, now)
-            elif isinstance(event.what, dict) and event.what.get("group", self.group) == self.group:
-                if event.node in self.members or event.kind == "member_state":
-                    self._on_member_event(event, now)
-                else:
-                    self._on_broker_event(event, now)
+        for moment, (_, node, kind, _, fields) in enumerate(trace):
+            if node in self.members:
+                self._on_work(moment, self.members[node], kind, fields)
+        self.partitions = {
+            partition.name: PartitionHistory(self._owners(partition), self._lags(partition))
+            for _, partition in sorted(account.history.partitions.items())
+            if partition.name in self._group.owners
+        }
         for member in self.members.values():
             member.end_poll_gap(self.end_ms)
 
@@ -145,87 +145,78 @@ class GroupHistory:
             "cost": self.cost._asdict(),
         }
 
-    def _on_message(self, message: Request | Response, now: int) -> None:
-        body, name = message.body, message.channel.client
-        if type(message) is Response:
-            generation = getattr(body, "generation_id", getattr(body, "member_epoch", 0))
-            if name in self.members and generation > self.generations[-1][1]:
-                self.generations.append((now, generation))
-        elif body.NAME in ("JoinGroup", *HEARTBEATS) and body.group_id == self.group:
-            self._names[body.member_id] = name
-            member = self.members[name]
-            if body.NAME == "JoinGroup":
-                member.enter("joining", now)
-                return
-            member.heartbeats.append(now)
-            if getattr(body, "member_epoch", None) == 0:  # KIP-848: this heartbeat joins
-                member.enter("member", now)
+    def _ms(self, moment: int) -> int:
+        return max(0, round(self._events[moment].time / MS) - self._begin_ms)
 
-    def _on_member_event(self, event: Event, now: int) -> None:
-        name, fields = event.node, event.what
+    def _on_change(self, change: Change) -> None:
+        moment, kind, name, partitions, why = change
+        if kind != "joining" and name not in self.members:
+            return
         member = self.members[name]
-        match event.kind:
-            case "member_state" if not member.states:
+        now = self._ms(moment)
+        match kind:
+            case "joining":
                 member.enter("joining", now)
-            case "partitions_assigned":
+            case "heartbeat":
+                member.heartbeats.append(now)
+                if why == "join":  # with KIP-848, it need not wait for the others
+                    member.enter("member", now)
+            case "assign":
                 member.enter("member", now)
-                state = "slow" if member.is_slow else "read"
-                self._set_owner(fields["partitions"], now, name, state)
-                self._note(now, "read", f"{name} gets", fields["partitions"])
-            case "partitions_revoked":
-                owned = [tp for tp in self._owned_by(name) if tp in fields["partitions"]]
-                self._set_owner(owned, now, "", "revoked")
-                self._note(now, "rule", f"{name} gives up", owned)
-            case "partitions_lost":
-                self._set_owner(self._owned_by(name), now, "", "lost")
-            case "pace_changed":
-                member.is_slow = fields["is_slow"]
-                state = "slow" if member.is_slow else "read"
-                self._set_owner(self._owned_by(name), now, name, state)
-            case "killed" | "crashed" | "stopped":
+                if partitions:
+                    self.events.append((now, "read", f"{name} gets {', '.join(partitions)}"))
+            case "revoke" | "left" if partitions:
+                self.events.append((now, "rule", f"{name} gives up {', '.join(partitions)}"))
+            case "slow" if partitions and why != "static":
+                self.events.append((now, "lost", f"{name} fails to poll in time and leaves"))
+            case "exit":
                 member.enter("gone" if member.state == "removed" else "dead", now)
-                member.end_poll_gap(now)
-                self._set_owner(self._owned_by(name), now, name, "dead")
+            case "removal":
+                member.enter("gone" if member.state in ("dead", "gone") else "removed", now)
+                if why != "left":
+                    self.events.append((now, "lost", f"the group removes {name} ({why})"))
+
+    def _on_work(self, moment: int, member: MemberHistory, kind: str, fields: Any) -> None:
+        """The programs of group_run.py record their polls and their work."""
+        match kind:
+            case "pace_changed":
+                member.pace.set(moment, "slow" if fields["is_slow"] else "read")
+            case "killed" | "crashed" | "stopped":
+                member.end_poll_gap(self._ms(moment))
             case "polled":
-                member.end_poll_gap(now)
-                member.polled_at = now
+                member.end_poll_gap(self._ms(moment))
+                member.polled_at = self._ms(moment)
             case "processed":
                 self._processed[fields["partition"], fields["offset"]] += 1
 
-    def _on_broker_event(self, event: Event, now: int) -> None:
-        fields = event.what
-        if event.kind == "member_left" and (name := self._names.get(fields["member"])):
-            member, owned = self.members[name], self._owned_by(name)
-            member.enter("gone" if member.state in ("dead", "gone") else "removed", now)
-            self._set_owner(owned, now, "", "lost")
-            if fields["why"] != "left":
-                self.events.append((now, "lost", f"the group removes {name} ({fields['why']})"))
-            elif owned:  # a member that closes gives up its partitions first
-                self.events.append((now, "lost", f"{name} fails to poll in time and leaves"))
-        elif event.kind in ("high_watermark", "committed"):
-            partition = self.partitions.get(f"{fields.get('topic')}-{fields.get('partition')}")
-            if partition is None:
-                return
-            if event.kind == "committed":
-                partition.committed = fields["offset"]
+    def _owners(self, partition: Partition) -> list[tuple[int, str, str]]:
+        """A member that is only paused or cut off is not drawn as dead."""
+        steps = [(0, "", "new")]
+        owners = self._group.owners[partition.name]
+        for moment in _moments(owners, *(member.pace for member in self.members.values())):
+            name, hold = owners.at(moment)
+            state = self._group.states[name].at(moment) if name else ""
+            if hold == "dead" and state not in ("paused", "cut"):
+                step = (name, "dead")
+            elif hold:
+                step = (name, self.members[name].pace.at(moment))
             else:
-                partition.end_offset = max(partition.end_offset, fields["offset"])
-            lag = max(0, partition.end_offset - partition.committed)
-            if lag != partition.lag[-1][1]:
-                partition.lag.append((now, lag))
+                step = ("", "revoked" if state in ("member", "left") else "lost")
+            if (hold or steps[-1][1]) and step != steps[-1][1:]:
+                steps.append((self._ms(moment), *step))
+        return steps
 
-    def _owned_by(self, member: str) -> list[str]:
-        return [name for name, each in self.partitions.items() if each.owners[-1][1] == member]
+    def _lags(self, partition: Partition) -> list[tuple[int, int]]:
+        steps = [(0, 0)]
+        commits = partition.commits[self.group]
+        for moment in _moments(commits, *(log.high_watermark for log in partition.logs.values())):
+            end_offset = partition.log_at(moment).high_watermark.at(moment)
+            lag = max(0, end_offset - max(0, commits.at(moment)))
+            if lag != steps[-1][1]:
+                steps.append((self._ms(moment), lag))
+        return steps
 
-    def _set_owner(self, partitions: list[str], now: int, member: str, state: str) -> None:
-        for name in partitions:
-            self.partitions[name].owners.append((now, member, state))
 
-    def _note(self, now: int, colour: str, words: str, partitions: list[str]) -> None:
-        if partitions:
-            self.events.append((now, colour, f"{words} {', '.join(partitions)}"))
-
-
-def _in_order(partition: str) -> tuple[str, int]:
-    topic, _, index = partition.rpartition("-")
-    return topic, int(index)
+def _moments(*timelines: Timeline[Any]) -> list[int]:
+    """When any of these changes."""
+    return sorted({moment for timeline in timelines for moment, _ in timeline})

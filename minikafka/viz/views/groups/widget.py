@@ -9,6 +9,7 @@ import traitlets
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
+from minikafka.simulator.account.waits import waits_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.group_view.group_run import NAMES, WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
@@ -69,7 +70,8 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
         self.settings = self._scripts[self.scene].timeouts(["eager"])
-        scenes, films = {}, {}
+        scenes = {}
+        films = {}
         for scene in SCENES:
             self._play_scene(scene)
             scenes[scene] = self.story
@@ -98,8 +100,11 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
             self._draw(Run(self.sim, since_ms=WARM_UP_MS))
 
     def _read(self, run: Run) -> dict[str, Any]:
-        traits = Story(run).traits()
-        return {"film": traits["film"]} if self.is_built_in else traits
+        if self.is_built_in:
+            return {"film": Story(run, waits=[]).film}
+        waits = waits_of(run.sim) if run.until == run.sim.now else []
+        story = Story(run, waits)
+        return {"film": story.film, "note": story.note, "settings": story.say.settings()}
 
     def _make_instrument(self) -> GroupView:
         if self.is_built_in:
@@ -117,6 +122,6 @@ def _script(scene: str, kafka: Any) -> GroupRun:
     at_ms = ACT_MS
     if what == "kill":
         rehearsal = replace(run, seconds=ACT_MS // 1_000 + 1).play("eager").trace or ()
-        done = [it.time for it in rehearsal if it.kind == "processed" and it.node == member]
+        done = [each.time for each in rehearsal if each.kind == "processed" and each.node == member]
         at_ms = done[-1] // MS - WARM_UP_MS - WORK_MS // 2 if done else ACT_MS
     return replace(run, acts=((at_ms, what, member),))

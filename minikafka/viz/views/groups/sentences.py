@@ -1,0 +1,266 @@
+"""The sentences of `Groups`: one for each step, a summary, and a reason below the last picture."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable
+
+from minikafka.node import MS
+from minikafka.simulator.account.groups import AT_THE_LATEST
+from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
+from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.waits import Wait
+from minikafka.viz.labels import records_text
+from minikafka.viz.timeouts import setting_text
+from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
+from minikafka.viz.views.offsets.logs import listed
+
+MOST_WORDS = 23
+"""A longer summary does not count the pauses."""
+ABOUT_ONE = {
+    "drop": "The topic {} was deleted.",
+    "grow": "{} got more partitions.",
+    "ask": "{} asked for a rebalance.",
+    "join": "{} asked to join.",
+    "killed": "{} was killed.",
+    "cut": "{} was cut off from {}.",
+    "paused": "{} was paused.",
+    "left": "{} left, and told the group.",
+    "silent": "{} stopped without leaving the group.",
+    "slow": "{} did not poll within max.poll.interval.ms, and left.",
+    "removed": "The group removed {}.",
+}
+ABOUT_SEVERAL = ABOUT_ONE | {
+    "drop": "The topics {} were deleted.",
+    "killed": "{} were killed.",
+    "cut": "{} were cut off from {}.",
+    "paused": "{} were paused.",
+}
+BY_REASON = {
+    "static": "{} did not poll within max.poll.interval.ms.",
+    "session timeout": "No heartbeat came, so the group removed {}.",
+    "rebalance timeout": "The group removed {}, which did not rejoin in time.",
+    "replaced": "A member with the same group.instance.id replaced {}.",
+}
+
+
+class Sentences:
+    """Puts a plot into words. If the group has only one `topic`, they do not repeat its name."""
+
+    def __init__(self, plot: Plot) -> None:
+        self.plot = plot
+        self.group = plot.group
+        self.name = plot.logs.name
+        topics = {name.rpartition("-")[0] for name in self.group.owners}
+        self.topic = topics.pop() if len(topics) == 1 else ""
+
+    # --- names and numbers ---
+    def members(self, clients: Iterable[str]) -> str:
+        names = sorted(map(self.name, clients))
+        return listed(names, "members")
+
+    def partitions(self, names: Collection[str]) -> str:
+        if not self.topic or len(names) > 3:
+            return listed(names, "partitions")
+        numbers = [name.rpartition("-")[2] for name in names]
+        numbers.sort(key=int)
+        noun = "partitions" if len(numbers) > 1 else "partition"
+        return f"{noun} {listed(numbers)}"
+
+    def _records(self, repeats: list[Read]) -> str:
+        """After a seek, a member may also repeat committed records."""
+        for read in repeats:
+            if read.offset < self.plot.committed(read.partition, read.moment):
+                return records_text(len(repeats))
+        return records_text(len(repeats), "uncommitted ")
+
+    def _duration(self, since: Change, until: Change) -> str:
+        time_of = self.plot.run.history.time_of
+        ms = (time_of(until.moment) - time_of(since.moment)) / MS
+        return f"{ms / 1_000:.1f} s" if ms >= 100 else f"{ms:.0f} ms"
+
+    # --- steps ---
+    def sharing(self, moment: int) -> str:
+        readers = self.group.readers_at(moment)
+        if not readers:
+            return ""
+        clients = set(readers.values())
+        verb = "shared" if len(clients) > 1 else "had"
+        return f"{self.members(clients)} {verb} {self.partitions(readers)}."
+
+    def step(self, changes: list[Change]) -> str:
+        """The sentence for some changes of one kind."""
+        last = changes[-1]
+        clients = {change.who for change in changes}
+        who = self.members(clients)
+        owners = {name: change.who for change in changes for name in change.partitions}
+        match last.kind:
+            case "assign":
+                return self._assignments(owners, most_words=14)
+            case "revoke" if clients.issubset(self.group.readers_at(last.moment).values()):
+                return f"For the rebalance, {who} gave up only {self.partitions(owners)}."
+            case "revoke":
+                return f"For the rebalance, {who} gave up {self.partitions(owners)}."
+            case "again":
+                own = [read for read in self.plot.repeats if read.consumer in clients]
+                return f"{who} read {self._records(own)} again."
+            case "removed" if self._is_back(last):
+                who = f"the old {who}"
+        by_kind = ABOUT_SEVERAL if len(clients) > 1 else ABOUT_ONE
+        sentence = BY_REASON.get(last.why, by_kind[last.kind])
+        return sentence.format(who, last.why)
+
+    def _is_back(self, removal: Change) -> bool:
+        state = self.group.states[removal.who]
+        return state.at(removal.moment) not in ENDS
+
+    def _assignments(self, owners: dict[str, str], most_words: int) -> str:
+        shares = defaultdict(list)
+        for partition, client in owners.items():
+            shares[self.name(client)].append(partition)
+        text = " ".join(f"{who} got {self.partitions(shares[who])}." for who in sorted(shares))
+        if len(text.split()) <= most_words:
+            return text
+        return f"{self.members(owners.values())} got {self.partitions(owners)}."
+
+    # --- the summary ---
+    def summary(self) -> str:
+        plot = self.plot
+        said = []
+        for episode in plot.told:
+            causes = self._causes(episode)
+            said += causes if episode is plot.focus else causes[:1]
+            said.append(self._result(episode))
+        if not said:
+            said.append(self.sharing(plot.run.last))
+        if plot.repeats:
+            said.append(self._repeats())
+        text = " ".join(filter(None, said))
+        pauses = [plot.longest_pause(name, plot.run.last) for name in plot.partitions]
+        count = sum(pause.length_us > 0 for pause in pauses)
+        if count and len(pauses) > 1 and len(text.split()) <= MOST_WORDS:
+            return f"{text} Reading paused in {count} of {len(pauses)} partitions."
+        return text or "No member reads in this time."
+
+    def _causes(self, episode: list[Change]) -> list[str]:
+        """The most surprising cause, how the group has reacted, and who has joined meanwhile."""
+        causes = [change for change in episode if change.kind in CAUSES]
+        main = min(causes, key=lambda change: CAUSES.index(change.kind))
+        joins = self._joins(episode)
+        if main.kind == "join":
+            return [joins or self.step([main])]
+        alike = [each for each in causes if each.kind == main.kind and each.why == main.why]
+        said = self.step(alike)
+        if main.kind not in SILENCES or any(each.who != main.who for each in alike):
+            return [said, joins]
+        removal = self._removal_after(main)
+        if removal:
+            after = "within" if removal.why == AT_THE_LATEST else "after"
+            delay = f"{after} {self._duration(main, removal)}"
+            if self._is_back(removal):
+                who = self.name(main.who)
+                return [said, f"It came back, and the group removed the old {who} {delay}."]
+            return [said, f"The group removed it {delay}.", joins]
+        held = self.group.owned_by(main.who, self.plot.run.last, "dead")
+        if self.plot.partitions.keys() & held:
+            return [said, "No other member has taken over yet.", joins]
+        return [said, joins]
+
+    def _removal_after(self, end: Change) -> Change | None:
+        for change in self.group.changes:
+            if change.kind == "removed" and change.who == end.who and change.moment > end.moment:
+                return change
+        return None
+
+    def _joins(self, episode: list[Change]) -> str:
+        joined = clients_of(episode, ["join"]) & clients_of(episode, ["assign"])
+        if not joined:
+            return ""
+        before = episode[0].moment - 1
+        if all(self.group.states[who].at(before) for who in joined):
+            return f"{self.members(joined)} joined again."
+        return f"{self.members(joined)} joined."
+
+    def _result(self, episode: list[Change]) -> str:
+        plot = self.plot
+        last = episode[-1]
+        moves = plot.moves_between(episode[0].moment - 1, last.moment)
+        if moves or last.kind != "assign":
+            owners = {name: move.new for name, move in moves.items()}
+            return self._assignments(owners, most_words=12 // len(plot.told))
+        if len(plot.partitions) < len(self.group.owners):  # the user has chosen some
+            return f"The owner of {self.partitions(plot.partitions)} stayed the same."
+        if not self.group.assignor and episode is plot.episodes[-1]:
+            return "No partition has changed hands so far."  # KIP-848 takes a few heartbeats
+        return "No partition changed hands."
+
+    def _repeats(self) -> str:
+        plot = self.plot
+        records = self._records(plot.repeats)
+        earlier = sum(read.moment < plot.since for read in plot.repeats)
+        if not (plot.told and earlier):
+            return f"The group read {records} again."
+        if earlier < len(plot.repeats):
+            return f"The group read {records} again, {earlier} of them earlier in the run."
+        return f"The group read {records} again earlier in the run."
+
+    def waiting(self, waits: list[Wait]) -> str:
+        """Who still waits. In a group that reads, it is normal that a member finds nothing new."""
+        normal = ("empty", "commit", "latest") if self.plot.reads else ("empty",)
+        ended = clients_of(self.group.details, ["exit"])
+        for wait in sorted(waits, key=lambda wait: wait.kind != "rebalance"):
+            if wait.kind == "unused" and wait.who in ended:
+                continue
+            if wait.group == self.group.name and wait.kind not in normal:
+                return wait.sentence
+        return ""
+
+    # --- the small print ---
+    def reason(self) -> str:
+        """Why a healthy member has lost partitions, or else what a takeover has waited for."""
+        plot = self.plot
+        counts = Counter(self.group.readers_at(plot.before).values())
+        healthy = counts.keys() - clients_of(plot.focus, CAUSES)
+        moves = [move for move in plot.moves.values() if move.old in healthy]
+        if not moves:
+            return self._timeout()
+        old, new = min(moves, key=lambda move: counts[move.old] - counts[move.new])
+        lost = [name for name, move in plot.moves.items() if move.old == old]
+        fact = f"{self.name(old)} was healthy, but gave up {self.partitions(lost)}"
+        if counts[old] > counts[new] + 1:
+            return f"{fact} to even out the shares."
+        if self.group.assignor in ("range", "roundrobin"):
+            return f"{fact}: the {self.group.assignor} assignor ignores earlier owners."
+        return f"{fact}."
+
+    def _timeout(self) -> str:
+        focus = self.plot.focus
+        timeouts = [change for change in focus if change.why == "session timeout"]
+        if timeouts and self.plot.moves and focus[-1].kind == "assign":
+            rest = self._duration(timeouts[-1], focus[-1])
+            return f"The timeout began at the last heartbeat. The rebalance took another {rest}."
+        return ""
+
+    def settings(self) -> str:
+        """The protocol, and the timeouts that have played a part."""
+        assignor = self.group.assignor
+        if assignor in ("range", "roundrobin", "sticky"):
+            said = [f"{assignor} assignor (eager)"]
+        else:
+            said = [f"{assignor} assignor" if assignor else "group.protocol = consumer"]
+        for episode in self.plot.told:
+            for _, kind, who, _, why in episode:
+                if kind == "slow":
+                    name = POLL_LIMIT
+                elif assignor and (kind in SILENCES or why == "session timeout"):
+                    name = "session_timeout_ms"  # with KIP-848, the broker sets it
+                else:
+                    continue
+                value = self.plot.logs.setting(who, name)
+                if value:
+                    said.append(setting_text(name.replace("_", "."), value))
+        return ", ".join(dict.fromkeys(said))
+
+
+def clients_of(changes: list[Change], kinds: Collection[str]) -> set[str]:
+    return {change.who for change in changes if change.kind in kinds}
