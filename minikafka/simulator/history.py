@@ -91,6 +91,18 @@ class Partition:
         self.commits = ByName(partial(Timeline, ABSENT))
         """The committed offset of each group."""
 
+    def vacant_since(self, moment: int) -> int | None:
+        """Since when `leader` has not led, because it has restarted or is no longer elected.
+
+        None if it leads at this moment. An only replica needs no election, so it always leads.
+        """
+        moments = []
+        if self.elected.at(moment) != self.leader.at(moment):
+            moments.append(self.elected.since(moment))
+        if self.has_restarted.at(moment):
+            moments.append(self.has_restarted.since(moment))
+        return min(moments) if moments and len(self.logs) > 1 else None
+
     def log_at(self, moment: int) -> Log:
         """The leader's log. Its offsets are ABSENT while the partition does not exist.
 

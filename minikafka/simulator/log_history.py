@@ -45,6 +45,10 @@ class Timeline(Generic[T]):
     def at(self, moment: int) -> T:
         return self._values[bisect_right(self._moments, moment, lo=1) - 1]
 
+    def since(self, moment: int) -> int:
+        """When the value at this moment was set."""
+        return self._moments[bisect_right(self._moments, moment, lo=1) - 1]
+
     @property
     def last(self) -> T:
         return self._values[-1]
@@ -85,7 +89,7 @@ class Copy:
     removed: int = NOT_YET
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Segment:
     """A log's file, between two moments."""
 

@@ -1,6 +1,6 @@
 """What `Replication` and `Failover` share: a producer that writes to the replicas of a partition.
 
-    Run ─► writes.py: what became of each batch ─► replicas.py: a few offsets ─► three_logs.js
+    Run ─► replicas.py: one partition ─► replica_scene.py: a few offsets ─► three_logs.js
 
 In the built-in story, a shop writes a few orders to three replicas. A reader has only a few
 choices, so every run is played at once and stored. Both views therefore work without a kernel.
@@ -15,8 +15,9 @@ from typing import Any, NamedTuple
 import traitlets
 
 from minikafka.node import MS
+from minikafka.simulator.account.sends import Write
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.losses import Tally
+from minikafka.simulator.history import History
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import Story
 from minikafka.viz.instruments.theatre import stage
@@ -24,10 +25,10 @@ from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.labels import records_text
 from minikafka.viz.timeouts import shortened
-from minikafka.viz.views.replicas import Replicas, cluster_of
+from minikafka.viz.views.replica_notes import SmallPrint
+from minikafka.viz.views.replicas import Replicas, cluster_of, no_record
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.view import FirstView
-from minikafka.viz.views.writes import Write, Writes
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000
@@ -53,11 +54,12 @@ def shop(
     producer.flush()
 
     assert sim.trace is not None
-    *_, leader = Tally(sim.trace).leaders[-1]
+    leader = History(sim.trace).partitions["orders", 0].leader.last
     followers = [host.name for host in sim.broker_hosts() if host.name != leader]
     for follower, delay_ms in zip(followers, delays_ms, strict=True):
-        sim.network.set_link(leader, follower, Link(latency_us=delay_ms * MS))
-        sim.network.set_link(follower, leader, Link(latency_us=delay_ms * MS))
+        link = Link(latency_us=delay_ms * MS)
+        sim.network.set_link(leader, follower, link)
+        sim.network.set_link(follower, leader, link)
     *sending_ms, end_ms = times_ms
     for order, at_ms in zip(ORDERS[1:], sending_ms, strict=False):
         sim.run(max(0, at_ms - sim.now / MS))
@@ -105,22 +107,27 @@ class ThreeLogs(FirstView, instrument=Theatre):
         raise NotImplementedError
 
     def _read(self, run: Run) -> dict[str, Any]:
-        writes = Writes(run).by_partition
-        found = [Replicas(run, each, writes[each.name]) for each in run.partitions]
-        if not (written := [each for each in found if each.writes]):
-            raise Missing("No record has left a producer yet. Send one, and call flush().")
-        if not (led := [each for each in written if each.partition.leader.at(each.run.last)]):
+        partitions = [Replicas(run, partition) for partition in run.partitions]
+        written = [each for each in partitions if each.writes]
+        if not written:
+            raise no_record(
+                run, "No record has left a producer yet.", "Send one, and call flush()."
+            )
+        led = [each for each in written if each.partition.leader.at(each.run.last)]
+        if not led:
             raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")
-        replicas, focus, offset = self._choose(led)
-        if len({*map(cluster_of, replicas.partition.logs)}) > 1:
+        chosen, focus, offset = self._choose(led)
+        clusters = set(map(cluster_of, chosen.partition.logs))
+        if len(clusters) > 1:
             raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
-        drawn = replicas.around(focus, offset)
-        words = replicas.small_print(drawn, focus)
-        if lost := sum(
-            it.count for each in written if each is not replicas for it in each.having("lost")
-        ):
-            words["note"] += f" The other partitions have lost {records_text(lost)}."
-        return {"runs": {"": drawn}, **words}
+        scene = chosen.around(focus, offset)
+        small_print = SmallPrint(chosen, focus, scene)
+        notes = [note for note in small_print.notes() if note]
+        written.remove(chosen)
+        lost = sum(write.count for other in written for write in other.having("lost"))
+        if lost:
+            notes.append(f"The other partitions have lost {records_text(lost)}.")
+        return {"runs": {"": scene}, "settings": small_print.settings(), "note": " ".join(notes)}
 
     def _play(self, plans: Mapping[str, Plan]) -> None:
         """Play and store the built-in story's runs."""
@@ -132,7 +139,8 @@ class ThreeLogs(FirstView, instrument=Theatre):
         for choice, plan in plans.items():
             theatre.stage(*plan)
             traits = {name: getattr(theatre, name) for name in ("scenes", "forks", "fork")}
-            runs[choice] = self._read(Run(theatre.sim))["runs"][""] | {"theatre": traits}
+            scene = self._read(Run(theatre.sim))["runs"][""]
+            runs[choice] = scene | {"theatre": traits}
         self.runs = runs
 
     def _stage(self, choice: str, at_ms: int) -> None:
@@ -146,6 +154,8 @@ class ThreeLogs(FirstView, instrument=Theatre):
             return _Repertory(next(iter(self._plans.values())).story)
         if self.missing or self.runs[""]["name"].startswith("__"):
             return Auditorium(self.sim)
-        drawn = self.runs[""]
-        at_ms = drawn["writes"][drawn["focus"]]["tries"][0]["left"] // MS
-        return Auditorium(self.sim, view="replicas", partitions=[drawn["name"]], at_ms=at_ms)
+        scene = self.runs[""]
+        focus = scene["writes"][scene["focus"]]
+        left = focus["tries"][0]["left"]
+        at_ms = self._drawn.history.time_of(left) // MS
+        return Auditorium(self.sim, view="replicas", partitions=[scene["name"]], at_ms=at_ms)

@@ -13,7 +13,7 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.scratch.kafka import Kafka, texts_with
 from minikafka.simulator.losses import Tally, total
-from minikafka.viz import Election, Failover, Offsets, Replication
+from minikafka.viz import Election, Failover, Offsets, Replication, Segments
 from minikafka.viz.views.run import text_of
 from minikafka.viz.views.three_logs import ORDERS
 
@@ -296,3 +296,54 @@ def test_a_value_that_the_program_sends_again_is_not_said_to_be_written_once():
     leader.kill()
     assert shop.send("orders", b"cake").result().offset == 2
     assert "Each “cake” comes from its own call of send" in Failover(sim).text()
+
+
+def test_a_cut_off_leader_that_is_elected_again_leads_and_has_its_records():
+    sim = mk.Simulator(seed=1)
+    _, second, _ = sim.cluster(brokers=2, controllers=1, unclean_leader_election_enable=True)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2]])])
+    producer = sim.producer(acks=1)
+    producer.send("orders", b"tea").result()
+    sim.run(1_000)
+    sim.cut("broker-1", "broker-2")
+    sim.cut("broker-1", "controller-3")
+    producer.send("orders", b"cake").result()
+    sim.run(12_000)
+    second.kill()
+    sim.run(50)
+    sim.heal()
+    sim.run(15_000)
+    said = "broker 1 took over. One leader lacked “cake”, but the last one has it."
+    assert said in steps_of(Failover(sim))[-1]["sentence"]
+
+
+def test_a_leader_that_has_not_heard_of_its_fencing_no_longer_leads():
+    sim, _, leader, follower = replicated.started(replicas=2)
+    follower.kill()
+    sim.run(1_000)
+    sim.cut(leader.name, "controller-3")
+    sim.run(1_000)
+    assert "still leads" in Failover(sim).text()
+    sim.run(12_000)
+    assert "is running, but nobody leads" in Failover(sim).text()
+
+
+def test_a_leader_that_restarts_does_not_lead_before_an_election():
+    sim, _, leader, *_ = replicated.started()
+    leader.kill()
+    leader.restart()
+    assert "is running, but nobody leads" in Failover(sim).text()
+
+
+@pytest.mark.parametrize("view", [Failover, Replication, Segments])
+def test_who_waits_is_told_in_place_of_advice(view):
+    async def till(app):
+        pass
+
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    assert "Send one" in view(sim).text()
+    sim.producer(client_id="shop", linger_ms=100).send("orders", b"tea")
+    assert view(sim).text().endswith("holds 1 record, and waits for linger.ms or flush().")
+    sim.process(till)
+    assert "It waits for sim.run()." in view(sim).text()

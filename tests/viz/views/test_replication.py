@@ -234,3 +234,8 @@ def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
 
 def test_the_built_in_story_says_what_committed_means():
     assert "committed: readers may see it" in steps_of(Replication())[0]["labels"]
+
+
+def test_without_an_acknowledgement_the_numbers_have_no_gap():
+    labels = steps_of(Replication(replicated.copied(acks=0)))[-1]["labels"]
+    assert sorted(filter(str.isdigit, labels)) == ["1", "2", "2", "3"]

@@ -241,3 +241,30 @@ def test_a_file_whose_limit_is_beyond_the_picture_says_how_full_it_is():
     assert "<1% full →" in labels_of(Segments(shop()[0]))
     assert "10% full →" in labels_of(Segments(shop(1, value=b"tea", internal_segment_bytes=700)[0]))
     assert "→" not in "".join(labels_of(Segments(shop(internal_segment_bytes=700)[0])))
+
+
+@pytest.mark.parametrize(("is_acknowledged", "label"), [(True, "0–1 lost"), (False, "0–1 gone")])
+def test_only_acknowledged_records_are_called_lost(is_acknowledged, label):
+    sim = mk.Simulator(seed=1)
+    broker = sim.broker()
+    producer = sim.producer(client_id="shop", acks=1)
+    producer.send("orders", b"tea").result()
+    if not is_acknowledged:
+        sim.cut("broker-1", "shop", both_ways=False)
+    producer.send("orders", b"cake")
+    sim.run(100)
+    broker.crash()
+    broker.restart()
+    assert label in labels_of(Segments(sim))
+
+
+def test_a_marker_is_not_counted_as_a_record():
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    producer = sim.producer(transactional_id="shop")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.send("orders", b"tea")
+    producer.commit_transaction()
+    sim.run(100)
+    assert repr(Segments(sim)) == "Segments(1 record in 1 file)"

@@ -6,63 +6,233 @@ was refused, so each request also has those facts about its voter that can be th
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Iterator
+from typing import Any, NamedTuple, TypedDict
 
 from minikafka.node import MS, Request, Response
 from minikafka.trace import NO_CAUSE, Event, Trace
 from minikafka.viz.index import LIFE, METADATA_TOPIC, QUORUM_FETCH, UP, Index, api_of, exchange_of
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
-from minikafka.viz.views.replicas import FAST_FAILOVER, HARMS, cluster_of
+from minikafka.viz.views.replicas import DEATHS, FAST_FAILOVER, HARMS, cluster_of
 from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5
 AFTERMATH_US = 500_000
 """How long a winner gets to announce itself."""
+CHANGES = (*LIFE, "cut", "healed", "quorum_role")
+APIS = ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch")
+NO_ELECTION = "There is no election in this span. Choose a wider one, or kill the leader."
+
+Route = TypedDict("Route", {"from": str, "to": str})
 
 
-def read_quorum(run: Run, is_whole: bool) -> dict[str, Any]:
-    """The traits for a whole run, or for one election in it. Raises Missing."""
-    scene = _scene_of_quorum(run.trace, run.sim.now)
-    latest = max(scene.quorum, key=lambda name: scene.quorum[name][-1][0], default="")
-    voters = sorted(name for name in scene.quorum if cluster_of(name) == cluster_of(latest))
-    if not 2 <= len(voters) <= MOST_VOTERS:
-        raise Missing(
-            f"This view needs 2 to {MOST_VOTERS} voters, and this run has {len(voters) or 'none'}. "
-            "Start three with sim.cluster(brokers=3, controllers=3)."
+class Ballot(Route, total=False):
+    """A request for a vote, or a leader's announcement. Its times are in µs."""
+
+    title: str
+    sent: int
+    arrived: int
+    answered: int
+    known: int
+    is_granted: bool
+    later_term: int  # the voter's term, if it is after the candidate's
+    voted_for: str | None  # in the candidate's term
+    is_behind: bool  # the candidate's log
+
+
+class Details(TypedDict):
+    """What the drawing needs beyond a theatre's scene."""
+
+    faults: list[tuple[int, str, str]]  # a time, a voter, and what has happened to it
+    requests: list[Ballot]
+    since: int
+    until: int
+    is_fast: bool
+
+
+class Span(NamedTuple):
+    since: int  # the start of the election
+    until: int  # the voters' last change
+    others: int = 0  # the other elections, without the one with which the cluster starts
+
+
+class Quorum:
+    """The voters of the cluster in which a role has changed last. Raises Missing."""
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+        self.whole = _scene_of_quorum(run.trace, run.sim.now)
+        roles = self.whole.quorum
+        latest = max(roles, key=lambda name: roles[name][-1][0], default="")
+        cluster = cluster_of(latest)
+        self.voters = sorted(name for name in roles if cluster_of(name) == cluster)
+        count = len(self.voters)
+        if not 2 <= count <= MOST_VOTERS:
+            raise Missing(
+                f"This view needs 2 to {MOST_VOTERS} voters, and this run has {count or 'none'}. "
+                "Start three with sim.cluster(brokers=3, controllers=3)."
+            )
+        hosts = run.sim.cluster_hosts(cluster)
+        self.observers = len(hosts) - count
+        node = next(host.node for host in hosts if host.name in self.voters)
+        raft = getattr(node, "quorum", None)
+        config = getattr(raft, "config", node.config)
+        timeout_ms = getattr(config, "controller_quorum_fetch_timeout_ms", 0)
+        self.timeout_us = timeout_ms * MS or self.whole.fetch_timeout_us
+        self.is_fast = bool(getattr(node.config, "fast_failover_enable", None))
+
+    def draw(self, span: Span) -> tuple[Scene, Details]:
+        whole = self.whole
+        end = min(span.until + AFTERMATH_US, self.run.until)
+        near = range(span.since - 2 * self.timeout_us, end + 1)
+        scene = Scene(
+            controllers=self.voters,
+            end=end,
+            fetch_timeout_us=self.timeout_us,
+            cuts=[row for row in whole.cuts if self._are_voters(*row[2:])],
+            timeouts=whole.timeouts,
         )
-    hosts = run.sim.cluster_hosts(cluster_of(latest))
-    node = next(host.node for host in hosts if host.name in voters)
-    timers = getattr(getattr(node, "quorum", None), "config", node.config)
-    timeout_ms = getattr(timers, "controller_quorum_fetch_timeout_ms", 0)
-    timeout_us = timeout_ms * MS or scene.fetch_timeout_us
-    is_fast = getattr(node.config, "fast_failover_enable", False)
-    since, until, others = (0, run.until, 0) if is_whole else _choose(run, scene, voters)
-    end = min(until + AFTERMATH_US, run.until)
-    near = range(since - 2 * timeout_us, end + 1)
-    faults = [it for it in run.trace.of(*HARMS, "timeouts_moved") if it.node in voters]
-    quorum = {
-        **Scene(controllers=voters, end=end, fetch_timeout_us=timeout_us).to_json(),
-        "quorum": {name: scene.quorum[name] for name in voters},
-        "life": {name: scene.life[name] for name in voters},
-        "heard": {key: [at for at in times if at in near] for key, times in scene.heard.items()},
-        "cuts": [row for row in scene.cuts if {*row[2:]} <= {*voters}],
-        "timeouts": scene.timeouts,
-        "faults": [[it.time, it.node, it.what.get("how", it.kind)] for it in faults],
-        "requests": [each for each in _requests(run, voters) if each["sent"] in near],
-        "since": since,
-        "until": until,
-        "is_fast": is_fast,
-    }
-    if is_whole:
-        return {"quorum": quorum}
-    notes = [left_out(election=others)]
-    if observers := len(hosts) - len(voters):
-        notes.append(f"The cluster also has {counted(observers, 'broker')} without a vote.")
-    if is_fast and any(it.kind in HARMS[:2] and since <= it.time <= until for it in faults):
-        notes.append(FAST_FAILOVER)
-    settings = f"controller.quorum.fetch.timeout.ms = {timeout_us // MS}"
-    return {"quorum": quorum, "settings": settings, "note": " ".join(notes).strip()}
+        for name in self.voters:
+            scene.quorum[name] = whole.quorum[name]
+            scene.life[name] = whole.life[name]
+        for name, times in whole.heard.items():
+            scene.heard[name] = [time for time in times if time in near]
+        faults = self._events(*HARMS, "timeouts_moved")
+        ballots = _Ballots(self.run, self.voters).by_exchange.values()
+        return scene, Details(
+            faults=[(time, node, what.get("how", kind)) for time, node, kind, _, what in faults],
+            requests=[ballot for ballot in ballots if ballot["sent"] in near],
+            since=span.since,
+            until=span.until,
+            is_fast=self.is_fast,
+        )
+
+    def notes(self, span: Span) -> Iterator[str]:
+        if span.others:
+            yield left_out(election=span.others)
+        if self.observers:
+            yield f"The cluster also has {counted(self.observers, 'broker')} without a vote."
+        deaths = self._events(*DEATHS)
+        if self.is_fast and any(span.since <= death.time <= span.until for death in deaths):
+            yield FAST_FAILOVER
+
+    def last_election(self) -> Span:
+        """Nobody may have won it yet. Raises Missing.
+
+        A voter that asks in vain counts only if no leader was ever replaced.
+        """
+        run = self.run
+        all_wins = self._becoming("Leader")
+        wins = [(time, name) for time, name in all_wins if time <= run.until]
+        won, winner = wins[-1] if wins else (-1, self.voters[0])
+        asks = [time for time, _ in self._becoming("Prospective") if run.since <= time <= run.until]
+        last_ask = max(asks, default=0)
+        faults = list(self._fault_times())
+        has_ended = self._has_ended(winner, won)
+        is_challenged = len(wins) == 1 and any(won < time <= last_ask for time in faults)
+        is_open = has_ended or is_challenged or won < run.since
+
+        earlier = wins if is_open else wins[:-1]
+        after = earlier[-1][0] if earlier else -1
+        until = run.until if is_open else won
+        starts = [time for time in faults + asks if after < time <= until]
+        has_begun = starts and (has_ended or asks)
+        if is_open and not has_begun:
+            raise Missing(NO_ELECTION)
+        for _, event in run.events(*CHANGES):
+            if event.node in self.voters:
+                until = max(until, event.time)
+        since = min(starts, default=run.since)
+        others = sum(is_open or time != won for time, _ in all_wins[1:])
+        return Span(since, until, others)
+
+    def _has_ended(self, winner: str, won: int) -> bool:
+        """Whether the winner of that time no longer runs, or has got another role."""
+        until = self.run.until
+        lives = [life for time, life in self.whole.life[winner] if time <= until]
+        if not lives or lives[-1] != UP:
+            return True
+        return any(won < time <= until for time, *_ in self.whole.quorum[winner])
+
+    def _becoming(self, wanted: str) -> list[tuple[int, str]]:
+        """Each time that a voter has taken this role, with its name."""
+        return sorted(
+            (time, name)
+            for name in self.voters
+            for time, role, *_ in self.whole.quorum[name]
+            if role == wanted
+        )
+
+    def _fault_times(self) -> Iterator[int]:
+        """A cut counts only between two voters."""
+        for _, event in self.run.events(*HARMS):
+            other = event.what.get("to", event.node)
+            if self._are_voters(event.node, other):
+                yield event.time
+
+    def _events(self, *kinds: str) -> list[Event]:
+        return [event for event in self.run.trace.of(*kinds) if event.node in self.voters]
+
+    def _are_voters(self, *names: str) -> bool:
+        return set(names).issubset(self.voters)
+
+
+class _Ballots:
+    """Follows each request of a voter to its response."""
+
+    def __init__(self, run: Run, voters: list[str]) -> None:
+        self.by_exchange: dict[object, Ballot] = {}
+        self._history = run.history
+        self._questions: dict[object, Any] = {}  # by exchange
+        self._votes: dict[tuple[str, int], str] = {}  # by voter and term
+        for moment, event in enumerate(run.trace):
+            _, node, kind, _, what = event
+            if node not in voters:
+                continue
+            if kind == "quorum_role" and what["role"] == "Candidate":
+                self._votes[node, what["epoch"]] = node
+            elif kind in ("sent", "delivered") and api_of(what) in APIS:
+                self._on_message(moment, event)
+
+    def _on_message(self, moment: int, event: Event) -> None:
+        message = event.what
+        key = exchange_of(message)
+        is_request = isinstance(message, Request)
+        if event.kind == "delivered":
+            if is_request:
+                self.by_exchange[key].setdefault("arrived", event.time)
+            else:
+                self.by_exchange[key].setdefault("known", event.time)
+        elif is_request:
+            self._questions[key] = _entry(event)
+            is_pre_vote = getattr(self._questions[key], "pre_vote", None)
+            self.by_exchange[key] = {
+                "title": "Pre-vote" if is_pre_vote else api_of(message),
+                "from": event.node,
+                "to": message.channel.server.partition(":")[0],
+                "sent": event.time,
+            }
+        elif api_of(message) == "Vote" and _entry(event):
+            self._on_vote(moment, event, self.by_exchange[key], self._questions[key])
+
+    def _on_vote(self, moment: int, event: Event, ballot: Ballot, question: Any) -> None:
+        voter = event.node
+        answer = _entry(event)
+        term = question.replica_epoch
+        ballot["answered"] = event.time
+        ballot["is_granted"] = answer.vote_granted
+        if answer.leader_epoch > term:
+            ballot["later_term"] = answer.leader_epoch
+        if not question.pre_vote:
+            if answer.vote_granted:
+                self._votes[voter, term] = ballot["from"]
+            ballot["voted_for"] = self._votes.get((voter, term))
+        log = self._history.partition_at((METADATA_TOPIC, 0)).logs[voter]
+        last = log.batch_with(log.end.at(moment) - 1, moment)
+        if last is not None:
+            candidates_end = (question.last_offset_epoch, question.last_offset)
+            ballot["is_behind"] = candidates_end < (last.epoch, last.end)
 
 
 def _scene_of_quorum(trace: Trace, now: int) -> Scene:
@@ -72,82 +242,13 @@ def _scene_of_quorum(trace: Trace, now: int) -> Scene:
     def matters(event: Event) -> bool:
         if isinstance(event.what, Request | Response):
             return index.kind_of(event.what) == QUORUM_FETCH
-        return event.kind in (*LIFE, "cut", "healed", "quorum_role", "timeouts_moved")
+        return event.kind in (*CHANGES, "timeouts_moved")
 
     blank = Event(0, "", "timer", NO_CAUSE, {})
     part = Trace()
     part.now = now
     part.events = [each if matters(each) else blank for each in trace]
     return scene_of(part)
-
-
-def _choose(run: Run, scene: Scene, voters: list[str]) -> tuple[int, int, int]:
-    """The start of the last election, the voters' last change, and the number of other elections.
-
-    Nobody may have won it. A voter that asks in vain counts only if no leader was ever replaced.
-    The election with which a cluster starts is not among the others.
-    """
-    roles = sorted((at, role, name) for name in voters for at, role, *_ in scene.quorum[name])
-    wins = [(at, name) for at, role, name in roles if role == "Leader" and at <= run.until]
-    won, winner = wins[-1] if wins else (-1, voters[0])
-    asks = [at for at, role, _ in roles if role == "Prospective" and run.since <= at <= run.until]
-    faults = [
-        it.time
-        for _, it in run.events(*HARMS)
-        if {it.node, it.what.get("to", it.node)} <= {*voters}
-    ]
-    life = [state for at, state in scene.life[winner] if at <= run.until][-1:]
-    has_ended = life != [UP] or any(won < at <= run.until for at, *_ in scene.quorum[winner])
-    is_challenged = len(wins) == 1 and any(won < at <= max(asks, default=0) for at in faults)
-    is_open = has_ended or is_challenged or won < run.since
-    earlier = wins if is_open else wins[:-1]
-    after = earlier[-1][0] if earlier else -1
-    until = run.until if is_open else won
-    starts = [at for at in (*faults, *asks) if after < at <= until]
-    if is_open and not (starts and (has_ended or asks)):
-        raise Missing("There is no election in this span. Choose a wider one, or kill the leader.")
-    changes = run.events(*LIFE, "cut", "healed", "quorum_role")
-    settled = max([until, *(it.time for _, it in changes if it.node in voters)])
-    others = [at for at, role, _ in roles if role == "Leader"][1:]
-    return min(starts, default=run.since), settled, sum(is_open or at != won for at in others)
-
-
-def _requests(run: Run, voters: list[str]) -> list[dict[str, Any]]:
-    """Each request for a vote, and each leader's announcement, with what has become of it."""
-    requests: dict[object, dict[str, Any]] = {}
-    bodies: dict[object, Any] = {}
-    votes: dict[tuple[str, int], str] = {}  # by voter and term
-    for moment, event in enumerate(run.trace):
-        time, node, kind, _, what = event
-        if kind == "quorum_role" and what["role"] == "Candidate":
-            votes[node, what["epoch"]] = node
-        if node not in voters or not isinstance(what, Request | Response):
-            continue
-        if (api := api_of(what)) not in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch"):
-            continue
-        key = exchange_of(what)
-        if kind == "delivered":
-            requests[key].setdefault("arrived" if isinstance(what, Request) else "known", time)
-        elif kind == "sent" and isinstance(what, Request):
-            bodies[key] = _entry(event)
-            title = "Pre-vote" if getattr(bodies[key], "pre_vote", False) else api
-            to = what.channel.server.partition(":")[0]
-            requests[key] = {"title": title, "from": node, "to": to, "sent": time}
-        elif kind == "sent" and api == "Vote" and (answer := _entry(event)):
-            asked = bodies[key]
-            if answer.vote_granted and not asked.pre_vote:
-                votes[node, asked.replica_epoch] = what.channel.client
-            log = run.history.partition_of({"topic": METADATA_TOPIC, "partition": 0}).logs[node]
-            last = log.batch_with(log.end.at(moment) - 1, moment)
-            requests[key] |= {
-                "answered": time,
-                "is_granted": answer.vote_granted,
-                "later_term": answer.leader_epoch > asked.replica_epoch and answer.leader_epoch,
-                "voted_for": not asked.pre_vote and votes.get((node, asked.replica_epoch)),
-                "is_behind": last
-                and (asked.last_offset_epoch, asked.last_offset) < (last.epoch, last.end),
-            }
-    return [*requests.values()]
 
 
 def _entry(event: Event) -> Any:

@@ -12,11 +12,12 @@ from minikafka.node import MS
 from minikafka.simulator.acts import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
-from minikafka.viz.views.election.ballots import read_quorum
+from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
 
-OPENING_MS, CRASH_MS = 2_900, 3_000
+OPENING_MS = 2_900
+CRASH_MS = 3_000
 NO_PARTITION = (
     "has no meaning here, because the controllers elect one leader for the whole cluster; "
     "Failover(sim) shows the leaders of a partition"
@@ -75,10 +76,8 @@ class Election(FirstView, instrument=Theatre, files="election"):
             at_ms=OPENING_MS if at_ms is None else at_ms,
         )
         theatre = self._open_instrument()
-        roles = [each for each in theatre.sim.trace.of("quorum_role") if each.time < CRASH_MS * MS]
-        leaders = [each.node for each in roles if each.what["role"] == "Leader"]
-        if leaders and not acts:
-            theatre.act(f"{CRASH_MS} ms: kill {leaders[-1]}")
+        if not acts:
+            _kill_leader(theatre)
         self._draw(Run(theatre.sim))
         theatre.observe(self._on_fork, ["fork", "forks"])
 
@@ -91,7 +90,14 @@ class Election(FirstView, instrument=Theatre, files="election"):
         return f"Election({self._made.token if self.is_built_in else repr(self.sim)})"
 
     def _read(self, run: Run) -> dict[str, Any]:
-        return read_quorum(run, is_whole=self.is_built_in)
+        quorum = Quorum(run)
+        span = Span(0, run.until) if self.is_built_in else quorum.last_election()
+        scene, details = quorum.draw(span)
+        traits: dict[str, Any] = {"quorum": scene.to_json() | details}
+        if not self.is_built_in:
+            traits["settings"] = f"controller.quorum.fetch.timeout.ms = {quorum.timeout_us // MS}"
+            traits["note"] = " ".join(quorum.notes(span))
+        return traits
 
     def _make_instrument(self) -> Theatre:
         if self.is_built_in:
@@ -103,3 +109,11 @@ class Election(FirstView, instrument=Theatre, files="election"):
         theatre = self._made
         if theatre.fork < len(theatre.forks) and theatre.sim is not self.sim:
             self._draw(Run(theatre.sim))
+
+
+def _kill_leader(theatre: Any) -> None:
+    """A learner's Kafka may have elected nobody by then."""
+    for event in reversed(theatre.sim.trace.of("quorum_role")):
+        if event.time < CRASH_MS * MS and event.what["role"] == "Leader":
+            theatre.act(f"{CRASH_MS} ms: kill {event.node}")
+            return

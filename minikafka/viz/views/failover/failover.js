@@ -6,6 +6,7 @@ import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { CENTRED, pointAlong, straightArrow } from "../view.shapes.js";
 import { cut, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
+import { rowsUpTo } from "../../instruments/theatre/theatre.state.js";
 import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
 import {
   capital,
@@ -14,6 +15,7 @@ import {
   elapsed,
   faultSteps,
   filmSteps,
+  grouped,
   harmOf,
   isCut,
   isCutOff,
@@ -22,13 +24,15 @@ import {
   isUnknown,
   isVacant,
   itOf,
-  JUST,
   leaderAt,
+  momentBefore,
   named,
   namedAre,
+  openingBefore,
   producerOf,
   replicaSteps,
   sentences,
+  timeOf,
   who,
   whoOf,
   writeSteps,
@@ -40,36 +44,39 @@ const runOf = ({ runs, acks, fault }) => runs[""] ?? runs[`${acks}:${fault}`];
 // takeover. A broker that stops cleanly hands over first.
 function failuresOf(run) {
   const faults = faultSteps(run).filter(each => each.past);
+  const rows = faults.flatMap(fault => fault.names.map(name => [fault.moment, fault, name]));
+  const byNode = grouped(rows, row => row[2]);
   return run.leaders.flatMap(([since, old], i) => {
     const [tookOver = Infinity, successor] = run.leaders[i + 1] ?? [];
-    const own = faults.filter(({ time, names }) => since < time && names.includes(old));
-    const next = own.find(({ time }) => time > tookOver);
+    const all = byNode.get(old) ?? [];
+    const own = all.slice(rowsUpTo(all, since), rowsUpTo(all, tookOver) + 1).map(([, fault]) => fault);
+    const next = own.find(({ moment }) => moment > tookOver);
     const isWell = !harmOf(run, old, tookOver) && !isCutOff(run, old, tookOver);
-    const stops = isWell && next && harmOf(run, old, next.time) === "stopped";
-    const earlier = own.filter(({ time, verb }) => time < tookOver && (verb || !harmOf(run, old, time)));
+    const stops = isWell && next && harmOf(run, old, next.moment) === "stopped";
+    const earlier = own.filter(({ moment, verb }) => moment < tookOver && (verb || !harmOf(run, old, moment)));
     const serious = earlier.findLast(({ names }) => names.every(name => isServer(run, name)));
     const fault = !stops && (serious ?? (!successor && earlier.at(-1)));
-    const failed = fault ? fault.time : tookOver;
-    return failed < Infinity && tookOver >= run.since ? [{ old, successor, fault, failed, tookOver, stops }] : [];
+    const failed = fault ? fault.moment : tookOver;
+    return failed < Infinity && tookOver > run.before ? [{ old, successor, fault, failed, tookOver, stops }] : [];
   });
 }
 
-function isAlone(run, broker, time, { offset, write }) {
+function isAlone(run, broker, moment, { offset, write }) {
   const others = Object.keys(run.logs).filter(name => name !== broker);
-  const copies = others.flatMap(name => cellsAt(run, name, time));
+  const copies = others.flatMap(name => cellsAt(run, name, moment));
   return others.length > 0 && !copies.some(each => each.offset === offset && each.write === write);
 }
 
 // The records that no follower has.
-function riskOf(run, time) {
-  const leader = leaderAt(run, time);
-  if (isUnknown(run, leader, time)) return `${who(leader)} may have lost records that were not on its disk yet`;
-  const alone = cellsAt(run, leader, time).filter(cell => isAlone(run, leader, time, cell));
+function riskOf(run, moment) {
+  const leader = leaderAt(run, moment);
+  if (isUnknown(run, leader, moment)) return `${who(leader)} may have lost records that were not on its disk yet`;
+  const alone = cellsAt(run, leader, moment).filter(cell => isAlone(run, leader, moment, cell));
   const hasMore = alone.some(({ offset }) => offset === run.first + run.columns || (offset && offset === run.first));
   const names = hasMore
     ? "the latest records"
     : named({ count: alone.length, records: alone.map(each => each.record) });
-  return alone.length && `only ${harmOf(run, leader, time) ? who(leader) : "the leader"} has ${names}`;
+  return alone.length && `only ${harmOf(run, leader, moment) ? who(leader) : "the leader"} has ${names}`;
 }
 
 function changeOf(run, failures) {
@@ -93,7 +100,7 @@ function changeOf(run, failures) {
   // A cut explains why the followers lack records, so a later kill must not hide it.
   const wasCutOff = fault.verb && isCutOff(run, old, failed);
   const past = wasCutOff ? fault.past.replace(who(old), "$& was cut off. Then it") : fault.past;
-  return `${past}, and ${who(successor)} took over${unclean || ` after ${elapsed(failed, tookOver)}`}`;
+  return `${past}, and ${who(successor)} took over${unclean || ` after ${elapsed(run, failed, tookOver)}`}`;
 }
 
 function summaryOf(run, failures) {
@@ -101,8 +108,8 @@ function summaryOf(run, failures) {
   const promised = run.writes[run.focus].acks ? "acknowledged" : "sent";
   const leader = leaderAt(run, run.end);
   const isOpen = [harmOf, isCutOff, isUnknown].some(test => test(run, leader, run.end)); // more may be lost
-  const deleted = run.deletions.findLast(each => each.is_truncation && each.time > run.since);
-  const isBack = failures.some(({ old, fault }) => old === deleted?.broker && fault?.time < deleted.time);
+  const deleted = run.deletions.findLast(each => each.is_truncation && each.moment > run.before);
+  const isBack = failures.some(({ old, fault }) => old === deleted?.broker && fault?.moment < deleted.moment);
   const isSimple = !lost.count && !twice.count && !recognised.count;
   const anyway = `, but the log has ${kept.count < abandoned.count ? `${kept.count} of them` : itOf(kept)}`;
   const hasTwin = recognised.count === 1 && run.writes.filter(each => named(each) === named(recognised)).length > 1;
@@ -113,7 +120,9 @@ function summaryOf(run, failures) {
     lost.count && `${namedAre(lost)} lost: ${promised}, but not in the leader’s log`,
     regained.count && `one leader lacked ${named(regained)}, but the last one has ${itOf(regained)}`,
     twice.count && `${namedAre(twice)} written twice, after a retry`,
-    isOpen ? riskOf(run, run.end) : !lost.count && `no ${promised} record is lost${run.since ? " in this span" : ""}`,
+    isOpen
+      ? riskOf(run, run.end)
+      : !lost.count && `no ${promised} record is lost${run.since_us ? " in this span" : ""}`,
     recognised.count && once,
     abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}${kept.count && !isOpen ? anyway : ""}`,
     waiting.count && `${namedAre(waiting)} not acknowledged`,
@@ -128,33 +137,37 @@ export function filmOf(state) {
   const failures = failuresOf(run);
   const key = state.is_built_in && `${state.acks}:${state.fault}`;
   const events = replicaSteps(run, 4);
-  const earliest = Math.min(run.writes[run.focus].tries[0].left, ...events.map(each => each.time));
-  const time = state.is_built_in ? state.fault_ms * 1000 : Math.max(run.since, run.leaders[0][0], earliest - JUST);
-  const middle = leaderAt(run, time);
-  const leads = `${who(middle)} ${harmOf(run, middle, time) ? "has failed" : "leads"}`;
+  const earliest = Math.min(run.writes[run.focus].tries[0].left, ...events.map(each => each.moment));
+  const faultUs = state.fault_ms * 1000;
+  const { moment, time } = state.is_built_in
+    ? { moment: momentBefore(run, faultUs), time: faultUs }
+    : openingBefore(run, earliest);
+  const middle = leaderAt(run, moment);
+  const leads = `${who(middle)} ${harmOf(run, middle, moment) ? "has failed" : "leads"}`;
   if (state.is_built_in && !state.fault) {
-    const records = run.listed.filter(([number]) => run.writes[number].acknowledged <= time).map(([, each]) => each);
+    const records = run.listed.filter(([number]) => run.writes[number].acknowledged <= moment).map(([, each]) => each);
     const said = sentences(
       `${leads}, and has acknowledged ${named({ count: records.length, records })}`,
-      riskOf(run, time),
+      riskOf(run, moment),
     );
-    return { key, middle, failures: [], steps: [{ time, sentence: `${said} What if it fails now?` }] };
+    return { key, middle, failures: [], steps: [{ moment, time, sentence: `${said} What if it fails now?` }] };
   }
   for (const number of new Set(run.listed.map(([each]) => each)))
     events.push(...writeSteps(run, run.writes[number], number === run.focus ? 1.5 : 3));
-  const opening = { time, sentence: sentences(leads, riskOf(run, time)) };
+  const opening = { moment, time, sentence: sentences(leads, riskOf(run, moment)) };
   const steps = filmSteps(run, opening, events, summaryOf(run, failures));
   return { key, middle, failures, steps, from: 1 };
 }
 
-function pictureOf(state, width, { time, part }, { middle, failures }) {
+function pictureOf(state, width, frame, { middle, failures }) {
   const run = runOf(state);
   const hasController = Object.keys(run.logs).length > 1;
-  const p = new ThreeLogs(run, time, width, { top: hasController ? 54 : 6, gap: 34, middle });
-  const failure = failures.findLast(each => each.failed <= time);
+  const p = new ThreeLogs(run, frame, width, { top: hasController ? 54 : 6, gap: 34, middle });
+  const { moment } = p;
+  const failure = failures.findLast(each => each.failed <= moment);
   if (hasController) drawController(p, failure);
   for (const name of p.brokers) {
-    p.broker(name, cell => isAlone(run, name, time, cell));
+    p.broker(name, cell => isAlone(run, name, moment, cell));
     drawDeletion(p, name);
     const gap = p.follows(name) && p.gapOf(p.leader, name);
     if (!gap) continue;
@@ -163,46 +176,48 @@ function pictureOf(state, width, { time, part }, { middle, failures }) {
   }
   p.producer();
   const isUsed = run.listed.some(([number]) =>
-    run.writes[number].tries.some(({ to, left }) => to === p.leader && left <= time),
+    run.writes[number].tries.some(({ to, left }) => to === p.leader && left <= moment),
   );
-  if (isUsed && !harmOf(run, p.leader, time) && !isVacant(run, time)) p.arrow(p.wayTo(p.leader), "write");
-  if (isUsed && isCut(run, run.producer, p.leader, time)) cut(p, ...pointAlong(p.wayTo(p.leader), 0.5));
-  if (part) p.trips();
+  if (isUsed && !harmOf(run, p.leader, moment) && !isVacant(run, moment)) p.arrow(p.wayTo(p.leader), "write");
+  if (isUsed && isCut(run, run.producer, p.leader, moment)) cut(p, ...pointAlong(p.wayTo(p.leader), 0.5));
+  if (frame.part) p.trips();
   return p;
 }
 
 // The ring runs from the fault until another broker leads, if that takes more than a second.
 function drawController(p, { old, successor, fault, failed, tookOver } = {}) {
-  const { run, time } = p;
-  const until = Math.min(time, tookOver);
+  const { run, moment } = p;
+  const until = Math.min(moment, tookOver);
   const listeners = run.voters.filter(name => name !== old);
   const isUnheard = listeners.length > 0 && listeners.every(name => isCut(run, old, name, until));
   const isSilent = old && (harmOf(run, old, until) || isUnheard);
-  const down = run.voters.filter(name => harmOf(run, name, time));
+  const down = run.voters.filter(name => harmOf(run, name, moment));
   const others = p.brokers.filter(name => name !== old);
   let words = ["listens for the brokers’ heartbeats, and chooses the leader", "chooses the leader"];
-  if (time >= tookOver) {
+  if (moment >= tookOver) {
     const chose = `chose ${who(successor)}`;
     words = [isSilent ? `gave up on ${who(old)}, and ${chose}` : `${chose} in place of ${who(old)}`, chose];
     if (run.unclean.includes(tookOver))
       words = [`${chose}, which was out of sync: an unclean election`, `${chose}: unclean`, chose];
   } else if (down.length && 2 * down.length >= run.voters.length)
     words = [`cannot decide: no majority without ${whoOf(down)}`, "has no majority"];
-  else if (isSilent && !others.some(name => isInSync(run, name, time)))
+  else if (isSilent && !others.some(name => isInSync(run, name, moment)))
     words = [`misses ${who(old)}, and no other replica is in sync`, "finds no replica in sync"];
   else if (isSilent) words = [`misses the heartbeats of ${who(old)}`, `misses ${who(old)}`];
-  const hasRing = fault && isSilent && successor && tookOver - failed > 1e6;
+  const took = timeOf(run, tookOver) - timeOf(run, failed);
+  const waited = Math.min(took, p.time - timeOf(run, failed));
+  const hasRing = fault && isSilent && successor && took > 1e6;
   const left = hasRing ? 148 : 100;
   p.rect(0, 0, p.width - 7, 48, { rx: 8, fill: "raised" });
   p.text(10, 29, "controller", "rule-text", 14, { bold: 1 });
-  const seconds = ((until - failed) / 1e6).toFixed(until - failed < 1e7 ? 1 : 0);
-  if (hasRing) timerRing(p, 116, 24, 21, Math.min(0.999, (until - failed) / (tookOver - failed)), `${seconds} s`);
+  const seconds = (waited / 1e6).toFixed(waited < 1e7 ? 1 : 0);
+  if (hasRing) timerRing(p, 116, 24, 21, Math.min(0.999, waited / took), `${seconds} s`);
   p.text(left, 29, fitting(words, p.width - left - 10, 14), "ink", 14);
 }
 
 // Below a log: where its end was cut, and what has gone.
 function drawDeletion(p, name) {
-  const group = p.run.deletions.findLast(({ time, broker }) => broker === name && time <= p.time);
+  const group = p.run.deletions.findLast(({ moment, broker }) => broker === name && moment <= p.moment);
   if (!group) return;
   const [x, y] = [p.xOf(group.offset), p.yOf(name) + p.row / 2 + 12];
   const wordings = group.is_truncation

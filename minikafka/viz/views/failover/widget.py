@@ -7,12 +7,12 @@ from typing import Any
 
 import traitlets
 
+from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replicas import HARMS, Replicas
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
-from minikafka.viz.views.writes import Write
 
 ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
@@ -69,14 +69,7 @@ class Failover(ThreeLogs, files="failover"):
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         self.acks = 1 if acks is None else acks
         self.fault = fault or ""
-        plans = {}
-        for name, value in ACKS.items():
-            story = partial(shop, kafka=kafka, acks=value, delays_ms=DELAYS_MS, times_ms=TIMES_MS)
-            plans[f"{name}:"] = Plan(story)
-            for each in FAULTS:
-                act = f"{FAULT_MS} ms: {each} the leader of orders-0"
-                plans[f"{name}:{each}"] = Plan(story, [act])
-        self._play(plans)
+        self._play(_plans(kafka))
         self._on_choice()
 
     def __repr__(self) -> str:
@@ -85,24 +78,42 @@ class Failover(ThreeLogs, files="failover"):
         return f"Failover(acks={self.acks!r}, fault={self.fault!r})"
 
     def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
-        for fate in "lost", "regained", "twice", "recognised":
-            for each in partitions:
-                if writes := each.having(fate):
-                    return each, writes[0], each.offset_of(writes[0], 0)
-        # The picture ends with a partition's last leader, so it has the records at that change.
-        failures = [(at, it) for it in partitions for at in it.changes(it.partition.leader)[-1:]]
-        failures += [
-            (at, each)
-            for each in partitions
-            for at, event in each.run.events(*HARMS)
-            if each.partition.leader.at(at) == event.node
-        ]
-        if not failures and not self.is_built_in:
-            raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
-        moment, chosen = failures[0] if failures else (partitions[0].run.last, partitions[0])
+        for milestone in "lost", "regained", "twice", "recognised":
+            for replicas in partitions:
+                for write in replicas.having(milestone):
+                    return replicas, write, replicas.offset_of(write, 0)
+        chosen, moment = self._failure(partitions)
         focus = chosen.unanswered_at(moment)
         return chosen, focus, chosen.offset_of(focus, 0)
+
+    def _failure(self, partitions: list[Replicas]) -> tuple[Replicas, int]:
+        """A partition whose leader has changed, or else has had a fault, and the moment of that."""
+        for replicas in partitions:
+            changes = replicas.changes(replicas.partition.leader)
+            if changes:
+                return replicas, changes[-1]  # the picture ends with the last leader
+        trace = partitions[0].run.trace
+        faults = [(moment, event.node) for moment, event in enumerate(trace) if event.kind in HARMS]
+        for replicas in partitions:
+            for moment, node in faults:
+                if replicas.is_in_span(moment) and replicas.partition.leader.at(moment) == node:
+                    return replicas, moment
+        if self.is_built_in:
+            return partitions[0], partitions[0].run.last
+        raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
 
     @traitlets.observe("acks", "fault")
     def _on_choice(self, _: object = None) -> None:
         self._stage(f"{self.acks}:{self.fault}", FAULT_MS)
+
+
+def _plans(kafka: Any) -> dict[str, Plan]:
+    """The built-in story for each choice, such as "all:kill"."""
+    plans = {}
+    for name, acks in ACKS.items():
+        story = partial(shop, kafka=kafka, acks=acks, delays_ms=DELAYS_MS, times_ms=TIMES_MS)
+        plans[f"{name}:"] = Plan(story)
+        for fault in FAULTS:
+            act = f"{FAULT_MS} ms: {fault} the leader of orders-0"
+            plans[f"{name}:{fault}"] = Plan(story, [act])
+    return plans

@@ -21,9 +21,11 @@ import {
   lossOf,
   named,
   namedAre,
+  openingBefore,
   producerOf,
   replicaSteps,
   sentences,
+  timeOf,
   who,
   writeSteps,
 } from "../three_logs.steps.js";
@@ -35,11 +37,12 @@ function runOf({ runs, delay_ms, offset }) {
   if (runs[""]) return runs[""];
   const run = runs[delay_ms];
   const focus = Math.min(offset, run.writes.length - 1);
-  const [since, end = run.end] = run.writes.slice(focus).map(({ tries }) => tries[0].left - JUST);
-  return { ...run, focus, since, end };
+  const [left, next] = run.writes.slice(focus).map(({ tries }) => tries[0].left);
+  const ending = next && { end: next - JUST, until_us: timeOf(run, next) };
+  return { ...run, focus, before: left - 1, since_us: timeOf(run, left), ...ending };
 }
 
-// When each thing has happened to the chosen batch. A time is undefined if it never has.
+// When each thing has happened to the chosen batch. A moment is undefined if it never has.
 function factsOf(run) {
   const write = run.writes[run.focus];
   const sent = write.tries[0].left;
@@ -51,7 +54,8 @@ function factsOf(run) {
   const fetched = same.filter(cell => cell.source && cell.since > original.since && cell.name !== original.name);
   const copies = fetched.filter((cell, i) => cell.name !== fetched[i - 1]?.name);
   // A broker may move its high watermark just before it reports that it leads.
-  const takeover = at => run.leaders.find(([time]) => Math.floor(time) === Math.floor(at))?.[0] ?? 0;
+  const takeovers = new Map(run.leaders.map(([moment]) => [timeOf(run, moment), moment]));
+  const takeover = at => takeovers.get(timeOf(run, at)) ?? 0;
   const passes = same.flatMap(({ name, offset, since, until }) =>
     run.high[name]
       .map(([at, high]) => [Math.max(at, takeover(at)), high])
@@ -59,7 +63,16 @@ function factsOf(run) {
   );
   const [committed] = passes.map(([at]) => at).sort((a, b) => a - b);
   const middle = original?.name ?? leaderAt(run, sent);
-  return { run, write, sent, original, copies, committed, middle, after: time => `after ${elapsed(sent, time)}` };
+  return {
+    run,
+    write,
+    sent,
+    original,
+    copies,
+    committed,
+    middle,
+    after: moment => `after ${elapsed(run, sent, moment)}`,
+  };
 }
 
 function copyingOf({ run, write, original, copies, after }) {
@@ -81,14 +94,14 @@ function answerOf({ run, write, committed, after }) {
   return `${write.acks < 0 && Object.keys(run.logs).length > 1 ? "only then" : "then"} came the acknowledgement, ${when}`;
 }
 
-// What has become of the batch, which is called `name`. Each part is [time, words].
+// What has become of the batch, which is called `name`. Each part is [moment, words].
 function outcomeOf(facts, name) {
   const { run, write, original, committed, after } = facts;
   const { error, to } = write.tries.at(-1);
   const answer = [write.acknowledged ?? write.abandoned ?? run.end, answerOf(facts)];
   if (write.lost) {
     const words = lossOf(run.totals.lost.count ? run.totals.lost : write);
-    const loss = [write.lost, leaderAt(run, write.lost) === to ? words : words.replace(": the", "$& new")];
+    const loss = [write.lost + JUST, leaderAt(run, write.lost) === to ? words : words.replace(": the", "$& new")];
     return write.acks === 1 ? [[answer[0], `${who(to)} acknowledged ${name} at once`], loss] : [loss];
   }
   if (write.refused) return [[write.refused, `the leader refused ${name}: too few replicas were in sync`], answer];
@@ -100,14 +113,16 @@ function outcomeOf(facts, name) {
 // The outcome and the changes of the ISR, in the order in which they have happened.
 function summaryOf(facts) {
   const { run, write, original } = facts;
-  const moves = isrMoves(run).map(({ time, name, joins }, i, all) => {
-    const hasLeft = all.slice(0, i).some(each => each.name === name);
-    const harm = !joins && all.some(each => each.joins) && harmOf(run, name, time); // the picture no longer shows it
+  const moved = new Set();
+  const moves = isrMoves(run).map(({ moment, name, joins }, _, all) => {
+    const hasLeft = moved.has(name);
+    moved.add(name);
+    const harm = !joins && all.some(each => each.joins) && harmOf(run, name, moment); // the picture no longer shows it
     const verb = joins && hasLeft ? "rejoined" : `${joins ? "joined" : "left"} the in-sync replicas`;
-    return { time, names: [harm ? `${who(name)} (${harm})` : name], verb: [verb] };
+    return { moment, names: [harm ? `${who(name)} (${harm})` : name], verb: [verb] };
   });
   const isPlain = original && !moves.length && !write.lost && !write.refused;
-  const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(([time, words]) => ({ time, words }));
+  const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(([moment, words]) => ({ moment, words }));
   if (isPlain) return sentences(copyingOf(facts), ...outcome.map(each => each.words));
   const parts = inOrder([...moves, ...outcome]);
   if (parts.length > 4)
@@ -121,12 +136,13 @@ export function filmOf(state) {
   const { run, write, sent, copies, committed } = facts;
   const events = [...replicaSteps(run, 1), ...writeSteps(run, write, 0)];
   for (const { name, since } of copies)
-    events.push({ time: since, rank: 2, words: `${who(name)} fetches ${named(write)} from the leader` });
-  events.push({ time: committed, rank: 0, words: `the high watermark moves: ${namedAre(write)} committed` });
-  const time = Math.max(run.since, run.leaders[0][0], Math.min(sent, ...events.map(each => each.time ?? sent)) - JUST);
-  const leader = leaderAt(run, time);
-  const leads = `${who(leader)} ${harmOf(run, leader, time) ? "has failed" : "leads"}`;
+    events.push({ moment: since, rank: 2, words: `${who(name)} fetches ${named(write)} from the leader` });
+  events.push({ moment: committed, rank: 0, words: `the high watermark moves: ${namedAre(write)} committed` });
+  const { moment, time } = openingBefore(run, Math.min(sent, ...events.map(each => each.moment ?? sent)));
+  const leader = leaderAt(run, moment);
+  const leads = `${who(leader)} ${harmOf(run, leader, moment) ? "has failed" : "leads"}`;
   const opening = {
+    moment,
     time,
     sentence: sentences(leads, state.is_built_in && state.offset === 1 && "press “send an order”"),
   };
@@ -139,41 +155,42 @@ export function filmOf(state) {
 
 // Whether the copy for a healthy follower has taken much longer than the quickest message.
 function isSlow({ run, write, copies }, name) {
-  const took = ({ left, since, arrived }) => (since ?? arrived) - left;
+  const took = ({ left, since, arrived }) => timeOf(run, since ?? arrived) - timeOf(run, left);
   const own = copies.find(each => each.name === name);
-  const quickest = Math.min(...(copies.length > 1 ? copies : write.tries).map(took));
+  const quickest = Math.min(...(copies.length > 1 ? copies : write.tries.filter(each => each.arrived)).map(took));
   return own && took(own) > 2 * quickest + SLOWER_US && !run.faults.some(row => row.includes(name));
 }
 
-function pictureOf(_, width, { time, part }, { facts }) {
+function pictureOf(_, width, frame, { facts }) {
   const { run, write, copies, middle, after } = facts;
-  const p = new ThreeLogs(run, time, width, { top: 26, gap: 44, middle, spare: 50 });
-  const high = valueAt(run.high[p.leader], time, run.first);
+  const p = new ThreeLogs(run, frame, width, { top: 26, gap: 44, middle, spare: 50 });
+  const { moment } = p;
+  const high = valueAt(run.high[p.leader], moment, run.first);
   for (const name of p.brokers)
     p.broker(name, cell => cell.offset >= high, isSlow(facts, name) ? ["slow follower", "slow"] : ["follower"]);
   p.producer();
   drawHighWatermark(p, high, facts);
-  const { to, answered, known, error } = write.tries.findLast(each => each.left <= time) ?? {};
+  const { to, answered, known, error } = write.tries.findLast(each => each.left <= moment) ?? {};
   const sends = fitting([`sends ${named(write)}`], p.left - p.shopWide - 4, 13) || "sends";
   if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, [sends], "write");
-  if (write.acks && answered < time && known) {
-    const words = time < known ? [] : [error ? "error" : "acknowledged", after(known)];
+  if (write.acks && answered < moment && known) {
+    const words = moment < known ? [] : [error ? "error" : "acknowledged", after(known)];
     drawExchange(p, orderOf(facts, known), p.wayTo(to, 10).reverse(), 18, words, error ? "lost" : "commit");
   }
   for (const name of p.brokers) {
-    const copy = copies.find(each => each.name === name && each.since <= time);
+    const copy = copies.find(each => each.name === name && each.since <= moment);
     const right = copy ? drawCopy(p, copy, facts) : p.xOf(Math.max(high, run.first + 1));
     if (p.leader === middle) drawFetch(p, name, right);
     if (!copy && name !== middle && !p.follows(name)) drawLeaving(p, name, facts);
   }
-  if (part) p.trips();
+  if (frame.part) p.trips();
   return p;
 }
 
 // The number on a disc. Sending is 1. The copies, the commit and the answer follow in the order in which they happen.
-function orderOf({ write, copies, committed }, time) {
+function orderOf({ write, copies, committed }, moment) {
   const stages = [Math.min(...copies.map(each => each.since)), committed, write.tries.at(-1).known];
-  return 2 + stages.filter(each => each < time).length;
+  return 2 + stages.filter(each => each < moment).length;
 }
 
 // An arrow between the producer and the leader. Its number is `away` from it, and its `lines` are beyond that.
@@ -189,18 +206,19 @@ function drawExchange(p, number, way, away, lines, idea) {
 
 // A follower's fetch travels to the leader, and waits there for the next record. Its words end before `right`.
 function drawFetch(p, follower, right) {
-  const { run, time, left } = p;
+  const { run, moment, left } = p;
   const gap = p.follows(follower) && p.gapOf(follower, p.leader);
   if (!gap) return;
   straightArrow(p, left + 16, gap[0], left + 16, gap[1], "read");
-  const last = cellsAt(run, follower, time).at(-1);
+  const last = cellsAt(run, follower, moment).at(-1);
   const fetch = run.fetches.find(
-    ([at, , from, to, offset]) => at <= time + 1 && from === follower && to === p.leader && offset === last?.offset + 1,
+    ([at, , from, to, offset]) =>
+      timeOf(run, at) <= p.time && from === follower && to === p.leader && offset === last?.offset + 1,
   );
-  if (!fetch || p.gap < 30 || run.logs[follower].some(cell => cell.left <= time && time < cell.since)) return;
+  if (!fetch || p.gap < 30 || run.logs[follower].some(cell => cell.left <= moment && moment < cell.since)) return;
   const words = fitting([`I have ${last.record[1] || `offset ${last.offset}`}. More?`, "More?"], right - left - 46, 13);
   const inset = 13 * Math.sign(gap[1] - gap[0]);
-  const y = between(gap[0] + inset, gap[1] - inset, Math.min(1, (time - fetch[0]) / (fetch[1] - fetch[0])));
+  const y = between(gap[0] + inset, gap[1] - inset, p.partOfWay(...fetch));
   const wide = textWidth(words, 13) + 10;
   if (words) p.rect(left + 28, y - 11, wide, 22, { rx: 11, fill: "read-soft", stroke: "read" });
   p.text(left + 28 + wide / 2, y + 4.5, words, "read-text", 13, CENTRED);
@@ -219,10 +237,10 @@ function drawWords(p, left, y, words, colour) {
 function drawLeaving(p, name, facts) {
   const { run, sent, committed, after } = facts;
   const move = isrMoves(run).findLast(
-    each => each.name === name && each.time <= Math.min(p.time, committed ?? run.end),
+    each => each.name === name && each.moment <= Math.min(p.moment, committed ?? run.end),
   );
-  if (move?.time > sent && !move.joins)
-    drawWords(p, p.left + 84, besideOf(p, name, facts), `${who(name)} left the ISR ${after(move.time)}`, "lost-text");
+  if (move?.moment > sent && !move.joins)
+    drawWords(p, p.left + 84, besideOf(p, name, facts), `${who(name)} left the ISR ${after(move.moment)}`, "lost-text");
 }
 
 // A follower's copy and its time. Returns its left edge.
@@ -239,7 +257,7 @@ function drawCopy(p, { name, source, offset, since, until }, facts) {
   const wordings = gap
     ? [`${verb} ${when}`, when, when.slice(6)]
     : [`${who(name)} ${verb} ${when}`, `${who(name)}: ${when.slice(6)}`];
-  if (gap && until && until <= p.time) wordings.unshift(`fetched ${when}, deleted later`);
+  if (gap && until && until <= p.moment) wordings.unshift(`fetched ${when}, deleted later`);
   const right = p.xOf(offset + 1) + 8;
   const edge = x - (p.isWide ? 28 : 8);
   const fitted = fitting(wordings, p.width - right, 13);
@@ -253,9 +271,9 @@ function drawCopy(p, { name, source, offset, since, until }, facts) {
 function drawHighWatermark(p, offset, facts) {
   const { write, committed, after } = facts;
   const x = p.xOf(offset);
-  const hasMoved = committed <= p.time;
+  const hasMoved = committed <= p.moment;
   const wordings = hasMoved ? [`high watermark: passed ${named(write)} ${after(committed)}`] : [];
-  if (hasMoved && write.lost <= p.time) wordings[0] = `high watermark (was past ${named(write)} before the loss)`;
+  if (hasMoved && write.lost < p.moment) wordings[0] = `high watermark (was past ${named(write)} before the loss)`;
   const ending = { text_anchor: "end" };
   p.line(x, p.top - 22, x, p.bottom + 4, { stroke: "commit", stroke_width: 3 });
   const room = x - 8 - (p.isWide && p.brokers.length < 3 ? p.left : 0);
@@ -287,7 +305,7 @@ class Replication extends ThreeLogsView {
     const { motion } = this;
     if (motion.position === 0) return motion.reducedMotion.matches ? motion.stopAt(motion.end) : motion.play(0);
     const offset = this.isLast ? 1 : this.model.get("offset") + 1;
-    this.choose({ offset, at_ms: Math.floor(runOf({ ...this.state, offset }).since / 1000) });
+    this.choose({ offset, at_ms: Math.floor(runOf({ ...this.state, offset }).since_us / 1000) });
   }
 
   buildControls() {

@@ -7,12 +7,12 @@ from typing import Any
 
 import traitlets
 
+from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replicas import Replicas
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
-from minikafka.viz.views.writes import Write
 
 DELAYS_MS = (20, 50, 100, 200)
 TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
@@ -56,8 +56,11 @@ class Replication(ThreeLogs, files="replication"):
             return
         refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
         self.delay_ms = DELAYS_MS[0] if delay_ms is None else delay_ms
-        story = partial(shop, kafka=kafka, acks=-1, times_ms=TIMES_MS)
-        plans = {str(ms): Plan(partial(story, delays_ms=(DELAYS_MS[0], ms))) for ms in DELAYS_MS}
+        plans = {}
+        for slow_ms in DELAYS_MS:
+            delays_ms = (DELAYS_MS[0], slow_ms)
+            story = partial(shop, kafka=kafka, acks=-1, times_ms=TIMES_MS, delays_ms=delays_ms)
+            plans[str(slow_ms)] = Plan(story)
         self._play(plans)
         self._on_choice()
 
@@ -67,24 +70,30 @@ class Replication(ThreeLogs, files="replication"):
         return f"Replication(offset {self.offset}, delay_ms={self.delay_ms})"
 
     def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
-        ranked = sorted(partitions, key=lambda it: (-len(it.partition.logs), -len(it.writes)))
-        choices = [
-            (it, write)
-            for fate in ("refused", "lost")
-            for it in ranked
-            for write in it.having(fate)
-        ]
-        choices += [
-            (it, it.unanswered_at(at)) for it in ranked for at in it.changes(it.partition.isr)[:1]
-        ]
-        choices += [
-            (it, it.writes[-1]) for it in ranked if it.writes[-1].tries[-1]["left"] >= it.run.since
-        ]
-        if not choices:
-            raise Missing("No record was sent in this span. Choose an earlier since_ms.")
-        chosen, focus = choices[0]
+        ranked = sorted(partitions, key=_size_of, reverse=True)
+        chosen, focus = _most_telling(ranked)
         return chosen, focus, chosen.offset_of(focus, -1)
 
     @traitlets.observe("delay_ms", "offset")
     def _on_choice(self, _: object = None) -> None:
         self._stage(str(self.delay_ms), TIMES_MS[self.offset - 1])
+
+
+def _size_of(replicas: Replicas) -> tuple[int, int]:
+    return len(replicas.partition.logs), len(replicas.writes)
+
+
+def _most_telling(partitions: list[Replicas]) -> tuple[Replicas, Write]:
+    """A write that went wrong, or one at which the ISR changed, or the last. Raises Missing."""
+    for milestone in "refused", "lost":
+        for replicas in partitions:
+            for write in replicas.having(milestone):
+                return replicas, write
+    for replicas in partitions:
+        for moment in replicas.changes(replicas.partition.isr):
+            return replicas, replicas.unanswered_at(moment)
+    for replicas in partitions:
+        write = replicas.writes[-1]
+        if write.attempts[-1].left > replicas.run.before:
+            return replicas, write
+    raise Missing("No record was sent in this span. Choose an earlier since_ms.")

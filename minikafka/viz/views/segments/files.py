@@ -14,20 +14,74 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict
 from itertools import accumulate
-from typing import Any
+from operator import attrgetter
+from typing import Any, NotRequired, TypedDict, TypeVar
 
 from minikafka.engine.log.config import LogConfig
 from minikafka.record.batch import read_header
 from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
-from minikafka.viz.views.run import Missing, Run, text_of
+from minikafka.viz.views.replica_scene import Texts, texts_of
+from minikafka.viz.views.replicas import cluster_of
+from minikafka.viz.views.run import Missing, Run
 
-Json = dict[str, Any]
-MOST_FILES, MOST_BOXES, MOST_ENTRIES, MOST_VALUES = 4, 120, 20, 12
+T = TypeVar("T")
+MOST_FILES = 4
+MOST_BOXES = 120
+MOST_ENTRIES = 20
+MOST_VALUES = 12
 SETTINGS = (
-    *("segment_bytes", "internal_segment_bytes", "segment_ms", "index_interval_bytes"),
-    *("retention_ms", "retention_bytes", "flush_messages"),
-)
+    "segment_bytes", "internal_segment_bytes", "segment_ms", "index_interval_bytes",
+    "retention_ms", "retention_bytes", "flush_messages",
+)  # fmt: skip
+
+
+class File(TypedDict):
+    base: int
+    offsets: list[int]
+    places: list[int]
+    index: list[list[int]]  # each entry is an offset and a place
+    batches: int
+    entries: int
+    records: NotRequired[list[list[Texts]]]  # of each batch, if they are few
+    deleted: NotRequired[str]  # the reason
+    closed: NotRequired[str | None]  # the reason, or None for the active file
+
+
+class Cut(TypedDict):
+    """The end of the log has been removed."""
+
+    cause: str
+    offsets: list[int]  # the new end, and the old one
+    bytes: int
+    isLost: bool  # all of these records are, in the sense of account/fates.py
+
+
+class Step(TypedDict):
+    kind: str
+    row: int  # of the file that the step is about
+    files: list[File]
+    start: int
+    end: int
+    count: int  # of all files
+    expired: int  # the files that retention has deleted in the span
+    cut: Cut | None  # the latest
+    isOff: bool
+
+
+class Search(TypedDict, total=False):
+    """Either an error, or a walk through the file `base` from the byte `start`."""
+
+    error: str
+    base: int
+    start: int
+    entry: int | None  # the offset of the index entry for that byte
+    first: int  # the offset at that byte
+    walked: int  # the number of batches before the one from `found` to `end`
+    found: int
+    end: int
+    bytes: list[int]
+    whyNotDrawn: str
 
 
 class Files:
@@ -35,181 +89,279 @@ class Files:
 
     def __init__(self, run: Run, partition: Partition) -> None:
         self.run = run
+        self.events = run.trace.events
         self.partition = partition
         self.broker = partition.leader.at(run.last)
         self.log = partition.logs[self.broker]
-        cluster = self.broker.rpartition("-broker-")[0] or None
-        self.host: Any = next(it for it in run.sim.broker_hosts(cluster) if it.name == self.broker)
+        hosts = run.sim.broker_hosts(cluster_of(self.broker) or None)
+        self.host: Any = next(host for host in hosts if host.name == self.broker)
+        self.is_tiny = hasattr(self.host.node, "parts")
         self.config = self._config()
+        self.configured_us = self._configured_us()
         swaps = self._moments("segments_swapped")
         self.last = swaps[0] - 1 if swaps else run.last
         if self.last < run.before:
             raise Missing("Compaction has rewritten these files. Draw them with SegmentBrowser.")
+        self.span = range(run.before + 1, self.last + 1)
         self.segments = [each for each in self.log.segments if each.opened <= self.last]
-        self.copies: dict[int, list[Copy]] = defaultdict(list)  # by when their file was opened
-        for copy in self.log.copies:
-            at = bisect_right(self.segments, copy.appended, key=lambda each: each.opened) - 1
-            while at > 0 and self.segments[at].removed < copy.appended:
-                at -= 1
-            self.copies[self.segments[at].opened].append(copy)
-        ends = self.log.end
-        cuts = self._moments("recovered", "truncate")
-        self.cuts = [at for at in cuts if run.before < at and ends.at(at) < ends.at(at - 1)]
+        self.kept = self._segments_at(self.last)
+        self.gone = [each for each in self.segments if each.removed in self.span]
+        self.copies = self._copies_by_file()
+        self.cuts = list(filter(self._is_cut, self._moments("recovered", "truncate")))
         self.crashes = self._moments("crashed")
         self.starts = self._moments("started")
-        changes = (it for it in run.trace.of("config_changed") if "segment" in it.what["config"])
-        times = (it.time for it in changes if it.what["resource"] == partition.topic)
-        self.configured = max(times, default=0)
 
     @property
     def settings(self) -> str:
-        values = {name: getattr(self.config, name) for name in SETTINGS}
-        changed = (name for name in SETTINGS if values[name] != LogConfig.DEFAULTS[name])
-        return ", ".join(f"{name.replace('_', '.')} = {values[name]}" for name in changed)
+        changed = []
+        for name in SETTINGS:
+            value = getattr(self.config, name)
+            if value != LogConfig.DEFAULTS[name]:
+                changed.append(f"{name.replace('_', '.')} = {value}")
+        return ", ".join(changed)
 
-    def search(self, offset: int) -> Json:
+    @property
+    def record_count(self) -> int:
+        """A transaction's marker has an offset, but is no record."""
+        start = self.log.start.at(self.last)
+        batches = self.log.batches_at(self.last)
+        markers = [batch for batch in batches if batch.marker and batch.base >= start]
+        return self.log.end.at(self.last) - start - len(markers)
+
+    def search(self, offset: int) -> Search:
         """Pick the file by its name, jump to the last index entry up to the offset, and walk."""
         if self.last < self.run.last:
-            return {"error": "COMPACTED"}
+            return Search(error="COMPACTED")
         end = self.log.end.at(self.last)
+        if offset == end:
+            return Search(error="NONE")
         if not self.log.start.at(self.last) <= offset < end:
-            return {"error": "NONE" if offset == end else "OFFSET_OUT_OF_RANGE"}
-        file = self.file(self.segment_with(offset), self.last)
-        start = max((byte for indexed, byte in file["index"] if indexed <= offset), default=0)
-        return walk(file, start, offset)
+            return Search(error="OFFSET_OUT_OF_RANGE")
+        file = self.file_with(offset)
+        places = [place for indexed, place in file["index"] if indexed <= offset]
+        return walk(file, max(places, default=0), offset)
 
-    def segment_with(self, offset: int) -> Segment:
-        kept = [each for each in self.segments if each.removed > self.last]
-        return next((each for each in reversed(kept) if each.base <= offset), kept[0])
+    def file_with(self, offset: int) -> File:
+        return self._file(self._segment_with(offset), self.last)
 
     def choose(self, offset: int | None) -> list[Segment]:
         """The searched file, the active one, the cut one, the last deleted one, and the oldest."""
-        offsets = [NOT_YET if offset is None else offset, NOT_YET]
-        offsets += map(self.log.end.at, self.cuts[-1:])
-        gone = [each for each in self.segments if self.run.before < each.removed <= self.last]
-        kept = [each for each in self.segments if each.removed > self.last]
-        wanted = [*map(self.segment_with, offsets), *gone[-1:], *kept, *reversed(gone)]
-        chosen = [*dict.fromkeys(each.opened for each in wanted)][:MOST_FILES]
-        return [each for each in self.segments if each.opened in chosen]
+        offsets = [NOT_YET] if offset is None else [offset, NOT_YET]
+        if self.cuts:
+            offsets.append(self.log.end.at(self.cuts[-1]))
+        wanted = list(map(self._segment_with, offsets))
+        wanted += self.gone[-1:]
+        wanted += self.kept
+        wanted += reversed(self.gone)
+        chosen = list(dict.fromkeys(wanted))[:MOST_FILES]
+        return sorted(chosen, key=attrgetter("opened"))
 
-    def steps(self, segments: list[Segment]) -> list[Json]:
+    def steps(self, segments: list[Segment]) -> list[Step]:
         """The log whenever one of these files begins, is deleted or is cut, and at the end."""
-        kinds = dict.fromkeys(self.crashes[-1:], ("crash", 0))
+        changes = {}
+        if self.crashes:
+            changes[self.crashes[-1]] = ("crash", 0)
         for row, segment in enumerate(segments):
-            copies = self.copies[segment.opened]
-            is_for_batch = copies and (not segment.base or copies[0].appended == segment.opened + 1)
-            kinds[copies[0].appended if is_for_batch else segment.opened] = "open", row
-            kinds[segment.removed] = "delete", row
-        kinds |= dict.fromkeys(self.cuts[-1:], ("cut", 0))
-        chosen = sorted(each for each in kinds.items() if self.run.before < each[0] <= self.last)
+            changes[self._beginning_of(segment)] = ("open", row)
+            changes[segment.removed] = ("delete", row)
+        if self.cuts:
+            changes[self.cuts[-1]] = ("cut", 0)
+        steps = []
         if self.log.end.at(self.run.before) > 0:
-            chosen.insert(0, (self.run.before, ("begin", 0)))
-        return [
-            {"kind": kind, "row": row, **self._state(segments, moment)}
-            for moment, (kind, row) in [*chosen, (self.last, ("end", 0))]
-        ]
+            steps.append(self._step(segments, self.run.before, "begin"))
+        for moment, (kind, row) in sorted(changes.items()):
+            if moment in self.span:
+                steps.append(self._step(segments, moment, kind, row))
+        steps.append(self._step(segments, self.last, "end"))
+        return steps
 
-    def file(self, segment: Segment, moment: int) -> Json:
+    def _step(self, segments: list[Segment], moment: int, kind: str, row: int = 0) -> Step:
+        files = [self._file(each, moment) for each in segments if each.opened <= moment]
+        reasons = [self._why_deleted(each) for each in self.gone if each.removed <= moment]
+        cut = _latest(self.cuts, moment)
+        return Step(
+            kind=kind,
+            row=row,
+            files=list(map(_thinned, files)),
+            start=self.log.start.at(moment),
+            end=self.log.end.at(moment),
+            count=len(self._segments_at(moment)),
+            expired=sum(reason.startswith("retention") for reason in reasons),
+            cut=self._cut(cut) if cut >= 0 else None,
+            isOff=_latest(self.crashes, moment) > _latest(self.starts, moment),
+        )
+
+    # --- files ---
+    def _segments_at(self, moment: int) -> list[Segment]:
+        return [each for each in self.segments if each.opened <= moment < each.removed]
+
+    def _segment_with(self, offset: int) -> Segment:
+        following = bisect_right(self.kept, offset, lo=1, key=attrgetter("base"))
+        return self.kept[following - 1]
+
+    def _copies_by_file(self) -> dict[Segment, list[Copy]]:
+        """A batch goes into the newest file that no truncation has removed."""
+        copies = defaultdict(list)
+        for copy in self.log.copies:
+            place = bisect_right(self.segments, copy.appended, key=attrgetter("opened")) - 1
+            while place > 0 and self.segments[place].removed < copy.appended:
+                place -= 1
+            copies[self.segments[place]].append(copy)
+        return copies
+
+    def _beginning_of(self, segment: Segment) -> int:
+        """The first file, and one that is opened for a batch, appear with their first batch."""
+        for first in self.copies[segment][:1]:
+            if segment.base == 0 or first.appended == segment.opened + 1:
+                return first.appended
+        return segment.opened
+
+    def _file(self, segment: Segment, moment: int) -> File:
         """A file at a moment. A deleted one is described as it was last."""
         seen = min(moment, segment.removed - 1)
-        copies = [it for it in self.copies[segment.opened] if it.appended <= seen < it.removed]
-        places = [*accumulate((each.batch.size_bytes for each in copies), initial=0)]
-        index = [[segment.base, 0]]
-        for copy, place in zip(copies, places, strict=False):
-            indexed = self.run.trace.events[copy.appended].what.get("indexed")
-            if indexed:
-                index.append([copy.batch.end - 1, place])
-            elif indexed is None and place - index[-1][1] >= INDEX_INTERVAL_BYTES:  # a tiny broker
-                index.append([copy.batch.base, place])
-        offsets = [segment.base, *(each.batch.end for each in copies)]
-        file = {"base": segment.base, "offsets": offsets, "places": places, "index": index[1:]}
+        copies = [copy for copy in self.copies[segment] if copy.appended <= seen < copy.removed]
+        batches = [copy.batch for copy in copies]
+        offsets = [segment.base] + [batch.end for batch in batches]
+        places = [0, *accumulate(batch.size_bytes for batch in batches)]
+        index = self._index(copies, places)
+        file = File(
+            base=segment.base,
+            offsets=offsets,
+            places=places,
+            index=index,
+            batches=len(batches),
+            entries=len(index),
+        )
         if offsets[-1] - segment.base <= MOST_VALUES:
-            file["records"] = [
-                [[text_of(it.key), text_of(it.value)] for it in each.batch.records]
-                for each in copies
-            ]
+            file["records"] = [list(map(texts_of, batch.records)) for batch in batches]
         if seen < moment:
-            return {**file, "deleted": self.run.trace.events[seen + 1].what.get("reason", "other")}
-        later = (it for it in self.segments if segment.opened < it.opened <= moment < it.removed)
-        following = next(later, None)
-        return {**file, "closed": following and self._why_rolled(copies, following)}
+            file["deleted"] = self._why_deleted(segment)
+        else:
+            later = [each for each in self._segments_at(moment) if each.opened > segment.opened]
+            file["closed"] = self._why_rolled(copies, later[0]) if later else None
+        return file
 
-    def _state(self, segments: list[Segment], moment: int) -> Json:
-        gone = [each.removed for each in self.segments if self.run.before < each.removed <= moment]
-        reasons = [self.run.trace.events[at].what.get("reason", "") for at in gone]
-        return {
-            "files": [_thinned(self.file(it, moment)) for it in segments if it.opened <= moment],
-            "start": self.log.start.at(moment),
-            "end": self.log.end.at(moment),
-            "count": sum(each.opened <= moment < each.removed for each in self.segments),
-            "expired": sum(each.startswith("retention") for each in reasons),
-            "cut": next((self._cut(at) for at in reversed(self.cuts) if at <= moment), None),
-            "isOff": _latest(self.crashes, moment) > _latest(self.starts, moment),
-        }
+    def _index(self, copies: list[Copy], places: list[int]) -> list[list[int]]:
+        """The engine says which batches it indexes. A tiny broker has a fixed interval."""
+        index = []
+        last_place = 0
+        for copy, place in zip(copies, places, strict=False):
+            is_indexed = self.events[copy.appended].what.get("indexed")
+            if is_indexed:
+                index.append([copy.batch.end - 1, place])
+            elif is_indexed is None and place - last_place >= INDEX_INTERVAL_BYTES:
+                index.append([copy.batch.base, place])
+                last_place = place
+        return index
 
-    def _cut(self, moment: int) -> Json:
-        lost = [each for each in self.log.copies if each.removed == moment]
-        is_recovery = self.run.trace.events[moment].kind == "recovered"
-        previous_start = _latest(self.starts, _latest(self.starts, moment) - 1)
-        cause = "A power failure" if _latest(self.crashes, moment) > previous_start else "Recovery"
-        return {
-            "cause": cause if is_recovery else "A truncation",
-            "offsets": [self.log.end.at(moment), self.log.end.at(moment - 1)],
-            "bytes": sum(each.batch.size_bytes for each in lost),
-        }
+    def _why_deleted(self, segment: Segment) -> str:
+        event = self.events[segment.removed]
+        return str(event.what.get("reason", "other"))
 
     def _why_rolled(self, copies: list[Copy], following: Segment) -> str:
         """The trace gives no reason, so name a limit only if the next batch has exceeded it."""
-        batch = self.run.history.appended.get(following.opened + 1)
-        if not (batch and copies) or self.run.history.time_of(following.opened) < self.configured:
+        history = self.run.history
+        batch = history.appended.get(following.opened + 1)
+        had_other_limits = history.time_of(following.opened) < self.configured_us
+        if batch is None or not copies or had_other_limits:
             return "other"
-        if sum(it.batch.size_bytes for it in copies) + batch.size_bytes > self.config.roll_bytes:
+        if _size_of(copies) + batch.size_bytes > self.config.roll_bytes:
             return "size"
-        times = [read_header(it.data).max_timestamp for it in (copies[0].batch, batch) if it.data]
-        return "time" if times and times[-1] - times[0] > self.config.roll_ms else "other"
+        first = copies[0].batch
+        if not first.data or not batch.data:
+            return "other"
+        age_ms = read_header(batch.data).max_timestamp - read_header(first.data).max_timestamp
+        return "time" if age_ms > self.config.roll_ms else "other"
 
+    # --- cuts ---
+    def _is_cut(self, moment: int) -> bool:
+        end = self.log.end
+        return moment > self.run.before and end.at(moment) < end.at(moment - 1)
+
+    def _cut(self, moment: int) -> Cut:
+        removed = [copy for copy in self.log.copies if copy.removed == moment]
+        by_batch = self.run.account.writes.by_batch
+        writes = [by_batch[copy.batch] for copy in removed if copy.batch in by_batch]
+        end = self.log.end
+        return Cut(
+            cause=self._why_cut(moment),
+            offsets=[end.at(moment), end.at(moment - 1)],
+            bytes=_size_of(removed),
+            isLost=bool(writes) and all(write.lost for write in writes),
+        )
+
+    def _why_cut(self, moment: int) -> str:
+        if self.events[moment].kind != "recovered":
+            return "A truncation"
+        start = _latest(self.starts, moment)
+        previous_start = _latest(self.starts, start - 1)
+        has_crashed = _latest(self.crashes, moment) > previous_start
+        return "A power failure" if has_crashed else "Recovery"
+
+    # --- the broker ---
     def _moments(self, *kinds: str) -> list[int]:
         """When this log, or its whole broker, has had such an event."""
-        return [
-            moment
-            for moment, (_, node, kind, _, what) in enumerate(self.run.trace)
-            if kind in kinds and node == self.broker and moment <= self.run.last
-            if "topic" not in what or self.run.history.partition_of(what) is self.partition
-        ]
+        moments = []
+        for moment, event in enumerate(self.run.account.events):
+            if event.kind not in kinds or event.node != self.broker:
+                continue
+            if "topic" not in event.what or self.run.history.log_of(event) is self.log:
+                moments.append(moment)
+        return moments
 
     def _config(self) -> LogConfig:
         node = self.host.node
-        if hasattr(node, "parts"):  # a tiny broker
+        if self.is_tiny:
             return LogConfig(segment_bytes=node.config.log_segment_bytes)
         key = self.partition.topic, self.partition.index
         replica = hasattr(node, "replicas") and node.replicas.find(*key)
         return replica.log.config if replica else LogConfig()
 
+    def _configured_us(self) -> int:
+        """Since when the limits of a file are those in `config`."""
+        for event in reversed(self.run.trace.of("config_changed")):
+            what = event.what
+            if "segment" in what["config"] and what["resource"] == self.partition.topic:
+                return int(event.time)
+        return 0
 
-def walk(file: Json, start: int, offset: int) -> Json:
+
+def walk(file: File, start: int, offset: int) -> Search:
     """A search that begins at the byte `start` of a file, and walks to the batch with an offset."""
-    first = file["places"].index(start)
-    found = bisect_right(file["offsets"], offset) - 1
-    return {
-        "base": file["base"],
-        "start": start,
-        "entry": next((indexed for indexed, byte in file["index"] if byte == start), None),
-        "first": file["offsets"][first],
-        "walked": found - first,
-        "found": file["offsets"][found],
-        "end": file["offsets"][found + 1],
-        "bytes": file["places"][found : found + 2],
-    }
+    offsets = file["offsets"]
+    places = file["places"]
+    entries = {place: indexed for indexed, place in file["index"]}
+    first = places.index(start)
+    found = bisect_right(offsets, offset) - 1
+    return Search(
+        base=file["base"],
+        start=start,
+        entry=entries.get(start),
+        first=offsets[first],
+        walked=found - first,
+        found=offsets[found],
+        end=offsets[found + 1],
+        bytes=places[found : found + 2],
+    )
 
 
-def _thinned(file: Json) -> Json:
-    """A large file with several batches in each box, and with only some of its index entries."""
-    thin = {"index": file["index"][:: len(file["index"]) // MOST_ENTRIES + 1]}
-    for name in "offsets", "places":
-        *starts, end = file[name]
-        thin[name] = [*starts[:: len(starts) // MOST_BOXES + 1], end]
-    return {**file, **thin, "batches": len(file["places"]) - 1, "entries": len(file["index"])}
+def _thinned(file: File) -> File:
+    """A large file gets several batches in each box, and only some of its index entries."""
+    file["index"] = _sample(file["index"], MOST_ENTRIES)
+    for edges in file["offsets"], file["places"]:
+        edges[:-1] = _sample(edges[:-1], MOST_BOXES)
+    return file
+
+
+def _sample(values: list[T], most: int) -> list[T]:
+    stride = len(values) // most + 1
+    return values[::stride]
+
+
+def _size_of(copies: list[Copy]) -> int:
+    return sum(copy.batch.size_bytes for copy in copies)
 
 
 def _latest(moments: list[int], until: int) -> int:
-    return max((each for each in moments if each <= until), default=-1)
+    count = bisect_right(moments, until)
+    return moments[count - 1] if count else -1

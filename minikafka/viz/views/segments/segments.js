@@ -194,14 +194,15 @@ function drawFate(p, file, y, { x }, { cut, start, end }) {
     ? (DELETED[deleted] ?? ["deleted"])
     : (CLOSED[closed] ?? ["active: new records go here", "active"]);
   const held = heldText(deleted ? base : Math.max(base, start), offsets.at(-1));
+  const loss = cut?.isLost ? "lost" : "gone";
   const refilled = end > at ? [`${cutText(cut)}; a new record has offset ${at} now`] : [];
   const wordings = isCut
-    ? [...refilled, cutText(cut), `lost: ${range(...cut.offsets)}`]
+    ? [...refilled, cutText(cut), `${loss}: ${range(...cut.offsets)}`]
     : [...fates.map(fate => `${held} · ${fate}`), ...fates];
   p.text(LEFT, y - 23, fitting(wordings, p.width - LEFT, 12), isCut ? "lost-text" : "ink-2", 12);
   if (!isCut || end > at || !cut.bytes) return;
   const sides = [places.at(-1), places.at(-1) + cut.bytes].map(x);
-  drawBatch(p, sides, y, `${range(...cut.offsets)} lost`, { fill: "lost-soft", ...DEAD });
+  drawBatch(p, sides, y, `${range(...cut.offsets)} ${loss}`, { fill: "lost-soft", ...DEAD });
 }
 
 // `stage` is 1 when the file is picked, 2 after the jump, and 3 after the walk.

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NotRequired, TypedDict
 
 import traitlets
 
@@ -15,18 +16,40 @@ from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
+from minikafka.viz.views.replicas import no_record
 from minikafka.viz.views.run import Missing, Run, counted
-from minikafka.viz.views.segments.files import MOST_BOXES, MOST_ENTRIES, Files, Json, walk
+from minikafka.viz.views.segments.files import (
+    MOST_BOXES,
+    MOST_ENTRIES,
+    File,
+    Files,
+    Search,
+    Step,
+    walk,
+)
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions
 
-LOG, FOLDER = ("orders", 0), "orders-0"
+TOPIC = "orders"
+LOG = (TOPIC, 0)
 VALUE = b"." * 930
 """Each record travels in a batch of its own, which then has 1,000 bytes."""
 SEGMENT_BYTES = 12_000
-FIRST_RECORDS, MOST_RECORDS = 23, 36
+FIRST_RECORDS = 23
+MOST_RECORDS = 36
+
+
+class Scene(TypedDict):
+    name: str
+    broker: str
+    limit: int  # the size of a full file
+    files: list[File]  # in the last step
+    steps: list[Step]
+    searches: list[Search] | dict[str, Search]  # by offset
+    compacted: NotRequired[int]  # the records that the cleaner has removed after the last step
+    later: NotRequired[int]  # the offsets that the log has got since then
 
 
 class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
@@ -97,7 +120,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         if not self.log:
             return "Segments(no records)"
         last = self.log["steps"][-1]
-        records = counted(last["end"] - last["start"], "record")
+        records = counted(self._files.record_count, "record")
         return f"Segments({records} in {counted(last['count'], 'file')})"
 
     @traitlets.validate("offset")
@@ -115,40 +138,45 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             self._made.by = "offset"
             self._made.value = self.offset
 
-    def _read(self, run: Run) -> Json:
-        self._files = files = Files(run, _most_eventful(run))
-        segments = files.choose(self.offset)
-        steps = files.steps(segments)
-        drawn = steps[-1]["files"]
-        if self.is_built_in:
-            search = self._fetch if self._is_tiny else files.search
-            searches: Any = [*map(search, range(MOST_RECORDS))]
-        else:
-            searches = {} if self.offset is None else {str(self.offset): files.search(self.offset)}
-        log: Json = {"files": drawn, "steps": steps, "searches": searches}
-        log |= {"name": files.partition.name, "broker": files.broker}
+    def _read(self, run: Run) -> dict[str, Any]:
+        files = Files(run, _most_eventful(run))
+        self._files = files
+        steps = files.steps(files.choose(self.offset))
+        last = steps[-1]
+        scene = Scene(
+            name=files.partition.name,
+            broker=files.broker,
+            limit=files.config.roll_bytes,
+            files=last["files"],
+            steps=steps,
+            searches=self._searches(),
+        )
         if files.last < run.last:
-            log["compacted"] = sum(at <= run.last for at in files.log.compacted.values())
-            log["later"] = files.log.end.at(run.last) - steps[-1]["end"]
-        notes = {
-            f"{len(drawn)} of {len(files.segments)} files are drawn.": files.segments != segments,
-            f"1 of {len(run.partitions)} partitions is drawn.": len(run.partitions) > 1,
-            "The followers’ files are left out.": len(files.partition.logs) > 1,
-            "A box may hold several batches.": any(it["batches"] >= MOST_BOXES for it in drawn),
-            "Some index entries are left out.": any(it["entries"] >= MOST_ENTRIES for it in drawn),
-        }
+            removals = files.log.compacted.values()
+            scene["compacted"] = sum(moment <= run.last for moment in removals)
+            scene["later"] = files.log.end.at(run.last) - last["end"]
         return {
-            "log": {**log, "limit": files.config.roll_bytes},
+            "log": scene,
             "settings": "" if self.is_built_in else files.settings,
-            "note": " ".join(words for words, applies in notes.items() if applies),
+            "note": " ".join(_notes(files, last["files"])),
         }
+
+    def _searches(self) -> list[Search] | dict[str, Search]:
+        """The built-in story stores all searches, so that its slider needs no kernel."""
+        search = self._watch_search if self._is_tiny else self._files.search
+        if self.is_built_in:
+            return [search(offset) for offset in range(MOST_RECORDS)]
+        if self.offset is None:
+            return {}
+        return {str(self.offset): search(self.offset)}
 
     def _make_instrument(self) -> SegmentBrowser:
         if not self.log:
             raise ValueError(self.missing)
-        partition, host = self._files.partition, self._files.host
+        partition = self._files.partition
+        host = self._files.host
         browser = SegmentBrowser(partition.name, files=host.files.copy(), offset=self.offset)
-        if hasattr(host.node, "parts"):  # a tiny broker's index has an extra entry for byte 0
+        if self._files.is_tiny:  # a tiny broker's index has an extra entry for byte 0
             segments = host.node.partitions[partition.topic, partition.index].log.segments
             browser._use_indexes({each.base_offset: each.index[1:] for each in segments})
         return browser
@@ -159,11 +187,11 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         if kafka is None:
             self._broker: Any = sim.broker()
             configs = {"internal.segment.bytes": str(SEGMENT_BYTES)}
-            sim.admin().create_topics([NewTopic(LOG[0], configs=configs)])
+            sim.admin().create_topics([NewTopic(TOPIC, configs=configs)])
             self._shop: Any = sim.producer()
         else:
             (self._broker,) = kafka.cluster(sim, brokers=1, log_segment_bytes=SEGMENT_BYTES)
-            self._shop = kafka.Producer(sim, sim.address(), LOG[0])
+            self._shop = kafka.Producer(sim, sim.address(), TOPIC)
         assert isinstance(self._broker.files, MemoryFiles)
         self._disk = self._broker.files
         self._reader = Tasks("reader")
@@ -178,7 +206,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         if self._is_tiny:
             self._shop.send(VALUE)
         else:
-            self._shop.send(LOG[0], VALUE)
+            self._shop.send(TOPIC, VALUE)
         self._shop.flush()
         self._count += 1
 
@@ -192,8 +220,8 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         finally:
             self._disk.reads = reads
 
-    def _fetch(self, offset: int) -> Json:
-        """Fetch one batch, and note where a tiny broker has read its disk."""
+    def _fetch(self, offset: int) -> Any:
+        """Ask the broker for one batch."""
         wanted = {LOG: {"fetch_offset": offset, "partition_max_bytes": 1}}
         request = with_partitions(FetchRequest, wanted, max_wait_ms=0)
         results = []
@@ -202,29 +230,49 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             response = await self._reader.ask(self.sim.address(), request)
             results.append(partitions_of(response)[LOG])
 
+        with self._host.entered():
+            self._reader.spawn(fetch())
+        self.sim.run_until(lambda: bool(results), timeout_ms=5_000)
+        return results[0]
+
+    def _watch_search(self, offset: int) -> Search:
+        """Note where a tiny broker reads its disk during a fetch."""
         for segment in self._broker.node.partitions[LOG].log.segments:
             segment.position_of = partial(self._position_of, segment)
         self._sought = offset
         self._disk.reads = []
-        with self._host.entered():
-            self._reader.spawn(fetch())
-        self.sim.run_until(lambda: bool(results), timeout_ms=5_000)
-        reads = [each for each in self._disk.reads if each[0].endswith(".log")]
+        result = self._fetch(offset)
+        reads = [(path, place) for path, place in self._disk.reads if path.endswith(".log")]
         self._disk.reads = None
-        found = [header.base_offset for _, header in batches(results[0].records or b"")]
-        if not found:
-            return {"error": ErrorCode(results[0].error_code).name}
-        file = self._files.file(self._files.segment_with(found[0]), self._files.last)
-        if why := _why_no_walk(reads, file, found[0]):
-            return {**walk(file, 0, found[0]), "whyNotDrawn": why}
-        return walk(file, reads[0][1], found[0])
+        bases = [header.base_offset for _, header in batches(result.records or b"")]
+        if not bases:
+            return Search(error=ErrorCode(result.error_code).name)
+        found = bases[0]
+        file = self._files.file_with(found)
+        if why := _why_no_walk(reads, file, found):
+            return walk(file, 0, found) | Search(whyNotDrawn=why)
+        _, start = reads[0]
+        return walk(file, start, found)
 
 
-def _why_no_walk(reads: list[tuple[str, int]], file: dict[str, Any], offset: int) -> str:
+def _notes(files: Files, drawn: list[File]) -> Iterator[str]:
+    if len(drawn) < len(files.segments):
+        yield f"{len(drawn)} of {len(files.segments)} files are drawn."
+    if len(files.run.partitions) > 1:
+        yield f"1 of {len(files.run.partitions)} partitions is drawn."
+    if len(files.partition.logs) > 1:
+        yield "The followers’ files are left out."
+    if any(file["batches"] >= MOST_BOXES for file in drawn):
+        yield "A box may hold several batches."
+    if any(file["entries"] >= MOST_ENTRIES for file in drawn):
+        yield "Some index entries are left out."
+
+
+def _why_no_walk(reads: list[tuple[str, int]], file: File, offset: int) -> str:
     """Why these reads are no walk to an offset in its file, or "". A learner may search anyhow."""
-    if any(path != f"{FOLDER}/{file['base']:020}.log" for path, _ in reads):
+    if any(path != f"{TOPIC}-0/{file['base']:020}.log" for path, _ in reads):
         return "it reads other files too"
-    positions = [*dict.fromkeys(position for _, position in reads)]
+    positions = list(dict.fromkeys(position for _, position in reads))
     places = file["places"][: offset - file["base"] + 1]
     if positions and positions[0] in places:
         walk = places[places.index(positions[0]) :]
@@ -234,15 +282,18 @@ def _why_no_walk(reads: list[tuple[str, int]], file: dict[str, Any], offset: int
 
 
 def _most_eventful(run: Run) -> Partition:
+    """The partition with the most removed batches, or else the most files. Raises Missing."""
     ranks = {}
     for partition in run.partitions:
-        log = partition.logs.get(partition.leader.at(run.last))
-        if log and (copies := [each for each in log.copies if each.appended <= run.last]):
-            removed = sum(run.before < each.removed <= run.last for each in copies)
-            ranks[partition] = removed, len(log.segments), len(copies)
-    if not ranks:
-        logs = (log for each in run.partitions for log in each.logs.values())
-        if any(each.end.at(run.last) > 0 for each in logs):
+        leader = partition.leader.at(run.last)
+        log = partition.logs[leader]
+        copies = [copy for copy in log.copies if copy.appended <= run.last]
+        removed = sum(run.before < copy.removed <= run.last for copy in copies)
+        if copies:
+            ranks[partition] = (removed, len(log.segments), len(copies))
+    if ranks:
+        return max(ranks, key=lambda partition: ranks[partition])
+    for partition in run.partitions:
+        if any(log.end.at(run.last) > 0 for log in partition.logs.values()):
             raise Missing("The current leader has no record. Failover(sim) shows the other logs.")
-        raise Missing("No log has a record. Send one, and call the producer’s flush().")
-    return max(ranks, key=lambda each: ranks[each])
+    raise no_record(run, "No log has a record.", "Send one, and call the producer’s flush().")

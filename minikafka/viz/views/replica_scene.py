@@ -1,0 +1,409 @@
+"""A few offsets of one partition on each of its replicas, as three_logs.js draws them.
+
+Each "when" is a moment, because only moments say what came first, and a row begins with its moment.
+The scene's `times` give the time of each one, for durations and for movements.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from itertools import chain, groupby
+from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
+
+from minikafka.record.records import Record
+from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.simulator.history import Batch, Copy, Log, Timeline
+from minikafka.trace import Event
+from minikafka.viz.index import LIFE
+from minikafka.viz.views.run import text_of
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.viz.views.replicas import Replicas
+
+MOST_OFFSETS = 5
+MOST_REPLICAS = 5
+MOST_NAMED = 3
+CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermark")
+"""The events at which the end of a log can go. A tiny broker does not report its recovery."""
+
+T = TypeVar("T")
+Rows = list[tuple[int, T]]
+Texts = list[str | None]  # a key and a value
+Fault = tuple[int, str, str] | tuple[int, str, str, str]  # when, what, and a node or a link's two
+Fetch = tuple[int, int, str, str, int]  # left, arrived, follower, leader, offset
+Milestone = Literal["refused", "abandoned", "redirected", "recognised", "twice", "lost", "regained"]
+
+
+class Milestones(TypedDict, total=False):
+    refused: int  # too few replicas were in sync
+    abandoned: int  # the producer has given up
+    acknowledged: int
+    redirected: int  # acknowledged, but not by the broker that got it first
+    recognised: int  # acknowledged as a retry of what the leader already had
+    twice: int
+    lost: int
+    regained: int  # a leader lacked it then, but the last one has it
+
+
+class Group(TypedDict):
+    """The records that a sentence is about. Only the first few are named."""
+
+    count: int
+    records: list[Texts]
+
+
+class Try(TypedDict, total=False):
+    to: str
+    error: str
+    left: int
+    arrived: int
+    written: int
+    answered: int
+    known: int
+
+
+class DrawnWrite(Group, Milestones):
+    acks: int | None
+    tries: list[Try]
+
+
+class Deletion(Group):
+    """Records that have gone from the end of a log."""
+
+    moment: int
+    broker: str
+    offset: int
+    is_truncation: bool
+    is_old_copy: bool  # a retry has written them again
+
+
+class Cell(TypedDict):
+    """A record in one log. A follower's copy has `left` the leader `source`."""
+
+    offset: int
+    record: Texts
+    write: int | None
+    since: int
+    until: int | None
+    left: NotRequired[int]
+    source: NotRequired[str]
+
+
+class Scene(TypedDict):
+    """A write is named by its place in `writes`."""
+
+    name: str
+    producer: str
+    since_us: int
+    until_us: int
+    before: int  # the moment before the span
+    end: int  # the moment after it
+    first: int  # the offset in the first column
+    columns: int
+    reach: int  # the largest end that any log has had
+    focus: int
+    writes: list[DrawnWrite]
+    listed: list[tuple[int, Texts]]  # the records in the producer's box, each with its write
+    totals: dict[str, Group]  # of the whole partition
+    losses: Rows[Group]
+    states: dict[str, Rows[str]]
+    logs: dict[str, list[Cell]]
+    high: dict[str, Rows[int]]
+    deletions: list[Deletion]
+    leaders: Rows[str]
+    vacant: int | None
+    unclean: list[int]
+    isr: Rows[list[str]]
+    faults: list[Fault]
+    voters: list[str]
+    fetches: list[Fetch]
+    times: Rows[int]
+
+
+class Excerpt:
+    """Chooses the offsets, writes and brokers that fit into a picture, and builds their scene."""
+
+    def __init__(self, replicas: Replicas, focus: Write, offset: int) -> None:
+        self.replicas = replicas
+        self.focus = focus
+        self.run = replicas.run
+        self.history = self.run.history
+        self.partition = replicas.partition
+        self.events = self.run.trace.events
+        self.by_batch = self.run.account.writes.by_batch
+        self.life = range(replicas.created, self.run.last + 1)  # of the topic
+        self.times: dict[int, int] = {}
+
+        ends = chain.from_iterable(log.end for log in self.partition.logs.values())
+        self.reach = max((end for moment, end in ends if moment in self.life), default=0)
+        first = self._first_shown(offset, self.reach)
+        self.offsets = range(first, first + MOST_OFFSETS + 1)  # the last one is drawn as "…"
+        self.listed = self._listed()
+        writes = [write for write, _ in self.listed]
+        for write in replicas.writes:
+            if any(map(self._offsets_in, write.appends)):
+                writes.append(write)
+        self.numbers = {write: number for number, write in enumerate(dict.fromkeys(writes))}
+
+    def scene(self) -> Scene:
+        leaders = self._rows(row for row in self.partition.leader if row[0] in self.life)
+        brokers = [name for _, name in leaders]
+        brokers += self.partition.logs
+        brokers = list(dict.fromkeys(brokers))[:MOST_REPLICAS]
+        logs = {name: self.partition.logs[name] for name in sorted(brokers)}
+        nodes = {host.name for host in self.replicas.hosts}
+        return Scene(
+            name=self.partition.name,
+            producer=self.focus.producer,
+            since_us=self.run.since,
+            until_us=self.run.until,
+            before=self.run.before,
+            end=self.life.stop,
+            first=self.offsets.start,
+            columns=min(MOST_OFFSETS, self.reach - self.offsets.start),
+            reach=self.reach,
+            focus=self.numbers[self.focus],
+            writes=list(map(self._write, self.numbers)),
+            listed=[(self.numbers[write], texts_of(send)) for write, send in self.listed],
+            totals=self._totals(),
+            losses=self._losses(),
+            states={name: self._states(name) for name in logs},
+            logs={name: self._cells(logs[name]) for name in logs},
+            high={name: self._high_watermarks(logs[name]) for name in logs},
+            deletions=[group for log in logs.values() for group in self._deletions(log)],
+            leaders=leaders,
+            vacant=self.partition.vacant_since(self.run.last),
+            unclean=[moment for moment, _ in leaders if self._is_unclean(moment)],
+            isr=self._rows(self._isr()),
+            faults=list(self._faults(nodes)),
+            voters=sorted(nodes.intersection(self._voters())),
+            fetches=self._fetches(nodes),
+            times=sorted(self.times.items()),
+        )
+
+    def _first_shown(self, place: int, count: int) -> int:
+        """Up to two earlier records are shown too, if the chosen write leaves room for them."""
+        room = max(0, MOST_OFFSETS - self.focus.count)
+        first = place - min(2, room)
+        return max(0, min(first, count - MOST_OFFSETS))
+
+    def _timed(self, moment: int) -> int:
+        """Add a moment to the scene's `times`."""
+        self.times[moment] = self.history.time_of(moment)
+        return moment
+
+    def _rows(self, changes: Iterable[tuple[int, T]]) -> Rows[T]:
+        last = self.run.last
+        return [(self._timed(moment), value) for moment, value in changes if moment <= last]
+
+    def _events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
+        """The events before the span count too, because they have led to its first state."""
+        for moment, event in enumerate(self.events[: self.life.stop]):
+            if event.kind in kinds:
+                yield moment, event
+
+    # --- the writes ---
+    def _listed(self) -> list[tuple[Write, Send]]:
+        own: list[tuple[Write, Send]] = []
+        for write in self.replicas.writes:
+            if write is self.focus:
+                place = len(own)
+            if write.producer == self.focus.producer:
+                own += [(write, send) for send in write.sends]
+        first = self._first_shown(place, len(own))
+        return own[first : first + MOST_OFFSETS]
+
+    def _write(self, write: Write) -> DrawnWrite:
+        """Of several tries in a row that one broker refuses in the same way, one is enough."""
+        milestones = self.replicas.milestones[write].copy()
+        if write.lost:
+            milestones["lost"] = self._settled(write.lost)
+        for moment in milestones.values():
+            self._timed(cast(int, moment))
+        alike = groupby(write.attempts, lambda each: (each.broker, each.error or each.left))
+        tries = [self._try(next(attempts)) for _, attempts in alike]
+        return DrawnWrite(**_group_of([write]), **milestones, acks=write.acks, tries=tries)
+
+    def _try(self, attempt: Attempt) -> Try:
+        drawn = Try(to=attempt.broker, error=attempt.error)
+        for stage in "left", "arrived", "written", "answered", "known":
+            moment = getattr(attempt, stage)
+            if moment is not None:
+                drawn[stage] = self._timed(moment)
+        if attempt.answered is None:  # with acks=0, the producer only knows that it has left
+            drawn.pop("known", None)
+        return drawn
+
+    def _totals(self) -> dict[str, Group]:
+        replicas = self.replicas
+        writes = {name: replicas.having(name) for name in get_args(Milestone)}
+        writes["kept"] = [write for write in writes["abandoned"] if write.kept]
+        answered = ("acknowledged", "failed")
+        writes["waiting"] = [write for write in replicas.writes if write.outcome not in answered]
+        return {name: _group_of(writes[name]) for name in writes}
+
+    def _losses(self) -> Rows[Group]:
+        """The loss of each drawn write, together with all that were lost at the same time."""
+        lost = defaultdict(list)
+        for write in self.replicas.writes:
+            if write.lost:
+                lost[self._settled(write.lost)].append(write)
+        return [
+            (moment, _group_of(writes))
+            for moment, writes in lost.items()
+            if self.numbers.keys() & writes
+        ]
+
+    def _settled(self, moment: int) -> int:
+        """The last moment of the same time. A loss is told after all that has happened with it."""
+        return self.history.moment_at(self.history.time_of(moment))
+
+    # --- the logs ---
+    def _offsets_in(self, batch: Batch) -> range:
+        first = max(batch.base, self.offsets.start)
+        end = min(batch.end, self.offsets.stop)
+        return range(first, end)
+
+    def _cells(self, log: Log) -> list[Cell]:
+        return [
+            self._cell(log, copy, offset)
+            for copy in log.copies
+            if copy.appended <= self.run.last
+            for offset in self._offsets_in(copy.batch)
+        ]
+
+    def _cell(self, log: Log, copy: Copy, offset: int) -> Cell:
+        batch = copy.batch
+        write = self.by_batch.get(batch)
+        send = self.run.account.writes.send_at(batch, offset)
+        unknown = "(marker)" if batch.marker else "?"
+        gone = min(copy.removed, log.compacted.get(offset, copy.removed))
+        cell = Cell(
+            offset=offset,
+            record=texts_of(send) if send else [None, unknown],
+            write=self.numbers.get(write) if write else None,
+            since=self._timed(copy.appended),
+            until=self._timed(gone) if gone <= self.run.last else None,
+        )
+        if copy.appended != batch.written:
+            delivered = self.events[copy.appended].cause
+            sent = self.events[delivered].cause
+            cell["left"] = self._timed(sent)
+            cell["source"] = self.events[sent].node
+        return cell
+
+    def _states(self, broker: str) -> Rows[str]:
+        """A log is "there", "removed", or "unknown": after a power failure, until it is read."""
+        state = Timeline("")
+        for moment, event in self._events(*CUTTING, "crashed", "replica_removed"):
+            if event.node != broker:
+                continue
+            if event.kind == "crashed":
+                if state.last == "there":
+                    state.set(moment, "unknown")
+            elif self.history.partition_of(event.what) is self.partition:
+                is_removed = event.kind == "replica_removed"
+                state.set(moment, "removed" if is_removed else "there")
+        return self._rows(state)
+
+    def _high_watermarks(self, log: Log) -> Rows[int]:
+        """Its movements outside the picture are left out."""
+        near = Timeline(-2)  # not even an absent log has this offset
+        for moment, offset in log.high_watermark:
+            offset = max(offset, self.offsets.start - 1)
+            near.set(moment, min(offset, self.offsets.stop))
+        return self._rows(near)
+
+    def _deletions(self, log: Log) -> Iterator[Deletion]:
+        removed = defaultdict(list)
+        for copy in log.copies:
+            if copy.removed in self.life and copy.batch in self.by_batch:
+                removed[copy.removed].append(copy.batch)
+        for moment, batches in removed.items():
+            event = self.events[moment]
+            first = batches[0].base
+            if event.kind not in CUTTING or event.what.get("offset", 0) > first:
+                continue  # they have gone from the start
+            writes = [self.by_batch[batch] for batch in batches]
+            newest = {write.appends[-1] for write in writes}
+            yield Deletion(
+                **_group_of(writes),
+                moment=self._timed(moment),
+                broker=event.node,
+                offset=first,
+                is_truncation=event.kind == "truncate",
+                is_old_copy=newest.isdisjoint(batches),
+            )
+
+    # --- the cluster ---
+    def _is_unclean(self, moment: int) -> bool:
+        """Whether this new leader was out of sync, and lacks committed records."""
+        partition = self.partition
+        old = partition.leader.at(moment - 1)
+        new = partition.leader.at(moment)
+        if new in partition.isr.at(moment - 1):
+            return False
+        committed = partition.logs[old].high_watermark.at(moment)
+        return partition.logs[new].end.at(moment) < committed
+
+    def _isr(self) -> Iterator[tuple[int, list[str]]]:
+        """A leader reports a smaller ISR after the commit that this has allowed. Tell it before."""
+        takeovers = set(self.partition.takeovers)
+        for moment, isr in self.partition.isr:
+            event = self.events[moment]
+            is_prompt = self.history.time_of(max(0, event.cause)) == event.time
+            if is_prompt and moment not in takeovers:
+                moment = event.cause
+            yield moment, isr
+
+    def _faults(self, nodes: set[str]) -> Iterator[Fault]:
+        """The faults and the repairs. A node's first start is neither."""
+        lives: dict[str, int] = {}
+        for moment, (_, node, kind, _, what) in self._events("cut", "healed", *LIFE):
+            if kind not in LIFE:
+                yield self._timed(moment), kind, node, what["to"]
+            elif node in nodes:
+                if node in lives and lives[node] != LIFE[kind]:
+                    yield self._timed(moment), kind, node
+                lives[node] = LIFE[kind]
+
+    def _voters(self) -> Iterator[str]:
+        for _, event in self._events("quorum_role"):
+            if event.what["role"] != "Observer":
+                yield event.node
+
+    def _fetches(self, nodes: set[str]) -> list[Fetch]:
+        """Each follower's first fetch from each offset in the picture."""
+        fetches = {}
+        for moment, (_, node, _, sent, message) in self._events("delivered"):
+            follower = message.channel.client
+            if follower not in nodes or moment not in self.life:
+                continue
+            offset = self._fetch_offset(message.body)
+            key = (follower, node, offset)
+            if offset in self.offsets and key not in fetches:
+                fetches[key] = (self._timed(sent), self._timed(moment), *key)
+        return list(fetches.values())
+
+    def _fetch_offset(self, body: object) -> int:
+        if not isinstance(body, FetchRequest):
+            return -1
+        for topic in body.topics:
+            name = topic.topic or self.history.topics.get(uuid_text(topic.topic_id))
+            for entry in topic.partitions:
+                if name == self.partition.topic and entry.partition == self.partition.index:
+                    return entry.fetch_offset
+        return -1
+
+
+def texts_of(record: Send | Record) -> Texts:
+    return [text_of(record.key), text_of(record.value)]
+
+
+def _group_of(writes: list[Write]) -> Group:
+    sends = [send for write in writes for send in write.sends]
+    named = [texts_of(send) for send in sends[:MOST_NAMED]]
+    return Group(count=len(sends), records=named)
