@@ -136,7 +136,11 @@ class History:
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
-        self._reports_commits = bool(trace.of("committed"))
+        self._coordinators: set[str] = set()  # the brokers that report their commits
+        self._shard_epochs: dict[object, int] = {}  # of each offsets partition's latest loader
+        self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # in each of them
+        self._applied: dict[str, int] = {}  # how many commits each tiny broker has applied
+        self._most_applied = 0
         self.replicas = _find_replicas(trace)
         """The brokers of each partition. A stand-alone broker's partitions are not among them."""
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
@@ -236,6 +240,7 @@ class History:
     _on_leads_again = _on_leads
 
     def _on_started(self, moment: int, node: str, what: object) -> None:
+        self._applied[node] = 0
         for partition in self.partitions.values():
             if node == partition.leader.last:
                 partition.has_restarted.set(moment, True)
@@ -301,7 +306,32 @@ class History:
         self.partition_of(what).positions.add(node).set(moment, what["offset"])
 
     def _on_committed(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).commits.add(what["group"]).set(moment, what["offset"])
+        """Only the report counts, because the event comes before the commit is replicated."""
+        if "shard" in what and what["epoch"] >= self._shard_epochs.get(what["shard"], 0):
+            key = what["topic"], what["partition"]
+            self._stored[what["shard"]].add((what["group"], key))
+            self._commit(moment, what["group"], key, what["offset"])
+
+    def _on_offsets_loaded(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """The commits that a new coordinator lacks are lost."""
+        self._coordinators.add(node)
+        shard = what["shard"]
+        if what["epoch"] >= self._shard_epochs.get(shard, 0):
+            self._shard_epochs[shard] = what["epoch"]
+            self._stored[shard].update(what["offsets"])
+            for group, key in sorted(self._stored[shard]):
+                self._commit(moment, group, key, what["offsets"].get((group, key), ABSENT))
+
+    def _on_offset_applied(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Every tiny replica applies the same commits in order, and again after a restart."""
+        self._coordinators.add(node)
+        self._applied[node] = self._applied.get(node, 0) + 1
+        if self._applied[node] > self._most_applied:
+            self._most_applied += 1
+            self._commit(moment, **what)
+
+    def _commit(self, moment: int, group: str, key: Key, offset: int) -> None:
+        self.partition_at(key).commits.add(group).set(moment, offset)
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
         body = getattr(message, "body", None)
@@ -310,20 +340,20 @@ class History:
                 for _, header in batches(data or b""):
                     number = (header.producer_id, header.producer_epoch, header.base_sequence)
                     self._deliveries[node, key, number] = moment
-        elif isinstance(body, OffsetCommitRequest) and not self._reports_commits:
+        elif isinstance(body, OffsetCommitRequest) and node not in self._coordinators:
             self._committing[message.channel, message.correlation_id] = body
 
     def _on_sent(self, moment: int, node: str, message: Any) -> None:
-        """A tiny broker reports no commit, so its response stands for one."""
-        if not (self._committing and isinstance(message.body, OffsetCommitResponse)):
+        """A learner's tiny Kafka may report no commit, so its response stands for one."""
+        if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):
             return
         request = self._committing.pop((message.channel, message.correlation_id))
         for asked, answered in zip(request.topics, message.body.topics, strict=False):
             stored = {each.partition_index for each in answered.partitions if not each.error_code}
             for each in asked.partitions:
                 if each.partition_index in stored:
-                    commits = self.partition_at((asked.name, each.partition_index)).commits
-                    commits.add(request.group_id).set(moment, each.committed_offset)
+                    key = asked.name, each.partition_index
+                    self._commit(moment, request.group_id, key, each.committed_offset)
 
 
 def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:

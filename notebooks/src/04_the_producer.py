@@ -141,9 +141,9 @@ Batching(sim, title="Two partitions on one broker")
 # ## Can waiting be faster?
 #
 # So far, the broker was very near. In `rush`, a message needs `distance_ms` to reach it, and an
-# order arrives every millisecond. We note each order's [latency](glossary.ipynb#latency): the time
-# from `send` to its acknowledgement. `add_callback` gives the future a function to call at that
-# moment.
+# order arrives every millisecond. We look at each order's [latency](glossary.ipynb#latency): the time
+# from `send` to its acknowledgement. `sim.records()` has a row for each record, with that time and
+# much more.
 
 
 # %%
@@ -153,17 +153,10 @@ def rush(distance_ms, orders=60, **settings):
     producer = sim.producer(**settings)
     producer.partitions_for("orders")  # connect before the rush
     sim.run(500)
-    latencies = []
-
-    def order():
-        began = sim.now  # in microseconds
-        future = producer.send("orders", b"tea")
-        future.add_callback(lambda _: latencies.append((sim.now - began) / 1_000))
-
     for ms in range(orders):
-        sim.call_later(ms, order)
+        sim.call_later(ms, lambda: producer.send("orders", b"tea"))
     sim.run(2_000)
-    return sim, latencies
+    return sim, [row["latency_ms"] for row in sim.records()]
 
 
 sim, latencies = rush(distance_ms=10, orders=12, linger_ms=0)

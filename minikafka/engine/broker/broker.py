@@ -308,6 +308,8 @@ class Broker(Node):
             config, self.timers, self.random, self.emit, self.changed, self.image, self.trace,
             self.rules,
         )  # fmt: skip
+        if self.trace is not None:
+            self.groups.add_report = self.add_report
         self.transactions = TransactionCoordinator(
             config, self.timers, self.random, self.emit, self.changed, self.image, self.rules
         )

@@ -46,8 +46,6 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
     ) -> None:
         super().__init__(config, timers, random, emit, changed, image, rules)
         self.commits = CommitQueue(self, self.shard, trace)
-        if trace is not None:
-            self.add_report = emit.__self__.add_report  # type: ignore[attr-defined]
 
     def _create_shard(self, partition: Partition, now: int) -> Shard:
         from minikafka.engine.coordinator.shard import ShardLog

@@ -81,9 +81,8 @@ def sweep(
       measure that yourself.
 
     A sweep sees only the requests of aiokafka and kafka-python. It counts a record once its request
-    has left, and has no `failed` or `waiting`. The latency begins when the record joins its batch
-    (aiokafka), or when its request leaves (kafka-python). Of the consumers' columns, these clients
-    and the tiny consumer get only `fetches`.
+    has left, and has no `failed` or `waiting`. The latency of kafka-python begins only then. Of the
+    consumers' columns, these clients and the tiny consumer get only `fetches`.
     """
     if not isinstance(settings, Mapping) or not settings:
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")

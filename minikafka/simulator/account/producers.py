@@ -137,6 +137,7 @@ class Producers:
         if write.attempts:
             return
         if "ready_us" not in what:  # the tiny producer
+            write.closed = write.closed or moment
             write.reason = what["reason"] or write.reason
             return
         ready_us = max(what["ready_us"], write.sends[0].returned_us or 0)

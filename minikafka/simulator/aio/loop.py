@@ -168,7 +168,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.wall_clock: Any = None  # time-machine's, during a turn
         self.signal_handlers: dict[int, Any] = {}
         self.sends: dict[str, deque[int]] = {}
-        """By their timestamp, when aiokafka got the records that have not left yet."""
+        """By their contents, when aiokafka got the records that have not left yet."""
         self.is_struck = self.has_threads = self._is_closed = self._is_debug = False
         self._ready: deque[asyncio.Handle] = deque()
         self._timers: list[tuple[int, int, asyncio.TimerHandle]] = []

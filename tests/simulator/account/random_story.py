@@ -276,5 +276,12 @@ class Aiokafka(Story):
 class KafkaPython(Aiokafka):
     script = "with_kafka_python.py"
 
+    def strike(self, broker):
+        """It connects to a dead broker thousands of times a second, which makes a run slow."""
+        super().strike(broker)
+        if not broker.alive:
+            self.sim.run(10)
+            self.repairs.pop(broker.name)()
+
 
 KINDS = (Story, Transactions, Retention, TinyBrokers, Tiny, Aiokafka, KafkaPython, Story)

@@ -19,7 +19,7 @@ def on_done(value, future):
 async def write():
     async with AIOKafkaProducer(acks=story.acks, request_timeout_ms=3_000) as producer:
         while True:
-            await asyncio.sleep(0.01)
+            await asyncio.sleep(0.1)
             while story.orders:
                 value, partition = story.take_order()
                 try:

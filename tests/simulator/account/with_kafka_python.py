@@ -14,7 +14,7 @@ producer = KafkaProducer(
     acks=story.acks, enable_idempotence=story.is_idempotent, request_timeout_ms=3_000
 )
 while True:
-    time.sleep(0.01)
+    time.sleep(0.1)
     while story.orders:
         value, partition = story.take_order()
         future = producer.send("orders", value, partition=partition)

@@ -1,0 +1,174 @@
+"""`sim.records()` and `sim.reads()`, in the cases that random stories seldom reach."""
+
+import pytest
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.simulator.account import account_of
+from minikafka.viz.replay import scene_of
+
+
+@pytest.fixture
+def sim():
+    sim = mk.Simulator(seed=7)
+    sim.broker(num_partitions=2)
+    return sim
+
+
+def columns(sim, *names):
+    return [tuple(row[name] for name in names) for row in sim.records()]
+
+
+def warm_producer(sim, **configs):
+    producer = sim.producer(**configs)
+    producer.send("t", b"first", partition=0).result()
+    return producer
+
+
+def test_the_table_follows_the_run_and_is_read_once(sim):
+    producer = warm_producer(sim)
+    long_value = b"tea" * 1_000
+    producer.send("t", long_value, partition=0)
+    assert columns(sim, "fate", "value", "left_ms")[1] == ("waiting", long_value, None)
+    assert account_of(sim.trace).writes is account_of(sim.trace).writes
+    sim.records()[1]["fate"] = "changed"
+    producer.send("t", b"jam", partition=0)  # this causes no event
+    assert columns(sim, "fate")[1:] == [("waiting",)] * 2
+    producer.flush()
+    assert columns(sim, "fate", "offset", "left_because")[2] == ("stored", 2, "flush")
+
+
+def test_a_producer_says_what_a_batch_has_waited_for(sim):
+    producer = warm_producer(sim, linger_ms=0)
+    for _ in range(6):
+        producer.send("t", b"tea", partition=0)
+    sim.run(100)
+    assert columns(sim, "waited_for")[1:] == [("",)] * 5 + [("requests in flight",)]
+    (broker,) = sim.broker_hosts()
+    broker.kill()
+    sim.run(10)
+    producer.send("t", b"tea", partition=0)
+    sim.run(3_000)
+    broker.restart()
+    producer.flush()
+    assert sim.records()[-1]["waited_for"] in ("broker", "leader")
+
+
+def test_the_tiny_producer_says_why_a_batch_leaves():
+    sim = mk.Simulator()
+    tiny.cluster(sim, 1, num_partitions=3)
+    producer = tiny.Producer(sim, sim.address(), "t", linger_ms=20, acks=1)
+    for key in b"eve", b"bob":
+        producer.send(b"tea", key)
+        sim.run(15)
+    producer.send(b"tea")
+    producer.flush()
+    assert columns(sim, "left_because") == [("linger",), ("request",), ("flush",)]
+
+
+def test_a_split_batch_and_a_send_that_raises(sim):
+    sim.admin().create_topics([mk.NewTopic("t", 1, configs={"max.message.bytes": "300"})])
+    producer = sim.producer()
+    for size in 150, 150, 400, 150:
+        producer.send("t", bytes(size))
+    with pytest.raises(mk.KafkaError):
+        producer.send("t", bytes(2_000_000))
+    sim.run(5_000)
+    refused = "failed", None, "MESSAGE_TOO_LARGE"
+    stored = [("stored", offset, "") for offset in range(3)]
+    assert columns(sim, "fate", "offset", "error") == [*stored[:2], refused, stored[2], refused]
+
+
+def test_equal_records_of_two_producers_with_one_name_stay_apart(sim):
+    slow = warm_producer(sim, client_id="shop", linger_ms=500)
+    quick = warm_producer(sim, client_id="shop", linger_ms=0)
+    slow.send("t", b"tea", partition=0)
+    quick.send("t", b"tea", partition=0)
+    quick.close()
+    assert columns(sim, "fate", "offset")[2:] == [("waiting", None), ("stored", 2)]
+
+
+def test_a_program_that_dies_drops_its_records(sim):
+    async def shop(app):
+        await app.producer(linger_ms=5_000).send("t", b"tea")
+        await app.sleep(9_000)
+
+    program = sim.process(shop)
+    sim.run(1_000)
+    program.kill()
+    assert columns(sim, "fate", "error") == [("dropped", "")]
+
+
+def test_a_transaction_has_ended_when_its_call_returns(sim):
+    producer = sim.producer(transactional_id="till")
+    producer.init_transactions()
+    for end in producer.commit_transaction, producer.abort_transaction:
+        producer.begin_transaction()
+        producer.send("t", b"tea").result()
+        assert columns(sim, "transaction")[-1] == ("open",)
+        end()
+    assert columns(sim, "fate", "transaction") == [("stored", "committed"), ("aborted", "aborted")]
+
+
+def test_a_deleted_topic_and_its_successor(sim):
+    warm_producer(sim).close()
+    sim.admin().delete_topics(["t"])
+    warm_producer(sim)
+    assert columns(sim, "fate", "offset", "copies") == [("deleted", 0, 0), ("stored", 0, 1)]
+
+
+def test_compaction_deletes_one_record_of_a_batch(sim):
+    configs = {"cleanup.policy": "compact", "segment.ms": "100"}
+    sim.admin().create_topics([mk.NewTopic("t", 1, configs=configs)])
+    producer = sim.producer()
+    for keys in (b"a", b"b"), (b"a",), (b"c",):
+        for key in keys:
+            producer.send("t", b"tea", key)
+        sim.run(1_000)
+    sim.run(120_000)
+    assert columns(sim, "fate") == [("deleted",)] + [("stored",)] * 3
+
+
+def test_a_lost_record_comes_back_with_its_leader():
+    sim = mk.Simulator(seed=1)
+    _, second, _ = sim.cluster(brokers=2, controllers=1, unclean_leader_election_enable=True)
+    sim.admin().create_topics([mk.NewTopic("t", replicas=[[1, 2]])])
+    producer = warm_producer(sim, acks=1)
+    sim.run(1_000)
+    sim.cut("broker-1", "broker-2")
+    sim.cut("broker-1", "controller-3")
+    producer.send("t", b"cake").result()
+    sim.run(12_000)
+    assert columns(sim, "fate", "ever_lost") == [("stored", False), ("lost", True)]
+    second.kill()
+    sim.run(50)
+    sim.heal()
+    sim.run(15_000)
+    assert columns(sim, "fate", "ever_lost") == [("stored", False), ("stored", True)]
+    assert [count for _, count in scene_of(sim).lost] == [1, 0]
+
+
+def test_a_read_has_its_lag_and_its_age(sim):
+    producer = warm_producer(sim)
+    producer.send("t", b"tea", partition=0).result()
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("t", 0)])
+    consumer.poll(1_000)
+    first, second = sim.reads()
+    assert (first["lag"], second["lag"]) == (1, 0)
+    assert first["latency_ms"] == first["read_ms"] == sim.now / 1_000
+
+
+def test_a_long_table_prints_its_ends_as_plain_text(sim):
+    assert repr(sim.records()) == "No rows."
+    producer = warm_producer(sim)
+    for number in range(99):
+        producer.send("t", b"\x1b[2J\n\xff%d" % number)
+    text = repr(sim.records())
+    assert "100 rows" in text and "topic=t" in text and "\x1b" not in text
+    assert len(text.splitlines()) < 50
+
+
+def test_the_tables_need_a_trace():
+    with pytest.raises(ValueError, match="trace=False"):
+        mk.Simulator(trace=False).records()
