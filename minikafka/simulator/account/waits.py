@@ -12,7 +12,7 @@
       latest, commit, empty       it has got nothing, because it began where the log ended
 
 A consumer that has read everything does not count as waiting. Neither does one whose reason the
-trace does not show. A closed consumer counts only if it has never got a record.
+trace does not show. A closed consumer counts only if nobody has got a record since its start.
 """
 
 from __future__ import annotations
@@ -71,6 +71,7 @@ class Ending:
         self._clients = Clients(self._account)
         self._names = short_names(self._account)
         self._last_reads = {read.consumer: read.moment for read in self._account.reads.all}
+        self._last_read = max(self._last_reads.values(), default=-1)
         partitions = self._account.history.partitions
         self._partitions = {key: each for key, each in partitions.items() if _exists(each)}
 
@@ -122,13 +123,19 @@ class Ending:
         for who, client in self._clients.by_name.items():
             is_consumer = client.settings or client.group or client.starts
             if is_consumer and (reason := next(self._reasons(who, client), None)):
-                sentence = f"{self._name(who)} {reason.words}."
+                name = self._name(who)
+                if self._last_reads.get(who, client.began) < client.began:
+                    name = f"The new {name}"  # an earlier one has read
+                sentence = f"{name} {reason.words}."
                 yield Wait(who, reason.kind, client.group, reason.topic, sentence)
 
     def _reasons(self, who: str, client: Client) -> Iterator[Reason]:
         """The first one is the answer, so each may assume that those before it do not apply."""
-        has_read = self._last_reads.get(who, -1) >= client.began
+        began = 0 if who in self._names else client.began  # a restarted program is the same reader
+        has_read = self._last_reads.get(who, -1) >= began
         is_active = who not in self._clients.outages
+        if client.has_ended and self._last_read >= client.began:
+            return
         if client.is_shared:  # only the member ids tell the two apart
             yield from self._held_up(who)
             return
@@ -203,7 +210,8 @@ class Ending:
 
     def _without_partition(self, who: str, client: Client) -> Iterator[Reason]:
         group = self._group_of(who, client)
-        if group is None or group.owned_by(who, self._last) or client.phase not in ("", "STABLE"):
+        is_settled = client.phase in ("", "STABLE")
+        if group is None or not is_settled or group.owned_by(who, self._last):
             return
         owners = [owner.last for owner in group.owners.values()]
         shares = Counter(owner.name for owner in owners if owner.hold)
@@ -292,8 +300,8 @@ class Ending:
 
     def _has_record_from(self, partition: Partition, offset: int) -> bool:
         log = partition.log_at(self._last)
-        batches = (log.batch_with(each, self._last) for each in range(offset, log.end.last))
-        return any(batch and not batch.marker for batch in batches)
+        batches = log.batches_at(self._last)
+        return any(batch.end > offset and not batch.marker for batch in batches)
 
 
 def _exists(partition: Partition) -> bool:

@@ -17,5 +17,6 @@ def waits_text(run: Run, matters: Callable[[Wait], bool] | None = None) -> str:
         return ""
     topics = {partition.topic for partition in run.history.partitions.values() if partition.logs}
     left_out = topics - {partition.topic for partition in run.partitions}
-    waits = [wait for wait in filter(matters, waits_of(run.sim)) if wait.topic not in left_out]
-    return escaped(" ".join(wait.sentence for wait in waits[:MOST_WAITS]))
+    waits = filter(matters, waits_of(run.sim))
+    sentences = [wait.sentence for wait in waits if wait.topic not in left_out]
+    return escaped(" ".join(sentences[:MOST_WAITS]))

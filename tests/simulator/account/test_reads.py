@@ -65,10 +65,10 @@ def test_a_record_is_lost_between_its_fetch_and_its_poll(is_tiny):
     if is_tiny:
         consumer = tiny.Consumer(sim, sim.address(), "orders", **EARLIEST)
     else:
-        consumer = sim.consumer(client_id="consumer", **EARLIEST)
+        consumer = sim.consumer(**EARLIEST)
         consumer.assign([("orders", 0)])
+    assert not consumer.poll(0)
     sim.run(100)
-    sim.cut("consumer", "broker-1")
     broker.crash()
     broker.restart()
     assert sim.producer().send("orders", b"new").result().offset == 0

@@ -67,6 +67,8 @@ def test_a_consumer_is_closed_too_early():
     sim = shop()
     member(sim, poll_ms=1_000).close()
     assert said(sim) == "a ended before its first fetch."
+    member(sim, "b", poll_ms=60_000)
+    assert not said(sim)
 
 
 @pytest.mark.parametrize(
@@ -207,3 +209,17 @@ def test_another_library(tmp_path):
     sim.broker_hosts()[0].kill()
     sim.run(1_000)
     assert said(sim).endswith("waits for broker-1, which is down.")
+
+
+def test_a_cell_runs_twice_but_a_restarted_program_has_simply_read_everything():
+    sim = shop()
+    member(sim).close()
+    member(sim).close()
+    assert said(sim) == "The new a got nothing, because no record follows the commit of group g."
+    sim.producer().send("orders", b"cake").result()
+    process = sim.process(reads_on, "b")
+    sim.run(15_000)
+    process.kill()
+    process.restart()
+    sim.run(60_000)
+    assert not said(sim)

@@ -62,10 +62,10 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         history = self._account.history
         reports = self._account.reports
         reached = {report.after for report in reports if report.kind == "position_reached"}
-        polled = {
-            (history.time_of(read.moment), read.who, read.partition, read.end): read.moment
-            for read in reads
-        }
+        polled = {}
+        for read in reads:
+            time = history.time_of(read.moment)
+            polled[time, read.who, read.partition, read.end] = read.moment
         for moment, (time, who, kind, _, what) in enumerate(self._account.events):
             if kind == "position":
                 partition = history.partition_of(what)
@@ -131,7 +131,8 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "reached":
             return old
         if deed.end != max(0, old.next):
-            self.deeds.append(deed._replace(kind=_kind_of_jump(deed, old), first=old.next))
+            kind = _kind_of_jump(deed, old)
+            self.deeds.append(deed._replace(kind=kind, first=old.next))
         return Cursor(deed.end)
 
 
@@ -139,8 +140,9 @@ def _kind_of_jump(deed: Deed, old: Cursor) -> str:
     if old.ended or old.next == ABSENT:
         return "begin"
     log = deed.partition.log_at(deed.moment)
-    is_in_log = log.start.at(deed.moment) <= old.next <= log.end.at(deed.moment)
-    return "seek" if is_in_log else "reset"
+    start = log.start.at(deed.moment)
+    end = log.end.at(deed.moment)
+    return "seek" if start <= old.next <= end else "reset"
 
 
 def _is_gap(deed: Deed, first: int, end: int) -> bool:

@@ -78,7 +78,8 @@ class Story:
                 self._reads[read.batch, read.offset].append(read)
         series = self._series()
         chosen = chosen_steps([_subject_of(deeds[0]) for deeds in series])
-        self.film = Film(lanes=list(self.lanes.values()), steps=self._steps(series, chosen))
+        steps = self._steps(series, chosen)
+        self.film = Film(lanes=list(self.lanes.values()), steps=steps)
         self.note = self._note(skipped=len(series) - len(chosen))
 
     # --- steps ---
@@ -96,7 +97,8 @@ class Story:
         steps = []
         if series:
             first = series[0][0]
-            steps.append(self._step(first.moment - 1, [], self.say.opening(first)))
+            opening = self.say.opening(first)
+            steps.append(self._step(first.moment - 1, [], opening))
         if len(self.deeds) == 1:
             lesson = self.say.lesson(self.deeds[0])
             return [*steps, self._step(last, self.deeds, self._ending(lesson))]
@@ -155,7 +157,8 @@ class Story:
             wanted += [each for each in self.partitions if (each.topic, each.index) == home]
         wanted += [deed.partition for deed in self.notable if deed.kind != "commit"]
         wanted += sorted(self.partitions, key=lambda each: not self.writers[each])
-        return sorted(dict.fromkeys(wanted), key=lambda each: not each.leader.at(self.run.last))
+        wanted.sort(key=lambda each: not each.leader.at(self.run.last))
+        return list(dict.fromkeys(wanted))
 
     def _choose_lanes(self) -> dict[Partition, Lane]:
         """The most eventful partitions that fit."""
@@ -231,7 +234,7 @@ class Story:
                 return call.what["group_id"] or None
         groups = self.run.account.groups.by_name.values()
         joined = [group.name for group in groups if name in group.states]
-        return joined[0] if len(joined) == 1 else None
+        return joined[0] if len(joined) == 1 and name in self.logs.unrecorded else None
 
 
 def _subject_of(deed: Deed) -> tuple[str, str]:
