@@ -144,32 +144,26 @@ class Fates:
     def _follow_promises(
         self, partition: Partition, promises: list[tuple[int, Write]], end: int
     ) -> None:
-        """Look for each write when it is acknowledged, and again under each new leader.
-
-        A log loses only its end. So a new leader that has one write also has those before it.
-        """
+        """Look for each write when it is acknowledged, and again under each new leader."""
         checks = [(moment, None) for moment in [*partition.takeovers, end] if moment <= end]
-        safe: list[tuple[Batch, Write]] = []  # by offset
+        promised: list[Write] = []
+        inventories: dict[Log, Inventory] = defaultdict(Inventory)
         lost: list[Write] = []
-        for moment, promised in sorted([*promises, *checks], key=itemgetter(0)):
+        for moment, write in sorted([*promises, *checks], key=itemgetter(0)):
             log = partition.log_at(moment)
-            if promised is not None:
-                doubtful = [promised]
-            else:
-                doubtful = lost
-                lost = []
-                while safe and not _has(log, safe[-1][0], moment):
-                    doubtful.append(safe.pop()[1])
-            for write in sorted(doubtful, key=lambda write: write.opened):
-                copies = _copies_in(log, write.appends, moment)
-                if not copies:
+            if write is not None:
+                promised.append(write)
+                if not _copies_in(log, write.appends, moment):
                     lost.append(write)
                     self._lose(write, moment)
-                    continue
-                insort(safe, (copies[0], write), key=lambda pair: pair[0].base)
-                if write.lost is not None:
-                    write.lost = None
-                    self.losses.append(Loss(moment, write, -write.count))
+                continue
+            for each in lost:
+                if _copies_in(log, each.appends, moment):
+                    each.lost = None
+                    self.losses.append(Loss(moment, each, -each.count))
+            lost = inventories[log].missing(promised, log, moment).copy()
+            for each in lost:
+                self._lose(each, moment)
 
     def _follow_request(self, write: Write) -> None:
         """A request with acks=0 that may still reach its leader is not lost."""
@@ -191,6 +185,28 @@ class Fates:
             write.lost = moment
             write.first_lost = write.first_lost or moment
             self.losses.append(Loss(moment, write, write.count))
+
+
+class Inventory:
+    """The acknowledged writes in one log. A log loses only its end, so few need a second look."""
+
+    def __init__(self) -> None:
+        self._found: list[tuple[Batch, Write]] = []  # by offset
+        self._missing: list[Write] = []
+
+    def missing(self, promised: list[Write], log: Log, moment: int) -> list[Write]:
+        """`promised` only grows from one call to the next."""
+        known = len(self._found) + len(self._missing)
+        doubtful = self._missing + promised[known:]
+        while self._found and not _has(log, self._found[-1][0], moment):
+            doubtful.append(self._found.pop()[1])
+        self._missing = []
+        for write in doubtful:
+            if copies := _copies_in(log, write.appends, moment):
+                insort(self._found, (copies[0], write), key=lambda pair: pair[0].base)
+            else:
+                self._missing.append(write)
+        return self._missing
 
 
 def _end_of_topic(partition: Partition, moment: int, last: int) -> int:

@@ -12,8 +12,7 @@ from typing import Any
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.history import NOT_YET, Partition, Timeline
 from minikafka.viz.views.replica_scene import Excerpt, Milestone, Milestones, Scene
-from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.waiting import waits_text
+from minikafka.viz.views.run import Run
 
 DEATHS = ("killed", "crashed")
 HARMS = (*DEATHS, "stopped", "paused", "cut")
@@ -96,12 +95,6 @@ class Replicas:
     def around(self, focus: Write, offset: int) -> Scene:
         """What is drawn: the logs near this offset, and the writes near this one."""
         return Excerpt(self, focus, offset).scene()
-
-
-def no_record(run: Run, fact: str, advice: str) -> Missing:
-    """If a record or a program still waits, that explains more than general advice does."""
-    waits = waits_text(run, lambda wait: wait.kind in ("run", "record"))
-    return Missing(f"{fact} {waits or advice}")
 
 
 def cluster_of(node: str) -> str:

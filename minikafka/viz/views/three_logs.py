@@ -26,9 +26,10 @@ from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.labels import records_text
 from minikafka.viz.timeouts import shortened
 from minikafka.viz.views.replica_notes import SmallPrint
-from minikafka.viz.views.replicas import Replicas, cluster_of, no_record
+from minikafka.viz.views.replicas import Replicas, cluster_of
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.waiting import no_record
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000

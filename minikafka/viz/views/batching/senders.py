@@ -7,6 +7,7 @@ from typing import TypedDict
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.timing import starts_of
+from minikafka.viz.views.waiting import no_record
 
 
 class Block(TypedDict):
@@ -82,4 +83,4 @@ def senders_of(run: Run, topic: str | None) -> list[Sender]:
         raise Missing("No record was sent in this part of the run. Choose another part.")
     if run.account.writes.sends:
         raise Missing("This run's producer does not record its sends. Use sim.producer().")
-    raise Missing("No record was sent in this run. Call a producer's send() first.")
+    raise no_record(run, "No record was sent in this run.", "Call a producer's send() first.")

@@ -114,6 +114,8 @@ def _commits(partition: Partition) -> Iterator[Deed]:
         for moment, offset in commits:
             if offset != ABSENT:
                 yield Deed(moment, "commit", group, partition, offset, offset)
+            elif partition.leader.at(moment):  # it was lost, deleted or too old
+                yield Deed(moment, "commit", group, partition, end=ABSENT)
 
 
 def _drops(partition: Partition) -> Iterator[Deed]:

@@ -58,6 +58,8 @@ class Sentences:
             case "reset":
                 place = where or " in the log"
                 return f"Offset {first} was not{place}. {name} reset its position to {end}."
+            case "commit" if end == ABSENT:
+                return f"The committed offset of group {who}{where} is gone."
             case "commit" if is_spread:
                 return f"Group {who} committed an offset{everywhere}."
             case "commit":

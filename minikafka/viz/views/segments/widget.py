@@ -16,7 +16,6 @@ from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
-from minikafka.viz.views.replicas import no_record
 from minikafka.viz.views.run import Missing, Run, counted
 from minikafka.viz.views.segments.files import (
     MOST_BOXES,
@@ -28,6 +27,7 @@ from minikafka.viz.views.segments.files import (
     walk,
 )
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
+from minikafka.viz.views.waiting import no_record
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions
