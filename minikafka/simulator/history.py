@@ -1,6 +1,6 @@
 """Reads the logs, leaders, positions and commits of a run from its trace.
 
-      history = History(sim.trace)
+      history = account_of(sim.trace).history
       partition = history.partitions["orders", 0]
       moment = history.moment_at(5_000_000)
       log = partition.logs[partition.leader.at(moment)]
@@ -131,6 +131,7 @@ class History:
         self.partitions: dict[Key, Partition] = {}
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
+        self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
         self._deleted: set[str] = set()  # topic ids
         self._batches: dict[tuple[Key, int, int, int], Batch] = {}  # by base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
@@ -237,7 +238,12 @@ class History:
             partition.has_restarted.set(moment, False)
             self._on_isr_changed(moment, node, what)
 
-    _on_leads_again = _on_leads
+    def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A leader that never heard of its successor emits no event when it is elected again."""
+        is_replicated = (what["topic"], what["partition"]) in self.replicas
+        if is_replicated and self.partition_of(what).leader.last not in (node, ""):
+            self._imply(moment, node, "leads", what)
+        self._on_leads(moment, node, what)
 
     def _on_started(self, moment: int, node: str, what: object) -> None:
         self._applied[node] = 0
@@ -259,6 +265,18 @@ class History:
             partition.logs[node].apply(moment, "recovered", what)
             partition.has_restarted.set(moment, False)
             partition.takeovers.append(moment)
+
+    def _on_log_empty(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """If such a broker has lost everything, it has nothing to commit."""
+        partition = self.partitions.get((what["topic"], what["partition"]))
+        if partition and partition.logs[node].end.last > 0 and not self.replicas:
+            what = what | {"offset": 0}
+            self._imply(moment, node, "recovered", what)
+            self._on_high_watermark(moment, node, what)
+
+    def _imply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
+        event = Event(self.time_of(moment), node, kind, moment, what)
+        self.implied.setdefault(moment, []).append(event)
 
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what)

@@ -132,6 +132,8 @@ class Log:
         self.producers: dict[int, deque[BatchHeader]] = defaultdict(lambda: deque(maxlen=5))
         node.files.make_directory(self.path)
         self.recover()
+        if self.end_offset == 0:  # the pictures must know if a restart has lost everything
+            node.add_report("log_empty", topic=topic, partition=index)
 
     def emit(self, kind: str, **fields: object) -> None:
         """Record an event in the trace, which the pictures are drawn from."""

@@ -35,10 +35,11 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.calls import record_calls
 from minikafka.engine.admin import NewTopic
-from minikafka.node import MS, Message, Request
+from minikafka.node import MS, Message
 from minikafka.numeric import convert_fields, plain
 from minikafka.record.batch import batches as batches_in
 from minikafka.ruleset import Rules
+from minikafka.simulator.account import account_of
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.network import message_bytes
 from minikafka.simulator.simulator import Simulator
@@ -414,8 +415,8 @@ def look(
 
     run = Run(chosen, times, taken, [], [], [], arrivals.record_bytes)
     run.polls = [(at - begun, first - base, end - base) for at, first, end in program.polls]
-    _RunBuilder(run, sim, begun, base).read(first_event)
-    _name_slots(run.batches, chosen)
+    run.batches = _batches(sim, begun, first_event)
+    _FetchReader(run, sim, begun, base).read()
     if read is not None:
         run.sim = sim
         run.drawn = read(sim, begun)
@@ -427,85 +428,67 @@ def _until(sim: Simulator, at: int) -> None:
         sim.run_until(None, (at - sim.now + 0.5) / MS)  # + 0.5, as times round down to whole µs
 
 
-class _RunBuilder:
-    """Builds a run from a trace by following each message from sender to receiver."""
+def _batches(sim: _ObservedSimulator, begun: int, first_event: int) -> list[Batch]:
+    """The account's writes. Any producer emits the first two stages, even if it records no call."""
+    assert sim.trace is not None
+    events = sim.trace.events
+    writes = account_of(sim.trace).writes.all[1:]  # the first is the warm-up
+    if any(len(write.attempts) > 1 for write in writes):
+        raise ValueError("a batch was split or sent again, which the microscope cannot show")
+    opened = [event for event in events[first_event:] if event.kind == "batch_opened"]
+    closed = [event for event in events[first_event:] if event.kind == "batch_closed"]
+
+    def time_of(moment: int | None) -> int | None:
+        return None if moment is None else sim.left.get(moment, events[moment].time) - begun
+
+    batches, first = [], 0
+    for write, opening, closing in zip(writes, opened, closed, strict=True):
+        if write.outcome != "acknowledged":
+            raise ValueError("not all batches were delivered")
+        (attempt,) = write.attempts
+        request = events[attempt.left]
+        why = closing.what["reason"]
+        if why in ("linger", "request") and write.waited_for == "requests in flight":
+            why = "slot"
+        sizes = write.count, closing.what["size_bytes"], message_bytes(request.what)
+        stages = attempt.left, attempt.arrived, attempt.written, attempt.answered, write.ended
+        times = request.time - begun, *map(time_of, stages)
+        batches.append(
+            Batch(opening.time - begun, first, closing.time - begun, why, *sizes, *times)
+        )
+        first += write.count
+    return batches
+
+
+class _FetchReader:
+    """Adds the fetches to a run, including one that was parked before the first arrival."""
 
     def __init__(self, run: Run, sim: _ObservedSimulator, begun: int, base: int) -> None:
         self.run, self.sim, self.begun, self.base = run, sim, begun, base
-        self.unsent: list[Batch] = []
-        self.without_response: list[Batch] = []
-        self.moving: dict[int, Batch | Fetch] = {}  # keyed by the carrying message's event
         self.asked: dict[int, Fetch] = {}  # fetches without a response, by correlation id
 
-    def read(self, first_event: int) -> None:
-        trace = self.sim.trace
-        assert trace is not None
-        # Include a fetch that was parked before the first arrival.
-        for ident, event in enumerate(trace.events):
+    def read(self) -> None:
+        for ident, event in enumerate(self.sim.trace or ()):
             now = event.time - self.begun
-            if event.kind == "sent":
-                self._sent(ident, event)
-            elif event.kind == "delivered":
-                self._delivered(ident, event, now)
-            elif event.kind == "append":
-                if isinstance(batch := self.moving.get(event.cause), Batch):
-                    batch.appended = now
+            if event.kind in ("sent", "delivered"):
+                self._message(event, now, self.sim.left.get(ident, event.time) - self.begun)
             elif event.kind in ("parked", "completed") and event.what["api"] == "Fetch":
                 self._parked(event, now)
-            elif ident >= first_event and event.kind.startswith("batch_"):
-                self._batch(event, now)
-        if any(batch.acknowledged is None for batch in self.run.batches):
-            raise ValueError(f"not all batches were delivered: {self.run.settings}")
         self.run.fetches = [f for f in self.run.fetches if f.fetched is None or f.fetched > 0]
 
-    def _batch(self, event: Event, now: int) -> None:
-        batches = self.run.batches
-        match event.kind:
-            case "batch_opened":
-                first = batches[-1].first + batches[-1].count if batches else 0
-                batches.append(Batch(now, first))
-            case "batch_closed":
-                batch, what = batches[-1], event.what
-                batch.closed, batch.why = now, what["reason"]
-                batch.count, batch.size_bytes = what["records"], what["size_bytes"]
-                self.unsent.append(batch)
-            case "batch_acknowledged":
-                self.without_response.pop(0).acknowledged = now
-            case "batch_split":
-                raise ValueError("a batch was split, which the microscope cannot show")
-
-    def _sent(self, ident: int, event: Event) -> None:
-        message, left = event.what, self.sim.left.get(ident, event.time) - self.begun
-        match type(message.body).__name__:
-            case "ProduceRequest" if self.run.batches:
-                if not self.unsent:
-                    raise ValueError("a batch was sent again, which the microscope cannot show")
-                batch = self.unsent.pop(0)
-                batch.sent, batch.left = event.time - self.begun, left
-                batch.wire_bytes = message_bytes(message)
-                self.without_response.append(batch)
-                self.moving[ident] = batch
-            case "ProduceResponse":
-                if isinstance(heard := self.moving.get(event.cause), Batch):
-                    heard.answered = left
-            case "FetchRequest":
-                asked = self.moving[ident] = self.asked[message.correlation_id] = Fetch(left)
-                self.run.fetches.append(asked)
-            case "FetchResponse":
-                fetch = self.asked.pop(message.correlation_id)
-                fetch.answered = left
-                self._answered(fetch, _records_in(message), event.time - self.begun)
-                self.moving[ident] = fetch
-
-    def _delivered(self, ident: int, event: Event, now: int) -> None:
-        moved = self.moving.get(event.cause)
-        if moved is None:
-            return
-        self.moving[ident] = moved
-        if isinstance(event.what, Request):
-            moved.arrived = now
-        elif isinstance(moved, Fetch):
-            moved.fetched = now
+    def _message(self, event: Event, now: int, left: int) -> None:
+        number = event.what.correlation_id
+        match event.kind, type(event.what.body).__name__:
+            case "sent", "FetchRequest":
+                self.asked[number] = Fetch(left)
+                self.run.fetches.append(self.asked[number])
+            case "delivered", "FetchRequest":
+                self.asked[number].arrived = now
+            case "sent", "FetchResponse":
+                self.asked[number].answered = left
+                self._answered(self.asked[number], _records_in(event.what), now)
+            case "delivered", "FetchResponse":
+                self.asked.pop(number).fetched = now
 
     def _parked(self, event: Event, now: int) -> None:
         fetch = next(reversed(self.asked.values()))
@@ -531,20 +514,3 @@ class _RunBuilder:
             fetch.why = "timeout"
         else:
             fetch.why = "bytes" if len(data) >= self.run.settings["fetch_min_bytes"] else "early"
-
-
-def _name_slots(batches: Sequence[Batch], settings: Settings) -> None:
-    """Give the reason "slot" to batches that stayed open after linger.ms because too many requests
-    were in flight."""
-    limit = settings["max_in_flight_requests_per_connection"]
-    for i, batch in enumerate(batches):
-        due = batch.opened + settings["linger_ms"] * MS
-        is_late = batch.why in ("linger", "request") and (batch.closed or 0) > due
-        if is_late and sum(_is_in_flight(before, due) for before in batches[:i]) >= limit:
-            batch.why = "slot"
-
-
-def _is_in_flight(batch: Batch, at: int) -> bool:
-    """Whether a batch holds an in-flight slot at this time. It takes the slot at `sent`."""
-    sent, acknowledged = batch.sent, batch.acknowledged
-    return sent is not None and acknowledged is not None and sent <= at < acknowledged

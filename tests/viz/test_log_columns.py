@@ -13,6 +13,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
+from minikafka.tiny.segments import batch_of
 from minikafka.trace import Trace
 from minikafka.viz.instruments.log_strip.log_columns import NEVER_ENDED, LogColumns, Steps
 from minikafka.viz.instruments.log_strip.log_events import tell
@@ -240,8 +241,10 @@ def test_records_for_a_broker_that_is_down_do_not_fly_for_ever() -> None:
 def test_a_part_of_a_request_that_is_refused_ends_there() -> None:
     run = Teller()
     run.event("topic_created", topic="orders", partitions=2)
+    data = [batch_of([{"order": i}], timestamp=0) for i in (0, 1)]
     body = ProduceRequest(acks=1, timeout_ms=1_000, topic_data=[TopicProduceData(name="orders",
-        partition_data=[PartitionProduceData(index=i, records=None) for i in (0, 1)])])  # fmt: skip
+        partition_data=[PartitionProduceData(index=i, records=data[i])
+                        for i in (0, 1)])])  # fmt: skip
     request = Request(CHANNEL, body, 9, 1, "till")
     run.trace.cause = run.trace.add("till", "sent", request)
     run.trace.cause = run.trace.add(BROKER, "delivered", request)

@@ -299,7 +299,7 @@ def test_a_producer_shows_the_batch_that_it_cannot_send() -> None:
     sim.run(100)
     producer.send("t", b"tea")
     sim.run(3_000)
-    assert "no leader for 1 or more records" in Theatre(sim, at_ms=1_000).svg()
+    assert "no leader for 1 record<" in Theatre(sim, at_ms=1_000).svg()
     assert "no pending batches" in Theatre(sim, at_ms=3_000).svg()  # it has expired
 
 

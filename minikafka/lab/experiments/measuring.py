@@ -28,11 +28,11 @@ from minikafka.lab.experiments.readers import Readers
 from minikafka.lab.experiments.verdicts import failed_stops, harms_of_work
 from minikafka.node import MS, NEVER, Node
 from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.acts import Act
 from minikafka.simulator.losses import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.replay import scene_of
 from minikafka.wire.messages.fetch import FetchRequest
 
 Row = dict[str, Any]
@@ -119,8 +119,14 @@ OTHER_CONSUMERS_NOTE = (
     "Except for fetches, the consumers' columns cover only mk.Producer and mk.Consumer, and two "
     "groups must not share a client_id."
 )
-WITHOUT_JOIN = "The poll times leave out the records that were sent before their group had joined."
-WITH_JOIN = "The poll times include the records that were sent before their group had joined."
+WITHOUT_JOIN = (
+    "Where a group has joined early and before any fault, the poll times leave out the records "
+    "that were sent until then."
+)
+WITH_JOIN = (
+    "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
+    "times include the records that were sent until then."
+)
 
 
 class Meter:
@@ -184,7 +190,7 @@ class Meter:
         row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
         row["lost"] = total(tally.lost)
         row["duplicated"] = total(tally.duplicates)
-        row["unavailable_s"] = float(scene_of(self._sim).price.leaderless_s)
+        row["unavailable_s"] = seconds_in(Outages(account.history).intervals)
         row |= _batching(writes)
         failed = sum(write.count for write in writes if write.outcome == "failed")
         failed += sum(bool(send.error) for send in self._records)

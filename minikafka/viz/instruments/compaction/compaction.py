@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from minikafka.record.records import Record
-from minikafka.simulator.history import History, Log, records_of
+from minikafka.simulator.account import account_of
+from minikafka.simulator.history import Log, records_of
 from minikafka.trace import Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.types import uuid_text
@@ -40,7 +41,7 @@ class _Replay:
 
     def __init__(self, trace: Trace, topic: str, partition: int) -> None:
         self.trace, self.topic, self.partition = trace, topic, partition
-        self.history = History(trace)
+        self.history = account_of(trace).history
         first = next((each for each in trace.of("append") if self._is_here(each)), None)
         self.broker = first.node if first else ""
         self.log = self.history.log_of(first) if first else Log()

@@ -1,6 +1,6 @@
 """Turns the events of a trace into the columns of log_columns.py.
 
-The logs come from simulator/history.py. This file chooses the moments, and gives them words.
+The logs and the requests come from the run's account. This file chooses the moments and the words.
 
 Not done: time index entries. Most are written along with offset index entries, the others when a
 file is closed, and no event reports them.
@@ -10,13 +10,16 @@ Not done: records appended without a produce request in the trace show their off
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Collection
+from collections.abc import Collection
+from functools import cached_property
 from typing import Any
 
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.node import Channel, Request
 from minikafka.record.records import Record
-from minikafka.simulator.history import History, Log, records_of
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.sends import Attempt, Send
+from minikafka.simulator.history import Log
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import LIFE, Index
 from minikafka.viz.instruments.log_strip.log_columns import (
@@ -60,14 +63,10 @@ PREVIEW_CHARACTERS = 24
 
 
 def tell(
-    trace: Trace,
-    *,
-    topics: list[str] | None = None,
-    index: Index | None = None,
-    history: History | None = None,
+    trace: Trace, *, topics: list[str] | None = None, index: Index | None = None
 ) -> LogColumns:
     """The columns of these topics' logs. The default is all topics except internal ones (`__…`)."""
-    return _Builder(history or History(trace), topics, index or Index(trace)).build()
+    return _Builder(trace, topics, index or Index(trace)).build()
 
 
 def _is_shown(topic: str, topics: list[str] | None) -> bool:
@@ -77,23 +76,20 @@ def _is_shown(topic: str, topics: list[str] | None) -> bool:
 class _Builder:
     """Reads a trace once. The method `on_<kind>` handles each kind of event."""
 
-    def __init__(self, history: History, topics: list[str] | None, index: Index) -> None:
-        self.history = history
-        self.trace = history.trace
+    def __init__(self, trace: Trace, topics: list[str] | None, index: Index) -> None:
+        self.account = account_of(trace)
+        self.history = self.account.history
+        self.trace = trace
         self.index = index
         self.topics = topics
         self.logs = LogColumns([], Moments(), Flights(), [])
         self.lanes: dict[tuple[str, str, int], int] = {}
         self.partition_counts: dict[str, int] = {}
         self.key_partitions: dict[bytes, set[int]] = {}
-        # id of the "sent" event -> the request's flight for each partition
-        self.produced: dict[int, dict[tuple[str, int], int]] = {}
-        self.in_transit: dict[int, Channel] = {}  # requests in transit, by the same id
-        self.appending = {
-            (batch.sent, history.partition_of(self.trace.events[ident].what).name)
-            for ident, batch in history.appended.items()
-        }
-        self.replicas = history.replicas
+        self.flying: dict[Channel, dict[Attempt, int]] = {}  # the flights that append nothing
+        self.appending: dict[int, int] = {}  # an append's event -> its flight
+        self.written: dict[tuple[int, int], int] = {}  # a lane and an offset -> the flight
+        self.replicas = self.history.replicas
         self.idents: list[int] = []  # for each moment, the id of the last event that it covers
         self.ident = 0  # of the event that is being read
         # (client, topic, partition) -> the broker that it last asked about that partition
@@ -103,10 +99,10 @@ class _Builder:
         self._make_lanes()
         self._note_first_asked()
         for ident, event in enumerate(self.trace):
-            handler: Callable[[int, Event], None] | None = getattr(self, f"on_{event.kind}", None)
-            if handler is not None:
-                self.ident = ident
-                handler(ident, event)
+            self.ident = ident
+            for each in event, *self.history.implied.get(ident, ()):
+                if handler := getattr(self, f"on_{each.kind}", None):
+                    handler(ident, each)
         self.logs.keys = self._hashed_keys()
         for lane in self.logs.lanes:
             self._copy_log(lane)
@@ -345,8 +341,8 @@ class _Builder:
         if is_copy:
             return
         _lead(lane, moment, event)
-        of_request = self.produced.get(self.history.appended[ident].sent, {})
-        if (flight := of_request.get((lane.topic, lane.partition))) is not None:
+        if (flight := self.appending.get(ident)) is not None:
+            self.written[index, base] = flight
             self.logs.flights.end[flight] = moment
             self.logs.flights.base[flight] = base
 
@@ -421,22 +417,30 @@ class _Builder:
 
     # -- clients ------------------------------------------------------------------
 
+    @cached_property
+    def carried(self) -> dict[tuple[int, str], tuple[Attempt, list[Send]]]:
+        """What each request has for each partition. The halves of a split batch left together."""
+        found: dict[tuple[int, str], tuple[Attempt, list[Send]]] = {}
+        for write in self.account.writes.all:
+            for attempt in write.attempts:
+                _, sends = found.setdefault((attempt.left, write.partition.name), (attempt, []))
+                sends += write.sends
+        return found
+
     def on_sent(self, ident: int, event: Event) -> None:
         message = event.what
         self._note_asked(message)
         if not isinstance(message, Request) or not isinstance(message.body, ProduceRequest):
             return
-        for (topic, partition), data in self.history.produced(message.body).items():
-            self._send(ident, event, topic, partition, data)
+        for place in self.index.partitions(message.body):
+            found = self.lane_for(event.node, *place)
+            if found and (ident, found[1].name) in self.carried:
+                self._send(ident, event, *found)
 
-    def _send(self, ident: int, event: Event, topic: str, partition: int, buffer: Any) -> None:
-        found = self.lane_for(event.node, topic, partition)
-        if found is None:
-            return
-        index, lane = found
-        decoded = records_of(buffer)
-        self._note_keys(decoded, partition)
-        records = _pairs(decoded)
+    def _send(self, ident: int, event: Event, index: int, lane: Lane) -> None:
+        attempt, sends = self.carried[ident, lane.name]
+        self._note_keys(sends, lane.partition)
+        records = _pairs(sends)
         text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
         flights = self.logs.flights
         flights.lane.append(index)
@@ -446,39 +450,31 @@ class _Builder:
         flights.lost.append(False)
         flights.base.append(-1)
         flights.acknowledged.append(NEVER_ENDED)
-        self.in_transit[ident] = event.what.channel
-        self.produced.setdefault(ident, {})[topic, partition] = len(flights.lane) - 1
+        if attempt.written is None:
+            self.flying.setdefault(event.what.channel, {})[attempt] = len(flights.lane) - 1
+        else:
+            self.appending[attempt.written] = len(flights.lane) - 1
 
-    def _note_keys(self, records: list[Record], partition: int) -> None:
+    def _note_keys(self, records: list[Send], partition: int) -> None:
         for record in records:
             if record.key is not None and len(self.key_partitions) <= MAX_HASHED_KEYS:
                 self.key_partitions.setdefault(bytes(record.key), set()).add(partition)
 
-    def on_delivered(self, ident: int, event: Event) -> None:
-        if self.in_transit.pop(event.cause, None):
-            for (topic, partition), flight in self.produced[event.cause].items():
-                if (event.cause, f"{topic}-{partition}") not in self.appending:
-                    self._end_flight(event, flight, "{name}: nothing is appended")
+    def _end_flights(self, _: int, event: Event) -> None:
+        """A request that never arrives is lost when it is dropped, or when its connection ends."""
+        flights, flying = self.logs.flights, self.flying.get(event.what.channel, {})
+        for attempt, flight in list(flying.items()):
+            is_lost = attempt.arrived is None
+            if is_lost if event.kind == "closed" else event.cause == attempt.left:
+                name = self.logs.lanes[flights.lane[flight]].name
+                text = f"{name}: nothing is appended"
+                if is_lost:
+                    text = f"the records for {name} are lost in transit"
+                flights.end[flight] = self.moment(event, flights.lane[flight], text)
+                flights.lost[flight] = is_lost
+                del flying[attempt]
 
-    def on_dropped(self, _: int, event: Event) -> None:
-        self._lose(event, event.cause)
-
-    def on_closed(self, _: int, event: Event) -> None:
-        """Requests in transit on this connection are lost."""
-        for ident, channel in list(self.in_transit.items()):
-            if channel is event.what.channel:
-                self._lose(event, ident)
-
-    def _lose(self, event: Event, ident: int) -> None:
-        if self.in_transit.pop(ident, None):
-            for each in self.produced[ident].values():
-                self._end_flight(event, each, "the records for {name} are lost in transit")
-                self.logs.flights.lost[each] = True
-
-    def _end_flight(self, event: Event, flight: int, text: str) -> None:
-        flights, index = self.logs.flights, self.logs.flights.lane[flight]
-        words = text.format(name=self.logs.lanes[index].name)
-        flights.end[flight] = self.moment(event, index, words)
+    on_delivered = on_dropped = on_closed = _end_flights
 
     def on_batch_acknowledged(self, _: int, event: Event) -> None:
         what = event.what
@@ -488,12 +484,11 @@ class _Builder:
             return
         index, lane = found
         text = f"{event.node} learns that {lane.name} holds {span(what['base_offset'], end)}"
+        if what["base_offset"] < 0:
+            text = f"{event.node} counts {records_text(what['records'])} for {lane.name} as sent"
         moment = self.moment(event, index, text)
-        flights = self.logs.flights
-        for i in range(len(flights.lane) - 1, -1, -1):
-            if (flights.lane[i], flights.base[i]) == (index, what["base_offset"]):
-                flights.acknowledged[i] = moment
-                break
+        if (flight := self.written.get((index, what["base_offset"]))) is not None:
+            self.logs.flights.acknowledged[flight] = moment
 
     def on_position(self, _: int, event: Event) -> None:
         what = event.what
@@ -531,7 +526,7 @@ def _why(event: Event) -> str:
     return f" ({event.what['reason']})" if event.what.get("reason") else ""
 
 
-def _pairs(records: list[Record]) -> list[list[str | None]]:
+def _pairs(records: list[Record] | list[Send]) -> list[list[str | None]]:
     return [[_text(record.key), _text(record.value)] for record in records]
 
 

@@ -16,7 +16,7 @@ failure, not the metadata response that came before the retry.
 A story may be a window of a longer run. Messages and waits that began before the window have
 negative times. Node roles come from the whole run.
 
-Built from trace events only.
+It reads the trace itself and not the account, because it also draws one side of a real connection.
 
 Not done: disk operations, and how long a machine was busy.
 """
@@ -173,7 +173,9 @@ class _StoryBuilder:
         self._nodes = nodes
         self._frames = Frames()
         self._open: dict[tuple[Any, ...], list[Wait]] = {}
-        self._failed: dict[tuple[Any, ...], int] = {}
+        self.failed: dict[int | None, int] = {}  # a batch's name -> its latest failure
+        leaving = (each.what for each in trace.reports if each.kind == "batch_sent")
+        self._batch_names = {id(what["data"]): what["batch"] for what in leaving}
         self._events, self._index = trace.events, Index(trace)
         self._names = self._index.servers
         self._check_size(trace)
@@ -244,7 +246,7 @@ class _StoryBuilder:
             return
         is_answer = isinstance(message, Response)
         if api == "Produce" and not is_answer:
-            self._sent_again(ident, event.node, message)
+            self._sent_again(ident, message)
         ends = self._lanes[client], self._lanes[server]
         source, target = ends[::-1] if is_answer else ends
         arrived, over_at, events = self._arrival(ident, event, client if is_answer else server)
@@ -291,14 +293,13 @@ class _StoryBuilder:
             return LOST, over_at, [ident]
         return IN_TRANSIT, self._stop, [ident]
 
-    def _sent_again(self, ident: int, node: str, message: Request) -> None:
+    def _sent_again(self, ident: int, message: Request) -> None:
         """Record the failure of a batch as the cause of its retry."""
         for topic in message.body.topic_data:
             for data in topic.partition_data:
-                for _, header in batches(data.records or b""):
-                    key = (node, topic.name, data.index, header.record_count)
-                    if key in self._failed:
-                        self.story.causes[ident] = self._failed.pop(key)
+                name = self._batch_names.get(id(data.records))
+                if name in self.failed:
+                    self.story.causes[ident] = self.failed.pop(name)
 
     # --- waits and marks ---
     def begin(
@@ -320,6 +321,8 @@ class _StoryBuilder:
             wait.events.append(ident)
             wait.title += more
             wait.api = api
+            if not open_batches:
+                del self._open[key]
 
     def end_all(self, event: Event) -> None:
         """End all waits on a node that has crashed."""
@@ -334,9 +337,6 @@ class _StoryBuilder:
         if at >= 0:
             mark = Mark(self._lanes[event.node], row, at, title, kind, idea, [ident])
             self.story.marks.append(mark)
-
-    def failed(self, key: tuple[Any, ...], ident: int) -> None:
-        self._failed[key] = ident
 
 
 # --- nodes ---
@@ -474,32 +474,33 @@ def _short_list(words: str, numbers: Sequence[int | str]) -> str:
 Fields = dict[str, Any]
 
 
-def _batch_key(event: Event, what: Fields) -> tuple[Any, ...]:
-    return event.node, "filling", what["topic"], what["partition"]
+def _batch_key(event: Event, row: str) -> tuple[Any, ...]:
+    """If a producer does not name its batches, they end in the order in which they began."""
+    what = event.what
+    return event.node, row, what["topic"], what["partition"], what.get("batch")
 
 
 def _batch_opened(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     place = f"{what['topic']}-{what['partition']}"
-    self.begin(_batch_key(event, what), event, ident, "filling", f"{place} fills", "write")
+    self.begin(_batch_key(event, "filling"), event, ident, "filling", f"{place} fills", "write")
 
 
 def _batch_closed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     if what["reason"] != "split":  # a part of a split batch has no filling phase
-        self.finish(_batch_key(event, what), event, ident, f": {what['reason']}")
-    key = (event.node, "in flight", what["topic"], what["partition"], what["records"])
+        self.finish(_batch_key(event, "filling"), event, ident, f": {what['reason']}")
     title = f"{what['records']} record{'s' * (what['records'] != 1)} in flight"
-    self.begin(key, event, ident, "in flight", title, "write")
+    self.begin(_batch_key(event, "in flight"), event, ident, "in flight", title, "write")
 
 
 def _batch_retried(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
-    key = (event.node, what["topic"], what["partition"], what["records"])
-    self.failed(key, ident)
+    self.failed[what.get("batch")] = ident
     self.mark(ident, event, "life", f"failed: {what['error']}", "retried", "lost")
 
 
 def _batch_finished(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
-    key = (event.node, "in flight", what["topic"], what["partition"], what["records"])
-    self.finish(key, event, ident)
+    self.finish(_batch_key(event, "in flight"), event, ident)
+    if "batch" in what:  # it may fail while it is still open
+        self.finish(_batch_key(event, "filling"), event, ident)
 
 
 def _parked(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:

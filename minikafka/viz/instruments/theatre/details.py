@@ -10,11 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from inspect import getdoc
-from typing import Any, cast
+from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
-from minikafka.record.records import records_in
 from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
 from minikafka.viz.index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
@@ -23,7 +22,6 @@ from minikafka.viz.instruments.theatre.decisions import Decision, Reasons, param
 from minikafka.viz.instruments.theatre.scene import Replica, Scene
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import HIGH_WATERMARK_NOT_SENT
-from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.messages.vote import VoteResponse
 from minikafka.wire.schema import Struct
 from minikafka.wire.types import UuidKind
@@ -35,7 +33,6 @@ MAX_DESCRIBED_MESSAGES = 10_000
 def add_details(scene: Scene, trace: Trace, decisions: Sequence[Decision] = ()) -> Scene:
     """Complete the scene of this trace."""
     _Details(scene, trace, decisions)
-    _add_filling(scene, trace)
     scene.beats.sort(key=lambda beat: beat[0])
     scene.messages.sort(key=lambda row: row[-1])
     forms: dict[tuple[str, ...], int] = {}
@@ -46,30 +43,6 @@ def add_details(scene: Scene, trace: Trace, decisions: Sequence[Decision] = ()) 
         scene.fields.append([forms.setdefault(form, len(forms)), *(value for _, value in fields)])
     scene.forms = [list(form) for form in forms]
     return scene
-
-
-def _add_filling(scene: Scene, trace: Trace) -> None:
-    """No event marks a record's arrival in a batch, but the batch's request has its timestamp."""
-    opened: dict[str, int] = {}
-    unsent: dict[tuple[str, int], list[tuple[int, int]]] = {}  # when batches were open, by size
-    for time, node, kind, _, what in trace.of("batch_opened", "batch_closed", "sent"):
-        if isinstance(what, dict):
-            key = f"{node} {what['topic']}-{what['partition']}"
-            if kind == "batch_opened":
-                opened[key] = time
-            elif key in opened:
-                unsent.setdefault((key, what["records"]), []).append((opened.pop(key), time))
-        elif isinstance(body := getattr(what, "body", None), ProduceRequest):
-            for topic, data in ((t, each) for t in body.topic_data for each in t.partition_data):
-                key, records = f"{node} {topic.name}-{data.index}", cast(bytes, data.records or b"")
-                size = sum(header.record_count for _, header in batches(records))
-                if waiting := unsent.get((key, size)):
-                    since, until = waiting.pop(0)
-                    us = sorted(record.timestamp * 1_000 for record in records_in(records))
-                    rows = [[min(until, since + at - us[0]), n] for n, at in enumerate(us, 1)]
-                    scene.filling.setdefault(key, []).extend([*rows, [until, 0]])
-    for rows in scene.filling.values():
-        rows.sort(key=lambda row: row[0])
 
 
 def _fields(struct: Struct) -> Iterator[tuple[str, Any]]:

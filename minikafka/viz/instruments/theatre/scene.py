@@ -8,7 +8,7 @@
 
 Each value is stored once, with the time (µs) from which it is valid, so a binary search finds the
 state at any time. *Beats* are the events that the step buttons stop at, such as a fault, a vote or
-a new leader. A scene is built only from trace events.
+a new leader. Records, reads and outages come from the run's account.
 
 Not done: discovery requests (ApiVersions, Metadata, …), empty fetches and fetches of internal
 topics are not shown.
@@ -16,14 +16,17 @@ topics are not shown.
 
 from __future__ import annotations
 
-from collections import Counter
+from bisect import insort
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account import account_of
-from minikafka.simulator.losses import Tally, partition_of, sending_of, total
+from minikafka.simulator.account.members import Group
+from minikafka.simulator.account.outages import Outages, seconds_in
+from minikafka.simulator.losses import Tally, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
     FOLLOWER_FETCH,
@@ -38,6 +41,8 @@ from minikafka.viz.index import (
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.instruments.space_time.journeys import SETUP_APIS, idea_of, words_of
+from minikafka.viz.instruments.theatre.backlogs import Row as Row
+from minikafka.viz.instruments.theatre.backlogs import pending, unread
 from minikafka.viz.instruments.theatre.programs import Programs
 from minikafka.viz.labels import records_text
 
@@ -53,9 +58,6 @@ LINK_BEATS = {
     "slowed": ("lost", "has a slow link to"),
     "quickened": ("rule", "regains a fast link to"),
 }
-
-Row = list[Any]
-"""A time, and the values that take effect then."""
 
 
 @dataclass
@@ -80,10 +82,9 @@ class Price(NamedTuple):
     acknowledged: int
     """With acks=0, a record counts as soon as it is sent."""
     lost: int
+    """At the end of the run. Records that a later leader has again do not count."""
     leaderless_s: float
-    """The time during which the leader of at least one partition was down, paused or isolated.
-
-    An isolated leader still gets requests from clients, but cannot replicate their records."""
+    """The time during which the leader of at least one partition was down, paused or isolated."""
     duplicates: int = 0
     """Records that are in a log twice, because their batch arrived twice."""
     unread_s: float = 0.0
@@ -109,6 +110,8 @@ class Scene:
     # [sent, arrived, from, to, idea, is a response, title, more, kind, its event's number]
     waiting: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
     # by producer and partition: [time, the record count of each closed batch, is one open?]
+    filling: dict[str, list[Row]] = field(default_factory=dict)
+    # by "producer partition": [time, the records in its open batch]
     targets: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
     # by client and partition: [time, the broker that gets its requests]
     positions: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
@@ -130,8 +133,6 @@ class Scene:
     racks: dict[str, str] = field(default_factory=dict)  # by broker
     # These come from viz/instruments/theatre/details.py:
     raft: list[Replica] = field(default_factory=list)  # each voter's metadata log
-    filling: dict[str, list[Row]] = field(default_factory=dict)
-    # by "producer partition": [time, the records in its open batch, or 0 if unknown]
     alarms: list[Row] = field(default_factory=list)  # [time, values by name]
     forms: list[list[str]] = field(default_factory=list)  # a message type and its field names
     fields: list[list[Any]] = field(default_factory=list)  # for each message: its form, its values
@@ -142,10 +143,9 @@ class Scene:
     @property
     def price(self) -> Price:
         acknowledged, lost, duplicates = map(total, (self.acknowledged, self.lost, self.duplicates))
-        without = sum(until - since for since, until in self.leaderless)
-        unread = max((until - since for since, until, _ in self.unread), default=0)
+        longest = [row[:2] for row in self.unread[-1:]]
         return Price(
-            acknowledged, lost, round(without / 1e6, 3), duplicates, round(unread / 1e6, 3)
+            acknowledged, lost, seconds_in(self.leaderless), duplicates, seconds_in(longest)
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -166,7 +166,8 @@ class _SceneBuilder:
 
     def __init__(self, trace: Trace) -> None:
         self.scene = Scene(end=trace.now)
-        self._history = account_of(trace).history
+        self._account = account_of(trace)
+        self._history = self._account.history
         self._partitions = {
             each.name: each for each in self._history.partitions.values() if each.name[:2] != "__"
         }
@@ -175,14 +176,8 @@ class _SceneBuilder:
             for name, partition in self._partitions.items()
             for broker in partition.logs
         }
-        self._moment = 0  # of the event that is being read
-        self._copies = Counter(name for _, name in self._replicas)
-        self._dead: dict[str, int] = {}  # partition -> when its leader went down or was paused
-        self._isolated: dict[str, int] = {}  # partition -> when its leader became isolated
         self._trace = trace
         self._min_isr: dict[str, str] = {}  # by topic
-        self._written: dict[str, list[Row]] = {}  # [end, time] of unread batches
-        self._read: dict[str, int] = {}  # partition -> the highest consumer position
 
     def build(self) -> Scene:
         scene, trace = self.scene, self._trace
@@ -194,29 +189,23 @@ class _SceneBuilder:
         }
         programs = Programs(trace)
         self._node, scene.programs, scene.beats = programs.node, programs.states, programs.beats
-        nodes = {
-            event.node for event in trace.of("quorum_role", "append", "topic_created", "follows")
-        }
-        for name in sorted(nodes, key=lambda name: (len(name), name)):
+        outages = Outages(self._history)
+        scene.leaderless = outages.intervals
+        for name in sorted(outages.servers, key=lambda name: (len(name), name)):
             (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
-        self._read_logs(tell(trace, index=self._index, history=self._history))
-        self._find_clients(trace)
+        self._read_logs(tell(trace, index=self._index))
         self._add_link_beats(trace)
         for ident, event in enumerate(trace):
             if isinstance(event.what, (Request, Response)):
                 if event.kind == "sent":
                     self._message(ident, event)
             elif handler := getattr(self, f"on_{event.kind}", None):
-                self._moment = ident
                 if event.node not in programs.owners:
                     handler(event, event.what)
                 elif event.kind not in LIFE:
                     handler(event._replace(node=self._node(event.node)), event.what)
-        for since in (*self._dead.values(), *self._isolated.values()):
-            scene.leaderless.append([since, scene.end])
-        scene.leaderless = _merged(scene.leaderless)
-        for name in self._read:
-            self._reads(name, scene.end, self._written.get(name, []))
+        self._read_writes()
+        self._read_consumers()
         for cut in (*scene.cuts, *scene.slow):
             cut[1] = scene.end + 1 if cut[1] is None else cut[1]
         self._read_tally(Tally(trace))
@@ -232,9 +221,17 @@ class _SceneBuilder:
         for time, name, count in tally.repeats:
             self._beat(time, "write", f"{records_text(count)} of {name} {_is(count)} written again")
         totals = {row[0]: row[1] for row in tally.lost}  # one beat for each instant
+        before = 0
         for time, count in totals.items():
-            words = f"{records_text(count, f'{counted} ')} {_is(count)} lost"
-            self._beat(time, "lost", words if time == tally.lost[-1][0] else f"{words} so far")
+            if count < before:
+                back = f"{records_text(before - count, 'lost ')} {_is(before - count)} back"
+                self._beat(time, "rule", f"{back} in the leader's log")
+            elif count > before:
+                words = f"{records_text(count, f'{counted} ')} {_is(count)} lost"
+                if time < tally.lost[-1][0]:
+                    words += " for now" if count > total(tally.lost) else " so far"
+                self._beat(time, "lost", words)
+            before = count
 
     # --- logs ---
     def _read_logs(self, story: LogColumns) -> None:
@@ -270,27 +267,12 @@ class _SceneBuilder:
             if kind in LOG_BEATS:
                 self._beat(time, LOG_BEATS[kind], text)
 
-    def _leader(self, name: str) -> str:
-        return self._partitions[name].leader.at(self._moment)
-
     def _beat(self, time: int, idea: str, text: str) -> None:
         self.scene.beats.append([time, idea, text])
 
-    def on_append(self, event: Event, what: dict[str, Any]) -> None:
-        name = partition_of(what)
-        if name in self._partitions and event.node == self._leader(name):
-            self._written.setdefault(name, []).append([what["last_offset"] + 1, event.time])
-
     # --- nodes and links ---
-    def _find_clients(self, trace: Trace) -> None:
-        writing, reading = trace.of("batch_opened"), trace.of("position", "partitions_assigned")
-        self.scene.producers += dict.fromkeys(self._node(event.node) for event in writing)
-        self.scene.consumers += sorted({self._node(event.node) for event in reading})
-
     def on_process_started(self, event: Event, _: Any) -> None:
-        """A program's new clients have none of the batches and partitions of its earlier ones."""
-        for rows in self.scene.waiting.get(event.node, {}).values():
-            rows.append([event.time, [], False])
+        """A program's new clients have none of the partitions of its earlier ones."""
         if groups := self.scene.groups.get(event.node):
             groups.append([event.time, -1, [], groups[-1][3]])
 
@@ -299,17 +281,10 @@ class _SceneBuilder:
         self._set_life(event)
         if rows := self.scene.quorum.get(event.node):
             rows.append([event.time, "Unattached", rows[-1][2], -1])
-        self._leads_again(event, [name for name in self._dead if self._copies[name] == 1])
-
-    def on_recovered(self, event: Event, what: dict[str, Any]) -> None:
-        """A partition's only replica emits no "leads" event after a restart, so check it here."""
-        if self._copies[partition_of(what)] == 1:
-            self._check_leader(event, what)
 
     def on_resumed(self, event: Event, _: Any) -> None:
         if self.scene.life[event.node][-1][1] == PAUSED:
             self._set_life(event)
-            self._leads_again(event, list(self._dead))
 
     def _set_life(self, event: Event, _: Any = None) -> None:
         life = LIFE[event.kind]
@@ -318,16 +293,8 @@ class _SceneBuilder:
             words = f"{event.node} {NODE_BEATS[event.kind]}"
             self._beat(event.time, "rule" if life == UP else "lost", words)
         self.scene.life.setdefault(event.node, []).append([event.time, life])
-        for name in self._partitions:
-            if self._leader(name) == event.node and life != UP:
-                self._dead.setdefault(name, event.time)
 
     on_paused = on_killed = on_crashed = on_stopped = _set_life
-
-    def _leads_again(self, event: Event, names: list[str]) -> None:
-        for name in names:
-            if self._leader(name) == event.node:
-                self.scene.leaderless.append([self._dead.pop(name), event.time])
 
     def _add_link_beats(self, trace: Trace) -> None:
         """One beat covers both directions of all links of a node that change together."""
@@ -343,23 +310,9 @@ class _SceneBuilder:
 
     def on_cut(self, event: Event, what: dict[str, Any]) -> None:
         self.scene.cuts.append([event.time, None, event.node, what["to"]])
-        self._check_isolation(event.time)
 
     def on_healed(self, event: Event, what: dict[str, Any]) -> None:
         _end(self.scene.cuts, event, what["to"])
-        self._check_isolation(event.time)
-
-    def _check_isolation(self, time: int) -> None:
-        """A leader is isolated if its links to all other nodes are cut, in either direction."""
-        scene = self.scene
-        cuts = [{source, target} for _, until, source, target in scene.cuts if until is None]
-        for name in self._partitions:
-            leader = self._leader(name)
-            others = (node for node in (*scene.brokers, *scene.controllers) if node != leader)
-            if self._copies[name] > 1 and all({leader, node} in cuts for node in others):
-                self._isolated.setdefault(name, time)
-            elif name in self._isolated:
-                scene.leaderless.append([self._isolated.pop(name), time])
 
     def on_slowed(self, event: Event, what: dict[str, Any]) -> None:
         self.scene.slow.append([event.time, None, event.node, what["to"]])
@@ -386,28 +339,6 @@ class _SceneBuilder:
         if words:
             self._beat(event.time, "rule", f"{event.node} {words}")
 
-    def on_leads(self, event: Event, what: dict[str, Any]) -> None:
-        partition = self._partitions.get(partition_of(what))
-        if partition is None or what["leader_epoch"] < partition.epoch.at(self._moment):
-            return
-        self._check_leader(event, what)
-        if self.scene.cuts:
-            self._check_isolation(event.time)
-
-    def _check_leader(self, event: Event, what: dict[str, Any]) -> None:
-        """A partition has a leader again. Nobody will read the records that this one lacks."""
-        name = partition_of(what)
-        kept = [row for row in self._written.get(name, []) if row[0] <= what["offset"]]
-        self._written[name] = kept
-        since = self._dead.pop(name, None)
-        if since is not None:
-            self.scene.leaderless.append([since, event.time])
-
-    def on_topic_deleted(self, event: Event, what: dict[str, Any]) -> None:
-        for outages in self._dead, self._isolated:
-            for name in [each for each in outages if not self._leader(each)]:
-                self.scene.leaderless.append([outages.pop(name), event.time])
-
     def on_config_changed(self, event: Event, what: dict[str, Any]) -> None:
         """Each broker reports a change. The first report is the beat."""
         topic, value = what["resource"], what["value"]
@@ -424,73 +355,70 @@ class _SceneBuilder:
             self._beat(event.time, "rule", words)
 
     # --- clients ---
-    def on_batch_opened(self, event: Event, what: dict[str, Any]) -> None:
-        self._batches(event, what, is_open=True)
+    def _read_writes(self) -> None:
+        scene = self.scene
+        queues = defaultdict(list)
+        for write in self._account.writes.all:
+            name = write.partition.name
+            queues[self._node(write.producer), name].append(write)
+            if write.outcome != "acknowledged" or write.offset is None:  # acks=0 gives no offset
+                continue
+            if replica := self._replicas.get((write.attempts[-1].broker, name)):
+                time = self._history.time_of(write.ended or 0)
+                insort(replica.acknowledged, [time, write.offset + write.count])
+        starts = self._trace.of("process_started")
+        for (producer, name), writes in queues.items():
+            restarts = [event.time for event in starts if event.node == producer]
+            waiting, filling = pending(self._history, writes, restarts)
+            scene.waiting.setdefault(producer, {})[name] = waiting
+            scene.filling[f"{producer} {name}"] = filling
+        scene.producers = list(scene.waiting)
 
-    def on_batch_closed(self, event: Event, what: dict[str, Any]) -> None:
-        if what["reason"] != "split":
-            self._batches(event, what, is_open=False).append(what["records"])
+    def _read_consumers(self) -> None:
+        scene = self.scene
+        reporting = set(scene.groups)
+        members = {row[2] for row in scene.messages if row[8] == "SyncGroup" and not row[5]}
+        if members - reporting:  # otherwise, save the time that reading the groups takes
+            for group in self._account.groups.by_name.values():
+                self._read_members(group, reporting)
+        readers = {self._node(event.node) for event in self._trace.of("position")}
+        scene.consumers = sorted({*readers, *scene.groups})
+        scene.unread = unread(self._account) if readers else []
 
-    def on_batch_acknowledged(self, event: Event, what: dict[str, Any]) -> None:
-        self._finish_batch(event, what)
-        name, base, sent = partition_of(what), what["base_offset"], sending_of(self._trace, event)
-        replica = self._replicas.get((sent.node, name))
-        if replica and base >= 0 and isinstance(sent.what, Response):  # acks=0 gives no offset
-            replica.acknowledged.append([event.time, base + what["records"]])
-
-    def _server(self, message: Request | Response) -> str:
-        server = message.channel.server
-        return self._index.servers.get(server, server.partition(":")[0])
-
-    def _finish_batch(self, event: Event, what: dict[str, Any]) -> None:
-        waiting = self._batches(event, what)
-        if not waiting:  # the open batch has failed
-            self._batches(event, what, is_open=False)
-        elif waiting[0] > what["records"]:  # part of a split batch
-            waiting[0] -= what["records"]
-        else:
-            del waiting[:1]
-
-    on_batch_failed = _finish_batch
-
-    def _batches(
-        self, event: Event, what: dict[str, Any], is_open: bool | None = None
-    ) -> list[int]:
-        """Start a new row of a producer's unacknowledged batches, for the caller to change."""
-        rows = self.scene.waiting.setdefault(event.node, {}).setdefault(partition_of(what), [])
-        waiting, was_open = ([*rows[-1][1]], rows[-1][2]) if rows else ([], False)
-        rows.append([event.time, waiting, was_open if is_open is None else is_open])
-        return waiting
-
-    def on_position(self, event: Event, what: dict[str, Any]) -> None:
-        """A consumer has read all records before its position, or starts there."""
-        name, position = partition_of(what), what["offset"]
-        written = self._written.get(name, [])
-        read = [row for row in written if row[0] <= position]
-        self._written[name] = [row for row in written if row[0] > position]
-        if name in self._read:
-            self._reads(name, event.time, read)
-        self._read[name] = max(position, self._read.get(name, 0))
-
-    def _reads(self, name: str, until: int, written: list[Row]) -> None:
-        """Store the oldest batch's wait time, if it is the longest so far."""
-        unread = self.scene.unread
-        longest = unread[-1][1] - unread[-1][0] if unread else 0
-        if written and until - written[0][1] > longest:
-            unread.append([written[0][1], until, name])
+    def _read_members(self, group: Group, reporting: set[str]) -> None:
+        """Our own consumer reports what it believes that it owns. For others, ask the group."""
+        for moment, kind, who, *_ in group.changes:
+            has_begun = kind == "assign" or self._node(who) in self.scene.groups
+            is_noticed = kind not in ("join", "grow", "drop", "paused", "cut")
+            if self._node(who) in reporting or not (has_begun and is_noticed):
+                continue
+            time = self._history.time_of(moment)
+            generation = group.generation.at(moment) if kind in ("assign", "revoke") else -1
+            row = [time, generation, sorted(group.owned_by(who, moment)), group.name]
+            self._add_assignment(self._node(who), row, is_new=kind == "assign")
 
     def on_partitions_assigned(self, event: Event, what: dict[str, Any]) -> None:
         rows = self.scene.groups.setdefault(event.node, [])
         owned = [name for name in (rows[-1][2] if rows else []) if name not in what["partitions"]]
-        if event.kind == "partitions_assigned":
+        if is_new := event.kind == "partitions_assigned":
             owned = sorted([*owned, *what["partitions"]])
-            words = f"{event.node} reads {len(owned)} partition{'s' * (len(owned) != 1)}"
-            self._beat(event.time, "read", f"{words} for the group {what['group']}")
-        rows.append([event.time, what["generation"], owned, what["group"]])
+        row = [event.time, what["generation"], owned, what["group"]]
+        self._add_assignment(event.node, row, is_new=is_new)
 
     on_partitions_revoked = on_partitions_lost = on_partitions_assigned
 
+    def _add_assignment(self, consumer: str, row: Row, *, is_new: bool) -> None:
+        time, _, owned, group = row
+        insort(self.scene.groups.setdefault(consumer, []), row, key=lambda each: each[0])
+        if is_new:
+            words = f"{consumer} reads {len(owned)} partition{'s' * (len(owned) != 1)}"
+            self._beat(time, "read", f"{words} for the group {group}")
+
     # --- messages ---
+    def _server(self, message: Request | Response) -> str:
+        server = message.channel.server
+        return self._index.servers.get(server, server.partition(":")[0])
+
     def _message(self, ident: int, event: Event) -> None:
         message = event.what
         api, is_response = self._index.kind_of(message), isinstance(message, Response)
@@ -567,14 +495,3 @@ def _end(intervals: list[Row], event: Event, to: str) -> None:
 
 def _is(count: int) -> str:
     return "is" if count == 1 else "are"
-
-
-def _merged(intervals: list[Row]) -> list[Row]:
-    """Merge overlapping intervals."""
-    merged: list[Row] = []
-    for since, until in sorted(intervals):
-        if merged and since <= merged[-1][1]:
-            merged[-1][1] = max(merged[-1][1], until)
-        else:
-            merged.append([since, until])
-    return merged

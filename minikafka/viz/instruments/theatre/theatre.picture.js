@@ -661,16 +661,13 @@ function drawLines(p, lines, left, y, room) {
   });
 }
 
-// The records of an open batch are known from its request. If it is never sent, it has at least one.
 function producerLine(state, client, name, { noun }) {
   const [, closed = [], isOpen] = rowAt(state.scene.waiting[client][name], state.time) ?? [];
-  const known = valueAt(state.scene.filling[`${client} ${name}`], state.time),
-    sizes = isOpen ? [...closed, known || 1] : closed,
-    isGuess = isOpen && !known;
+  const sizes = isOpen ? [...closed, valueAt(state.scene.filling[`${client} ${name}`], state.time)] : closed;
   const batches = sizes.length,
     count = sizes.reduce((a, b) => a + b, 0);
   if (!count) return null;
-  const records = isGuess ? `${count} or more ${noun}s` : plural(count, noun),
+  const records = plural(count, noun),
     isLed = state.partitions.find(each => each.name === name)?.isLed;
   if (noun === "order")
     return {
@@ -678,8 +675,7 @@ function producerLine(state, client, name, { noun }) {
       colour: isLed ? "ink-2" : "lost-text",
       words: [`${records} waiting${isLed ? "" : " for a leader"}`, `${count} waiting`],
     };
-  if (isLed)
-    return { batches, words: [`${name}: ${records} without an ack`, `${name}: ${count}${isGuess ? "+" : ""} waiting`] };
+  if (isLed) return { batches, words: [`${name}: ${records} without an ack`, `${name}: ${count} waiting`] };
   return { batches, colour: "lost-text", words: [`${name}: no leader for ${records}`, `${name}: no leader`] };
 }
 

@@ -303,12 +303,14 @@ export function alarmsAt({ scene, time, voters }) {
 // The cost of the faults up to a given time (Price in scene.py).
 export function priceAt(scene, time) {
   const seconds = rows => rows.map(([since, until]) => Math.max(0, Math.min(until, time) - since) / 1e6);
+  const lost = valueAt(scene.lost, time),
+    [settledAt, lostInTheEnd] = scene.lost.at(-1) ?? [];
   return {
     acknowledged: valueAt(scene.acknowledged, time),
-    lost: valueAt(scene.lost, time),
+    lost,
     duplicates: valueAt(scene.duplicates, time),
     counted: scene.counted,
-    soFar: valueAt(scene.lost, time) && scene.lost.at(-1)[0] > time ? " so far" : "",
+    soFar: lost && settledAt > time ? (lost > lostInTheEnd ? " for now" : " so far") : "",
     leaderless: seconds(scene.leaderless)
       .reduce((a, b) => a + b, 0)
       .toFixed(2),

@@ -1,0 +1,68 @@
+"""When a partition has had no working leader. Internal topics do not count.
+
+A leader does not work while it is down, paused or isolated. An isolated one still gets requests
+from clients, but cannot replicate their records. After a restart, it has to be elected again,
+unless it is the only replica.
+"""
+
+from __future__ import annotations
+
+from minikafka.simulator.history import History, Partition
+from minikafka.trace import Event
+
+STATES = ("started", "paused", "killed", "crashed", "stopped")
+CHANGES = {*STATES, "resumed", "cut", "healed", "topic_deleted"}
+
+
+class Outages:
+    """`intervals` has the start and the end of each outage, in µs. They do not overlap."""
+
+    def __init__(self, history: History) -> None:
+        trace = history.trace
+        signs = trace.of("quorum_role", "append", "topic_created", "follows")
+        self.servers = {event.node for event in signs}  # the brokers and the controllers
+        self.intervals: list[list[int]] = []
+        self._states: dict[str, str] = {}
+        self._cuts: set[tuple[str, str]] = set()
+        partitions = [each for each in history.partitions.values() if each.name[:2] != "__"]
+        takeovers = {moment for each in partitions for moment in each.takeovers}
+        was_out = False
+        for moment, event in enumerate(trace):
+            if event.kind not in CHANGES and moment not in takeovers:
+                continue
+            self._note(event)
+            is_out = any(self._lacks_leader(each, moment) for each in partitions)
+            if is_out and not was_out:
+                self.intervals.append([event.time, trace.now])
+            elif was_out and not is_out:
+                self.intervals[-1][1] = event.time
+            was_out = is_out
+
+    def _note(self, event: Event) -> None:
+        _, node, kind, _, what = event
+        if kind in STATES:
+            self._states[node] = kind
+        elif kind == "resumed" and self._states.get(node) == "paused":
+            self._states[node] = "started"
+        elif kind == "cut":
+            self._cuts.add((node, what["to"]))
+        elif kind == "healed":
+            self._cuts.discard((node, what["to"]))
+
+    def _lacks_leader(self, partition: Partition, moment: int) -> bool:
+        leader = partition.leader.at(moment)
+        if self._states.get(leader, "started") != "started":
+            return True
+        if not leader or len(partition.logs) == 1:
+            return False
+        return partition.has_restarted.at(moment) or self._is_isolated(leader)
+
+    def _is_isolated(self, leader: str) -> bool:
+        """Whether its links to all other servers are cut, in either direction."""
+        others = self.servers - {leader}
+        return all(self._cuts & {(leader, other), (other, leader)} for other in others)
+
+
+def seconds_in(intervals: list[list[int]]) -> float:
+    total_us = sum(until - since for since, until in intervals)
+    return round(total_us / 1e6, 3)
